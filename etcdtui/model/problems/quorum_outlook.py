@@ -8,14 +8,17 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 from enum import IntEnum
+from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
-from etcdtui.model.cluster.surviving_data import Survivor
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES, Cause, RecommendedAction
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.text import join_with_and
+
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.surviving_data import Survivor
 
 
 class Prospect(IntEnum):

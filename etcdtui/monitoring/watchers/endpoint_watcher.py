@@ -22,7 +22,6 @@ from etcdtui.model.cluster.view import EndpointTransport, EndpointView
 from etcdtui.model.membership.members import EndpointStatus, MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.monitoring.etcdctl import query_with_etcdctl
 from etcdtui.monitoring.gateway_connection import get_client_port, list_gateway_ports, open_gateway_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost, QueryHostSelector
 from etcdtui.monitoring.problems import make_problem
@@ -433,6 +432,8 @@ class EndpointWatcher(Watcher):
 
     def _poll_via_etcdctl(self, query_host: QueryHost) -> None:
         """Query the member with etcdctl, which is slower, and record its status and the member list."""
+        from etcdtui.monitoring.etcdctl import query_with_etcdctl  # rarely needed
+
         self.period = ETCDCTL_POLL_INTERVAL
         try:
             reading = query_with_etcdctl(query_host, self.url)

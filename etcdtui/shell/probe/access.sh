@@ -4,8 +4,12 @@
 
 env=$1 host=$2 pod=$3 rooted=$4 manifest=$5 tools=$6
 printf 'etcdtui access\n'
-name | head -n 1 | told hostname
-hostname -I 2>/dev/null | tr ' ' '\n' | told address
+# The first verdict waits for this script, so it avoids starting programs.
+print_first_line() { [ -z "$2" ] || printf '%s %s\n' "$1" "${2%%"$nl"*}"; }
+node=$(name)
+node=${node%%"$nl"*}
+print_first_line hostname "$node"
+for address in $(hostname -I 2>/dev/null); do print_first_line address "$address"; done
 if [ -r "$env" ]; then
   { head -c 200000 "$env"; echo; } | told env
 else
@@ -13,14 +17,14 @@ else
 fi
 value() {
   [ -r "$env" ] || return 0
-  sed -n "s/^[[:space:]]*export[[:space:]][[:space:]]*$1=//p; s/^$1=//p" "$env" | tail -n 1 |
-    sed 's/[[:space:]]*$//; s/^"\(.*\)"$/\1/; s/^'"'"'\(.*\)'"'"'$/\1/'
+  sed -n "s/^[[:space:]]*export[[:space:]][[:space:]]*$1=//p; s/^$1=//p" "$env" |
+    sed '$!d; s/[[:space:]]*$//; s/^"\(.*\)"$/\1/; s/^'"'"'\(.*\)'"'"'$/\1/'
 }
 first() {
   tag=$1 asked=$2; shift
   for one; do
     case $one in ''|*"$nl"*) continue;; esac
-    if [ -r "$one" ]; then printf '%s\n' "$one" | told "$tag"; return; fi
+    if [ -r "$one" ]; then print_first_line "$tag" "$one"; return; fi
   done
   printf '%s\n' "$asked" | told "no$tag"
 }
@@ -32,23 +36,22 @@ onhost() {
   esac
 }
 ca=$(value ETCDCTL_CACERT) cert=$(value ETCDCTL_CERT) key=$(value ETCDCTL_KEY)
-node=$(name | head -n 1)
 first ca "$(onhost "$ca")" "$ca" "$host/configmaps/etcd-all-bundles/server-ca-bundle.crt" \
   "$host/configmaps/etcd-serving-ca/ca-bundle.crt"
 first cert "$(onhost "$cert")" "$cert" "$host/secrets/etcd-all-certs/etcd-peer-$node.crt" \
   "$host/secrets/etcd-all-peer/etcd-peer-$node.crt"
 first key "$(onhost "$key")" "$key" "$host/secrets/etcd-all-certs/etcd-peer-$node.key" \
   "$host/secrets/etcd-all-peer/etcd-peer-$node.key"
-if have openssl; then command -v openssl | told openssl
-elif have python3; then command -v python3 | told python; fi
+if have openssl; then print_first_line openssl "$(command -v openssl)"
+elif have python3; then print_first_line python "$(command -v python3)"; fi
 PATH=$PATH:$tools
-if have etcdctl; then command -v etcdctl | told etcdctl; fi
+print_first_line etcdctl "$(command -v etcdctl)"
 if have crictl; then
   # The static pod of a restore has no etcdctl container, but its etcd container has the program.
   for inside in etcdctl etcd; do
     id=$(crictl ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
-      --label "io.kubernetes.container.name=$inside" 2>/dev/null | head -n 1)
-    if [ -n "$id" ]; then printf '%s\n' "$id" | told container; break; fi
+      --label "io.kubernetes.container.name=$inside" 2>/dev/null)
+    if [ -n "$id" ]; then print_first_line container "$id"; break; fi
   done
 fi
 if [ -r "$manifest" ]; then

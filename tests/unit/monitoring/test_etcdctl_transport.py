@@ -13,7 +13,6 @@ from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.view import EndpointTransport
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.etcdctl import EtcdctlReading, query_with_etcdctl
-from etcdtui.monitoring.watchers import endpoint_watcher
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.runner import CommandResult
@@ -30,7 +29,7 @@ def test_switching_to_etcdctl_clears_the_latencies_of_the_previous_transport(mon
         URL, lambda e: replace(e, transport=EndpointTransport.PIPE, linearizable=warm, serializable=warm)
     )
     reading = EtcdctlReading(make_member_status(1), 0.043, None, None)
-    monkeypatch.setattr(endpoint_watcher, "query_with_etcdctl", lambda query_host, url: reading)
+    monkeypatch.setattr("etcdtui.monitoring.etcdctl.query_with_etcdctl", lambda query_host, url: reading)
     access = SimpleNamespace(can_open_pipe=False, find_http_port=None)
     selector = SimpleNamespace(
         get_selected_host=lambda: SimpleNamespace(host="masternode1", generation=1, access=access)

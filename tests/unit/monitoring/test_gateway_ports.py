@@ -90,7 +90,7 @@ class WatcherHarness:
         self.state = ClusterState(ClusterSettings("prod", False, False))
         self.state.set_endpoints([URL])
         monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", etcd.open)
-        monkeypatch.setattr(endpoint_watcher, "query_with_etcdctl", self._etcdctl)
+        monkeypatch.setattr("etcdtui.monitoring.etcdctl.query_with_etcdctl", self._etcdctl)
         query_host = SimpleNamespace(
             host="masternode2", generation=1, access=SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
         )

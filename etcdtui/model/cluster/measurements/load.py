@@ -4,10 +4,13 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
-from etcdtui.model.cluster.measurements.profile import WriteSample
 from etcdtui.model.membership.members import DiskMetrics, Traffic
 from etcdtui.text import format_number, format_size
+
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.measurements.profile import WriteSample
 
 HEAVY_READ_BYTES_PER_SECOND = 8 << 20  # sent by one member to its clients
 # Keys written in the whole cluster, and bytes received by one member.
