@@ -83,7 +83,7 @@ def _measure_first_verdict(lab: Lab, directory: Path, rounds: int) -> Result:
         kubeconfig = lab.directory / "kubeconfig"
         with start_dashboard(kubeconfig, env, option="--kubeconfig", columns=80, lines=24) as program:
             frame = program.wait_for_text("1 Members", timeout=20)
-            verdict = program.wait_for_text("HEALTHY", _LATENCY_ROW_PATTERN, timeout=20)
+            verdict = program.wait_for_text(re.compile("HEALTHY|WARNING"), _LATENCY_ROW_PATTERN, timeout=20)
             output_tail = program.get_output_tail()
         if number and frame and verdict:  # the first start compiles the modules
             frames.append(frame - program.started_at)

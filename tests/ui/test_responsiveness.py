@@ -95,6 +95,15 @@ async def test_unchanged_view_is_not_repainted(monkeypatch: pytest.MonkeyPatch) 
         assert painted == []
 
 
+async def test_moving_the_focus_does_not_repaint_the_whole_dashboard(monkeypatch: pytest.MonkeyPatch) -> None:
+    async with drive_app() as driver:
+        dashboard, repaints = driver.app.dashboard, list[object]()
+        monkeypatch.setattr(dashboard, "refresh", lambda *regions, **options: repaints.append(options))
+        await driver.press("2")
+        assert dashboard.latency.has_focus
+        assert repaints == []
+
+
 async def test_cached_lines_equal_a_full_repaint_after_changes_of_view_focus_and_theme() -> None:
     def assert_caches_are_current() -> None:
         for widget in driver.app.dashboard.query(CachedWidget):

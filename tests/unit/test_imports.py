@@ -106,9 +106,11 @@ AFTER_THE_FIRST_FRAME = (
     *("etcdtui.monitoring.watchers.endpoint_watcher", "etcdtui.monitoring.watchers.api_watcher"),
     *("etcdtui.openshift.host.host_output", "etcdtui.etcd.stderr_causes"),
     *("msgspec", "etcdtui.procedures.engine", "etcdtui.procedures.journal", "etcdtui.ui.page"),
+    "etcdtui.model.cluster.measurements.profile",
 )
 AFTER_THE_FIRST_VERDICT = (
     *("msgspec", "etcdtui.procedures.journal", "etcdtui.etcd.logs", "etcdtui.etcd.stderr_causes"),
+    *("etcdtui.monitoring.etcdctl", "etcdtui.model.cluster.surviving_data"),
 )
 
 

@@ -107,7 +107,7 @@ class LogSummaryScreen(BasePage):
     def show_snapshot(self, snapshot: LogSnapshot) -> None:
         self._snapshot = snapshot
         self._row_layout = layout = make_row_layout(snapshot, self.app.size.width)
-        period = f"{layout.format_time(snapshot.start_time)} to {layout.format_time(snapshot.end_time)}"
+        period = f"{layout.format_time(snapshot.first_read_time)} to {layout.format_time(snapshot.end_time)}"
         title: list[Span] = [("Log summary", Role.STRONG), (" · earliest first", Role.PLAIN)]
         if snapshot.total_count:
             title.append((f" · lines from {period}", Role.MUTED))
