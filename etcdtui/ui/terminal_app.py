@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import sys
 
 from textual import events
 from textual.driver import Driver
@@ -12,7 +13,6 @@ from etcdtui.config.theme_choice import load_theme_choice
 from etcdtui.text import sanitize_lines
 from etcdtui.ui.base import BaseApp, BaseScreen
 from etcdtui.ui.rendering import styled_text
-from etcdtui.ui.rendering.ascii import choose_terminal_driver
 from etcdtui.ui.theme import DARK_THEME, LIGHT_THEME, THEMES
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 from etcdtui.ui.widgets.type_ahead import TypeAhead
@@ -28,7 +28,7 @@ class TerminalApp(BaseApp):
         colour = "NO_COLOR" not in os.environ
         # Textual renders NO_COLOR as shades of grey unless it uses the terminal's own colours.
         super().__init__(
-            driver_class=driver_class or choose_terminal_driver(), ansi_color=None if colour else True
+            driver_class=driver_class or _choose_terminal_driver(), ansi_color=None if colour else True
         )
         self.register_theme(DARK_THEME)
         self.register_theme(LIGHT_THEME)
@@ -73,3 +73,11 @@ class TerminalApp(BaseApp):
             event.prevent_default()  # Textual's own handler would search for a binding
         elif isinstance(self.screen, BaseScreen):
             self.screen.explain_disabled_key(event)
+
+
+def _choose_terminal_driver() -> type[Driver] | None:
+    if sys.platform == "win32":
+        return None  # Textual's default
+    from etcdtui.ui.terminal_driver import TerminalDriver
+
+    return TerminalDriver

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
+from typing import Any, TextIO
 
 from rich.style import Style
 from textual import events
@@ -14,6 +14,7 @@ from textual.scroll_view import ScrollView
 from textual.strip import Strip
 from textual.timer import Timer, TimerCallback
 from textual.widget import Widget
+from textual.widgets._toast import Toast
 
 MAX_TOAST_ROWS = 4  # must match max-height in app.tcss
 
@@ -31,6 +32,14 @@ class QuietApp(App[None]):
 
     def _fatal_error(self) -> None:
         self.panic()
+
+    def _refresh_notifications(self) -> None:
+        """Remove outdated notices with their containers. Textual leaves those behind as blank rows."""
+        for screen in self.screen_stack:
+            for toast in screen.query(Toast):
+                if toast._notification not in self._notifications and isinstance(toast.parent, Widget):
+                    toast.parent.remove()
+        super()._refresh_notifications()
 
     def set_timer(
         self,
@@ -112,3 +121,8 @@ def count_toast_rows(screen: Screen[Any]) -> int:
     # The container is invisible, and so has no size.
     rows = sum(toast.outer_size.height for rack in racks for toast in rack.query("Toast"))
     return min(rows, MAX_TOAST_ROWS)
+
+
+def wrap_driver_output(driver: Any, wrap: Callable[[TextIO], object]) -> None:
+    """Wrap the file that a driver writes to. Textual has no hook for a failed write."""
+    driver._file = wrap(driver._file)

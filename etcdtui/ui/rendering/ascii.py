@@ -5,7 +5,6 @@ from __future__ import annotations
 import sys
 
 from rich.cells import get_character_cell_size
-from textual.driver import Driver
 
 _ASCII_REPLACEMENTS = {
     "●": "*", "○": "o", "✓": "v", "✗": "x", "▲": "!", "‖": "=", "▸": ">", "×": "x", "◆": "+", "◌": ".",
@@ -42,16 +41,3 @@ def needs_ascii() -> bool:
     """Return whether standard output or standard error cannot encode UTF-8. Always False on Windows."""
     files = (sys.__stdout__, sys.__stderr__)
     return sys.platform != "win32" and not all(file is None or is_utf8(file.encoding) for file in files)
-
-
-def choose_terminal_driver() -> type[Driver] | None:
-    """Return a driver that writes ASCII if the terminal lacks UTF-8, or None for Textual's default."""
-    if not needs_ascii():
-        return None
-    from textual.drivers.linux_driver import LinuxDriver
-
-    class AsciiDriver(LinuxDriver):
-        def write(self, data: str) -> None:
-            super().write(to_ascii(data))
-
-    return AsciiDriver

@@ -1,0 +1,48 @@
+"""The dashboard ends when its terminal goes away."""
+
+from __future__ import annotations
+
+import os
+import pty
+import select
+import signal
+import socket
+import subprocess
+import sys
+
+import pytest
+
+from tests.bench.launch import make_environment
+from tests.support.waiting import WAIT_TIMEOUT
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("sends_sighup", [False, True])
+def test_dashboard_exits_with_0_when_its_terminal_is_closed(tmp_path, sends_sighup):
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        config = tmp_path / "clusters.toml"
+        config.write_text(
+            f'[clusters.prod]\nhosts = [{{ address = "127.0.0.1:{listener.getsockname()[1]}" }}]\n'
+        )
+        terminal, child_end = pty.openpty()  # it reports no size, like a serial console
+        process = subprocess.Popen(
+            [sys.executable, "-m", "etcdtui", "--config", str(config)],
+            stdin=child_end,
+            stdout=child_end,
+            stderr=child_end,
+            env=make_environment(tmp_path),
+            start_new_session=True,
+        )
+        os.close(child_end)
+        try:
+            output = b""
+            while b"Members" not in output:
+                assert select.select([terminal], [], [], WAIT_TIMEOUT)[0], output
+                output += os.read(terminal, 65536)
+            if sends_sighup:
+                process.send_signal(signal.SIGHUP)
+            os.close(terminal)
+            assert process.wait(WAIT_TIMEOUT) == 0
+        finally:
+            process.kill()
+            process.wait()
