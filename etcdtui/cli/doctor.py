@@ -27,6 +27,7 @@ MAX_DETAIL_LINES = 3  # per result
 _TONES = {
     DoctorState.OK: Tone.GOOD,
     DoctorState.FAILED: Tone.BAD,
+    DoctorState.WARNING: Tone.WARN,
     DoctorState.UNCHECKED: Tone.WARN,
     DoctorState.UNCONFIGURED: Tone.MUTED,
 }

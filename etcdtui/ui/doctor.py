@@ -33,6 +33,7 @@ _INDENT = 12
 _ROLES = {
     DoctorState.OK: Role.GOOD,
     DoctorState.FAILED: Role.BAD,
+    DoctorState.WARNING: Role.WARN,
     DoctorState.UNCHECKED: Role.WARN,
     DoctorState.UNCONFIGURED: Role.MUTED,
 }
@@ -95,7 +96,12 @@ class DoctorScreen(ReadingPage, TextPage):
         # A finished report starts with its failures, which would otherwise be below the first screen.
         results = list(checkup.results)
         if task.result:
-            results.sort(key=lambda result: result.state is not DoctorState.FAILED)
+            results.sort(
+                key=lambda result: (
+                    result.state is not DoctorState.FAILED,
+                    result.state is not DoctorState.WARNING,
+                )
+            )
         for result in results:
             paragraphs += _render_result(result, checkup.hosts, read_only=read_only)
         state = "checking…" if task.running else "not checked"
@@ -106,7 +112,12 @@ class DoctorScreen(ReadingPage, TextPage):
 def _render_verdict(results: Sequence[DoctorResult]) -> Line:
     states = {result.state for result in results}
     worst = next(
-        (state for state in (DoctorState.FAILED, DoctorState.UNCHECKED) if state in states), DoctorState.OK
+        (
+            state
+            for state in (DoctorState.FAILED, DoctorState.WARNING, DoctorState.UNCHECKED)
+            if state in states
+        ),
+        DoctorState.OK,
     )
     return ((f"{STATE_SYMBOLS[worst]} {format_totals(results)}", _ROLES[worst]),)
 

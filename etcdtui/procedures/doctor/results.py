@@ -31,6 +31,7 @@ class Topic(StrEnum):
 class DoctorState(StrEnum):
     OK = "ok"
     FAILED = "failed"
+    WARNING = "warning"
     UNCHECKED = "unchecked"
     UNCONFIGURED = "unconfigured"
 
@@ -72,17 +73,21 @@ class DoctorCode(StrEnum):
 _STATE_BY_CODE = {
     DoctorCode.OK: DoctorState.OK,
     DoctorCode.NOT_CONFIGURED: DoctorState.UNCONFIGURED,
+    DoctorCode.REHEARSAL_MISSING: DoctorState.WARNING,
+    DoctorCode.REHEARSAL_OLD: DoctorState.WARNING,
     DoctorCode.NEEDS_WRITE: DoctorState.UNCHECKED,
     DoctorCode.NO_ANSWER: DoctorState.UNCHECKED,
 }
 STATE_SYMBOLS = {
     DoctorState.OK: "✓",
     DoctorState.FAILED: "✗",
+    DoctorState.WARNING: "▲",
     DoctorState.UNCHECKED: "?",
     DoctorState.UNCONFIGURED: "–",
 }
 STATE_LABELS = {
     DoctorState.FAILED: "failed",
+    DoctorState.WARNING: "warning",
     DoctorState.UNCHECKED: "not checked",
     DoctorState.UNCONFIGURED: "not set up",
     DoctorState.OK: "ok",

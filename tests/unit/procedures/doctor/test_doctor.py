@@ -242,6 +242,17 @@ def test_backup_results_depend_on_age_and_rehearsal_outcome(rehearsals, codes, t
     assert (assess_rehearsals(view) is RehearsalState.CURRENT) == (codes[-1] is DoctorCode.OK)
 
 
+@pytest.mark.parametrize(
+    ("rehearsal", "state", "exit_code"),
+    [(None, "warning", 0), (CheckOutcome.OK, "warning", 0), (CheckOutcome.FAILED, "failed", 1)],
+)
+def test_missing_or_old_rehearsal_warns_and_a_failed_one_fails(rehearsal, state, exit_code, tmp_path):
+    results = check_backups(
+        make_view(make_local_copy(tmp_path, JULY), make_local_copy(tmp_path, MAY, rehearsal))
+    )
+    assert (results[-1].state, choose_exit_code(results)) == (state, exit_code)
+
+
 def test_missing_rehearsal_says_why_it_matters_and_how_to_rehearse(tmp_path):
     _backup, result = check_backups(make_view(make_local_copy(tmp_path, JULY)))
     assert "none is known to restore" in result.message and "temporary etcd" in result.remedy
