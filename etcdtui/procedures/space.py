@@ -94,7 +94,12 @@ def assess_space(space: SpaceUsage, view: ClusterView) -> SpaceReport:
 
 
 def add_growth(report: SpaceReport, name: str, before: SpaceUsage) -> SpaceReport:
-    return replace(report, since=name, growth=compare_groups(before, report.space))
+    return replace(
+        report,
+        since=name,
+        growth=compare_groups(before, report.space),
+        file_growth=report.space.file - before.file,
+    )
 
 
 def list_baselines(view: ClusterView, before: Backup | None = None) -> list[Backup]:

@@ -37,6 +37,11 @@ class SpaceReport:
     since: str = ""  # the backup that ``growth`` is measured against
     growth: tuple[GroupGrowth, ...] = ()
     comparison_error: str = ""  # why no comparison was possible
+    file_growth: int = 0  # in bytes; unlike ``growth``, it includes history and free pages
+
+    def describe_growth(self) -> str:
+        live_growth = sum(entry.size for entry in self.growth)
+        return f"file {_format_size_change(self.file_growth)}, live data {_format_size_change(live_growth)}"
 
     def list_totals(self) -> list[tuple[str, str]]:
         """Return the report's summary as pairs of label and text."""
@@ -56,8 +61,7 @@ class SpaceReport:
             time_left = format_duration(self.days_left * SECONDS_PER_DAY)
             totals.append(("Quota reached", f"in {time_left}, judging by the backup sizes"))
         if self.since:
-            total = _format_size_change(sum(entry.size for entry in self.growth))
-            totals.append(("Growth", f"{total} of live data since {sanitize(self.since, 400)}"))
+            totals.append(("Growth", f"{self.describe_growth()} since {sanitize(self.since, 400)}"))
         elif self.comparison_error:
             totals.append(("Growth", f"unknown: {sanitize(self.comparison_error, 400)}"))
         return totals

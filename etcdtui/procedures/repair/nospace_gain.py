@@ -39,6 +39,7 @@ MEASURE_TIMEOUT = 30.0  # seconds in total; short, because the cluster is reject
 ESTIMATED_BYTES_PER_SECOND = 30 << 20
 GAIN_LABEL = "Gain"
 TOO_LARGE_LABEL = "Too large"
+LARGEST_LABEL = "Largest"
 MEASURE_STEP_KEY = "measure"
 
 
@@ -87,6 +88,11 @@ def predict_gain(
     return GainPrediction(_format_gain_rows(space, members))
 
 
+def is_gain_too_small(gain: LabelledLines) -> bool:
+    """Return whether the rows after the first say what to delete, rather than only what is largest."""
+    return any(label != LARGEST_LABEL for label, _ in gain[1:])
+
+
 def make_measure_step(database_bytes: int) -> Step:
     """Return the step that measures a database which is too large to measure during planning."""
     return Step(
@@ -112,8 +118,7 @@ def make_measure_step(database_bytes: int) -> Step:
 def add_gain_to_gate(context: StepContext, gate: Gate, minimum_gain: LabelledLines) -> Gate:
     """Return the gate with the gain that the step measured, or else with ``minimum_gain``."""
     measured = tuple((label, text) for label, text in context.get_fact(MEASURE_STEP_KEY, "gain") or ())
-    is_too_little = len(measured) > 1  # the rows after the first say what to delete
-    prompt = f"This will not free enough space. {gate.prompt}" if is_too_little else gate.prompt
+    prompt = f"This will not free enough space. {gate.prompt}" if is_gain_too_small(measured) else gate.prompt
     return replace(gate, prompt=prompt, facts=(*(measured or minimum_gain), *gate.facts))
 
 
@@ -140,7 +145,7 @@ def _measure_gain(context: StepContext, report: Reporter, database_bytes: int) -
 
 
 def _format_gain_rows(space: SpaceUsage, members: Sequence[MemberHealth]) -> LabelledLines:
-    """Return a row with the reclaimable space, followed by rows on what to delete if that is too little."""
+    """Return a row with the reclaimable space, then what to delete or else what is largest."""
     facts = [(GAIN_LABEL, describe_reclaimable_space(space, find_lowest_quota(members)))]
     if deletions := advise_deletions(space, members):
         first, *others = deletions
@@ -150,4 +155,8 @@ def _format_gain_rows(space: SpaceUsage, members: Sequence[MemberHealth]) -> Lab
         if others:
             other_names = join_with_and([sanitize(deletion.group.name) for deletion in others])
             facts.append(("Also", f"{other_names}: see {format_key(ReadKey.SPACE)}"))
+    elif space.groups:
+        largest = max(space.groups, key=lambda group: group.live + group.history)
+        sizes = f"{format_size(largest.live)} live, {format_size(largest.history)} of history"
+        facts.append((LARGEST_LABEL, f"{sanitize(largest.name)}: {sizes}"))
     return tuple(facts)

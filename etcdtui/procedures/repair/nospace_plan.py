@@ -51,7 +51,12 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps, nospace_checks
 from etcdtui.procedures.repair.backup_first import make_pre_repair_backup_steps
-from etcdtui.procedures.repair.nospace_gain import add_gain_to_gate, make_measure_step, predict_gain
+from etcdtui.procedures.repair.nospace_gain import (
+    add_gain_to_gate,
+    is_gain_too_small,
+    make_measure_step,
+    predict_gain,
+)
 from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
 from etcdtui.procedures.replace.backup_steps import describe_reused_backup, has_backup_from_offer
 from etcdtui.procedures.states import GateKind
@@ -83,7 +88,7 @@ class NospaceDecision:
     locks: bool = True  # False if no host is reachable over SSH
     turns: tuple[defragment_steps.DefragmentTarget, ...] = ()
     backup: BackupDecision | None = None  # offered first
-    gain: LabelledLines = ()  # the prediction, followed by what to delete if it is too little
+    gain: LabelledLines = ()  # the prediction, followed by what to delete or what is largest
     measures: bool = False  # a step measures the gain, because planning ran out of time
     reused_backup: str = ""  # describes a recent backup that makes ``backup`` unnecessary
 
@@ -219,17 +224,15 @@ def build(
         _make_test_write_step(decision),
         defragment_steps.make_final_check_step(targets),
     )
-    member_names = join_with_and([target.name for target in targets])
     safeguard_rows = missing_safeguards or (("Backup", decision.reused_backup or "taken first"),)
     summary = (
         *decision.gain,
         *defragment_steps.summarise_downtime(targets),
         ("Alarm", f"{NOSPACE}: nothing can be written"),
-        ("Database", f"{format_size(largest_database_bytes)} on {member_names}"),
+        ("Database", ", ".join(f"{format_size(target.file)} on {target.name}" for target in targets)),
         *safeguard_rows,
         *summarise_risks(risks),
     )
-    frees_too_little = len(decision.gain) > 1  # the rows after the first say what to delete
     title = f"Clear the {NOSPACE} alarm on {cluster}"
     return Procedure(
         KIND,
@@ -242,7 +245,7 @@ def build(
         summary,
         conditions=_make_conditions(decision, steps),
         lockless=not decision.locks,
-        warning=INSUFFICIENT_GAIN_WARNING if frees_too_little else "",
+        warning=INSUFFICIENT_GAIN_WARNING if is_gain_too_small(decision.gain) else "",
         describe_changes=lambda _, history: defragment_steps.describe_progress(targets, history),
     )
 

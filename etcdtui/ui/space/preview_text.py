@@ -127,7 +127,8 @@ def _render_facts(node: SpaceNode, position: TreePosition, width: int) -> list[L
         ("Rewrites", (format_number(node.rewrites), Role.PLAIN)),
     ]
     if position.tree.has_growth:
-        facts.append(("Growth", render_growth(node)))
+        growth, role = render_growth(node)
+        facts.append(("Growth", (f"{growth} of live data" if node.growth else growth, role)))
     if is_object:
         facts.append(("Key", (sanitize(node.key, MAX_NAME_LENGTH), Role.PLAIN)))
     else:

@@ -35,7 +35,6 @@ from etcdtui.ui.rendering.styled_text import Line, Role, align_left_and_right, m
 from etcdtui.ui.space import header_text
 from etcdtui.ui.space.preview_text import LinkedLine, Ranking, rank_whole_database, render_preview
 from etcdtui.ui.space.report_page import SpaceReportScreen
-from etcdtui.ui.space.row_text import format_growth
 from etcdtui.ui.space.widgets import FilterInput, LinesView, ListHeading, NodeClicked, NodeRows
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
@@ -372,7 +371,7 @@ class ExplorerScreen(ReadingPage):
         label = ("Growth: ", Role.MUTED)
         if exploration.baseline is None:
             return label, (f"unknown ({self._explain_missing_growth()})", Role.MUTED)
-        growth = format_growth(sum(entry.size for entry in exploration.report.growth))
+        growth = exploration.report.describe_growth()
         line = (label, (f"{growth} since the backup {format_backup_time(exploration.baseline)}", Role.PLAIN))
         if self._baseline_task and self._baseline_task.error:  # of another backup, which the user chose
             return (*line, (f" ({self._explain_missing_growth()})", Role.WARN))

@@ -82,6 +82,13 @@ def test_plan_suggests_no_deletion_when_history_fills_the_database() -> None:
     assert not plan.warning and TOO_LARGE_LABEL not in dict(plan.summary)
 
 
+def test_plan_names_the_largest_group_when_enough_is_freed() -> None:
+    space = make_usage(replace(REPORTS, live=82 * MIB, history=16 * MIB))
+    plan = make_plan_without_history(NospaceRequest(), FakeMeasuringContext(space))
+    assert dict(plan.summary)["Largest"] == f"{REPORTS.name}: 82M live, 16M of history"
+    assert not plan.warning
+
+
 def test_plan_has_the_same_steps_when_measuring_fails() -> None:
     failed = make_plan_without_history(NospaceRequest(), FakeContext(make_full_view()))
     measured = make_plan_without_history(NospaceRequest(), FakeMeasuringContext(make_usage(REPORTS)))
