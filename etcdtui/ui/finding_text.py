@@ -29,7 +29,11 @@ def render_full_finding(finding: Finding) -> list[Paragraph]:
 
 def render_finding_facts(finding: Finding) -> list[Paragraph]:
     """Render a finding with its evidence and related alert, but without the next step."""
-    paragraphs = [make_finding_entry(finding).paragraphs[0]]
+    return [make_finding_entry(finding).paragraphs[0], *render_finding_evidence(finding)]
+
+
+def render_finding_evidence(finding: Finding) -> list[Paragraph]:
+    paragraphs = []
     if finding.evidence:
         paragraphs.append(Paragraph((("  ", Role.PLAIN), (sanitize(finding.evidence, 2000), Role.MUTED)), 2))
     return [*paragraphs, *render_related_alert(finding)]

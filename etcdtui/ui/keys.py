@@ -114,7 +114,7 @@ MEMBER = [
     REPLACE,
     Binding("l", "app.logs", "Logs", show=True, tooltip="Show its log, at the lines the diagnosis relies on"),
     Binding("d", "show('details')", "Details", show=True, tooltip="Show all details of this member"),
-    Binding("a", "audit", "Accounts", show=False, tooltip="Show the busiest accounts in the audit logs"),
+    Binding("a", "audit", "Accounts", show=True, tooltip="Show the busiest accounts in the audit logs"),
 ]
 
 _SELECT_MEMBER_TOOLTIP = "Show only that member, or all members again"

@@ -11,6 +11,9 @@ import pytest
 from textual import events
 from textual.widget import Widget
 
+from etcdtui.model.backups.host_files import ListedFile
+from etcdtui.model.backups.listing import build_backup_copies
+from etcdtui.model.backups.locations import LOCAL_MACHINE, LocationView
 from etcdtui.model.cluster.backup_inventory import find_unavailable_locations
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import OperatorFacts, OperatorMemberReport
@@ -451,3 +454,37 @@ def test_latency_bars_have_the_colours_of_the_graphs() -> None:
     for index, row in enumerate(rows):
         _, role = get_member_style(index)
         assert role in {role for _, role in row}
+
+
+@pytest.mark.tier("ci")
+async def test_withdrawn_notices_give_their_rows_back() -> None:
+    async with drive_app() as driver:
+        frames = []
+        for _ in range(5):
+            driver.app.notify("Working on it")
+            await driver.wait_for_text("Working on it")
+            driver.app.clear_notifications()
+            await driver.wait_until(lambda: not driver.app.screen.query("Toast"))
+            await driver.settle()
+            frames.append(driver.text)
+        assert frames[0] == frames[-1] and not driver.app.screen.query("ToastHolder")
+
+
+@pytest.mark.tier("ci")
+async def test_problem_and_its_advice_appear_once_whichever_pane_is_active() -> None:
+    async with drive_app(fakes.make_slow_disk_view(), (160, 50)) as driver:
+        for pane in "14":
+            await driver.press(pane)
+            assert driver.text.count("Slow disk on") == driver.text.count("Press Enter on masternode3") == 1
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("idle_seconds", [1, 3600])
+async def test_unfinished_download_is_shown_in_the_row_of_its_backup(idle_seconds: int) -> None:
+    view = fakes.make_healthy_view()
+    name = f"snapshot_{view.known_backups[0].stamp}.db.part"
+    file = ListedFile("here", "/backups", name, 0, view.now - idle_seconds)
+    listing = LocationView(LOCAL_MACHINE, Reading(build_backup_copies(LOCAL_MACHINE, [file], {}, view.now)))
+    async with drive_app(replace(view, locations=(listing,)), (160, 50)) as driver:
+        assert driver.app.dashboard.backups.count_rows() == len(view.known_backups)
+        assert "▲ only masternode1 (partial: local)" in driver.text

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterable
+from collections.abc import Callable, Collection, Iterable, Sequence
 from datetime import datetime
 
 from etcdtui.model.backups.host_files import Completeness
@@ -23,6 +23,22 @@ _INCOMPLETE_LABELS = {
     Completeness.HALF_WRITTEN: "✗ half-written",
     Completeness.EMPTY: "✗ empty file",
 }
+
+
+def find_unfinished_copies(backups: Sequence[Backup]) -> list[Backup]:
+    """Return the entries that are only an unfinished download or upload of a complete backup.
+
+    Incomplete files on a host are left out, as they may be another backup of the same second.
+    """
+    complete = {(backup.stamp, backup.dirty) for backup in backups if backup.is_complete}
+    return [
+        backup
+        for backup in backups
+        if not backup.is_complete
+        and not backup.copies[0].location.is_host
+        and (backup.copies[0].file_set.writing or backup.copies[0].file_set.has_partial_file)
+        and (backup.stamp, backup.dirty) in complete
+    ]
 
 
 def make_backup_row_key(backup: Backup) -> str:

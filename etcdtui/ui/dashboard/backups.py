@@ -22,9 +22,11 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.text import format_duration, format_number, format_size, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.backups.symbols import (
+    find_unfinished_copies,
     format_backup_locations,
     format_backup_status,
     format_backup_time,
+    format_location_name,
     make_backup_row_key,
 )
 from etcdtui.ui.messages import (
@@ -108,6 +110,8 @@ class BackupsPane(SortableTable[BackupRow]):
         ]
         super().__init__(columns, id="backups", classes="pane", empty="No host has been queried yet.")
         self._backups: tuple[Backup, ...] = ()
+        self._known_backups: tuple[Backup, ...] = ()
+        self._unfinished_copies: list[Backup] = []  # shown in the row of their backup
         self._newest_backup: Backup | None = None
         self._unavailable: tuple[UnavailableLocation, ...] = ()
         # What the cells depend on, apart from the backup itself
@@ -125,7 +129,11 @@ class BackupsPane(SortableTable[BackupRow]):
 
     def show_view(self, view: ClusterView) -> None:
         """Update the table. It may have thousands of rows, so reformat only if backups or ages changed."""
-        backups = view.known_backups
+        backups = self._backups
+        if view.known_backups is not self._known_backups:
+            self._known_backups = view.known_backups
+            self._unfinished_copies = find_unfinished_copies(view.known_backups)
+            backups = tuple(backup for backup in view.known_backups if backup not in self._unfinished_copies)
         unavailable = tuple(_find_unavailable_locations(view))
         self._update_cell_inputs(view, backups)
         if backups is self._backups and unavailable == self._unavailable and self._all_rows:
@@ -173,6 +181,7 @@ class BackupsPane(SortableTable[BackupRow]):
             self._listing_ages,
             self._short_names,
             self._cluster,
+            self._unfinished_copies,
         )
         if cell_inputs != self._cell_inputs:
             self._cell_inputs = cell_inputs
@@ -215,7 +224,11 @@ class BackupsPane(SortableTable[BackupRow]):
 
     def _format_locations_cell(self, backup: Backup) -> Span:
         stale_hosts = [name for name, age in self._listing_ages.items() if age]
-        return format_backup_locations(backup, self._format_host, stale_hosts)
+        text, role = format_backup_locations(backup, self._format_host, stale_hosts)
+        for unfinished in self._unfinished_copies:
+            if backup.is_complete and (unfinished.stamp, unfinished.dirty) == (backup.stamp, backup.dirty):
+                text += f" (partial: {format_location_name(unfinished.copies[0].location)})"
+        return text, role
 
     def _format_host(self, copy: BackupCopy) -> str:
         name = sanitize(copy.location.label, 100)

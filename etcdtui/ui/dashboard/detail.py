@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from textual import events
 from textual.content import Content
 
+from etcdtui.model.findings.finding import Finding
 from etcdtui.ui.dashboard.selection import Selection
 from etcdtui.ui.rendering.long_names import fit_name_to_width
 from etcdtui.ui.rendering.styled_text import Line, muted_line
@@ -25,12 +27,12 @@ class DetailPane(WrappedView, can_focus=False):
     def __init__(self) -> None:
         super().__init__(id="detail", classes="pane")
         self.border_title = "Details"
-        self._latest: tuple[ScreenState, Selection] | None = None
+        self._latest: tuple[ScreenState, Selection, Sequence[Finding]] | None = None
         self._detail: Detail | None = None  # built when it is first drawn
         self._title = ""
 
-    def show_selection(self, state: ScreenState, selection: Selection) -> None:
-        self._latest = (state, selection)
+    def show_selection(self, state: ScreenState, selection: Selection, visible: Sequence[Finding]) -> None:
+        self._latest = (state, selection, visible)
         self._detail = None
         if self.display:
             self._rewrap()
@@ -44,12 +46,12 @@ class DetailPane(WrappedView, can_focus=False):
         # The diagnosis rules are not needed for the first frame.
         from etcdtui.ui.dashboard.detail_text import describe_selection, render_detail
 
-        state, selection = self._latest
+        state, selection, visible = self._latest
         if self._detail is None:
-            self._detail = describe_selection(state, selection)
+            self._detail = describe_selection(state, selection, visible)
         title = fit_name_to_width(self._detail.title, width - TITLE_MARGIN_COLUMNS).rstrip()
         if title != self._title:
             self._title = title
             self.border_title = Content(self._title)  # a string would be read as markup
             self.scroll_home(animate=False)
-        return [(0, line) for line in render_detail(self._detail, state, width, self.size.height)]
+        return [(0, line) for line in render_detail(self._detail, state, visible, width, self.size.height)]

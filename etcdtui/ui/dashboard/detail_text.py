@@ -17,7 +17,7 @@ from etcdtui.ui.dashboard.backups import UnavailableLocation
 from etcdtui.ui.dashboard.events import list_recent_events, render_event
 from etcdtui.ui.dashboard.layout import LATENCY
 from etcdtui.ui.dashboard.selection import Selection
-from etcdtui.ui.finding_text import render_full_finding
+from etcdtui.ui.finding_text import render_finding_evidence, render_full_finding
 from etcdtui.ui.members.node_ref import (
     format_node_label,
 )
@@ -64,11 +64,14 @@ class Detail:
     condensed_checks: Sequence[Paragraph] = ()
 
 
-def describe_selection(state: ScreenState, selection: Selection) -> Detail:
-    """Return the detail of the selected row. Without a row, return the checks of the whole cluster."""
+def describe_selection(state: ScreenState, selection: Selection, visible: Sequence[Finding]) -> Detail:
+    """Return the detail of the selected row. Without a row, return the checks of the whole cluster.
+
+    The ``visible`` findings are on the screen already, so only their evidence is added.
+    """
     row = selection.row
     if isinstance(row, ClusterNode):
-        return _describe_node(state, row)
+        return _describe_node(state, row, visible)
     if isinstance(row, Backup):
         return Detail(f"Backup {format_backup_time(row)}", render_summary(state.view, row))
     if isinstance(row, UnavailableLocation):
@@ -76,13 +79,15 @@ def describe_selection(state: ScreenState, selection: Selection) -> Detail:
             return Detail(row.location, [Paragraph(((row.message, Role.PLAIN),))])
         return Detail(row.location, render_error(row.problem.message, row.problem.hint))
     if isinstance(row, Finding):
-        return _describe_finding(state, row)
+        return _describe_finding(state, row, visible)
     if selection.pane == LATENCY:
         return _explain_latency(state)
     return _describe_cluster_checks(state)
 
 
-def render_detail(detail: Detail, state: ScreenState, width: int, height: int) -> list[Line]:
+def render_detail(
+    detail: Detail, state: ScreenState, visible: Sequence[Finding], width: int, height: int
+) -> list[Line]:
     """Render the detail as fully as ``height`` allows, and fill the remaining lines with events."""
     heading: list[Line] = [(), (("Recent events", Role.STRONG),)]
     lines = _wrap(detail.paragraphs, width)
@@ -94,7 +99,7 @@ def render_detail(detail: Detail, state: ScreenState, width: int, height: int) -
         if len(lines) <= height:
             return lines  # a scrollbar only for the events is not worth its width
         event_count = MIN_EVENT_LINES
-    events = list_recent_events(state, event_count)
+    events = list_recent_events(state, event_count, {finding.key for finding in visible})
     if events:
         lines += [*heading, *(render_event(event, state.view.now, width) for event in events)]
     return lines
@@ -116,20 +121,24 @@ def _wrap(paragraphs: Iterable[Paragraph], width: int) -> list[Line]:
     return [line for paragraph in paragraphs for line in wrap_line(paragraph.line, width, paragraph.indent)]
 
 
-def _describe_node(state: ScreenState, node: ClusterNode) -> Detail:
+def _describe_node(state: ScreenState, node: ClusterNode, visible: Sequence[Finding]) -> Detail:
     title = format_node_label(node)
     if node.row is not None:
-        return Detail(title, render_member_verdict(state, node.row), *render_member_layers(state, node.row))
+        return Detail(
+            title, render_member_verdict(state, node.row, visible), *render_member_layers(state, node.row)
+        )
     parts = render_node_parts(state, node)
-    return Detail(title, render_node_verdict(state, node), parts, parts)
+    return Detail(title, render_node_verdict(state, node, visible), parts, parts)
 
 
-def _describe_finding(state: ScreenState, finding: Finding) -> Detail:
+def _describe_finding(state: ScreenState, finding: Finding, visible: Sequence[Finding]) -> Detail:
     title = f"Finding · {sanitize(finding.subject, 200)}" if finding.subject else "Finding"
     row = state.health.find_member(finding.member_id) if finding.member_id is not None else None
+    evidence = render_finding_evidence(finding) if finding in visible else []
+    paragraphs = evidence or render_full_finding(finding)
     if row is None:
-        return Detail(title, render_full_finding(finding))
-    return Detail(title, render_full_finding(finding), *render_member_layers(state, row))
+        return Detail(title, paragraphs)
+    return Detail(title, paragraphs, *render_member_layers(state, row))
 
 
 def _explain_latency(state: ScreenState) -> Detail:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Collection
 from dataclasses import dataclass
 
 from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
@@ -27,10 +28,12 @@ class RecentEvent:
     text: str
 
 
-def list_recent_events(state: ScreenState, limit: int) -> list[RecentEvent]:
-    """Return the newest ``limit`` events, newest first."""
+def list_recent_events(
+    state: ScreenState, limit: int, visible_keys: Collection[str] = ()
+) -> list[RecentEvent]:
+    """Return the newest ``limit`` events, newest first, with a short text for ``visible_keys``."""
     view = state.view
-    events = [*reversed(_list_finding_events(state)[-limit:]), *_list_backup_events(state)]
+    events = [*reversed(_list_finding_events(state, visible_keys)[-limit:]), *_list_backup_events(state)]
     for event in view.history.events[-limit:]:
         symbol = "◆" if event.is_election else "●"
         text = f"{describe_event(event)} leader" if event.is_election else f"Started: {describe_event(event)}"
@@ -49,10 +52,11 @@ def render_event(event: RecentEvent, now: float, width: int) -> Line:
     return (f"{moment:<{TIME_WIDTH}} ", Role.MUTED), (f"{symbol} ", role), (text, Role.PLAIN)
 
 
-def _list_finding_events(state: ScreenState) -> list[RecentEvent]:
+def _list_finding_events(state: ScreenState, visible_keys: Collection[str]) -> list[RecentEvent]:
     """Return when warnings and critical findings came and went, oldest first."""
     urgent_summaries: dict[str, str] = {}  # by key, because a warning may ease to advice before it ends
     events = []
+    last_changes = {change.finding.key: change for change in state.finding_events}
     for change in state.finding_events:
         finding = change.finding
         is_urgent = finding.severity in URGENT_SEVERITIES
@@ -60,7 +64,10 @@ def _list_finding_events(state: ScreenState) -> list[RecentEvent]:
             urgent_summaries[finding.key] = finding.summary
         if change.appeared:
             if is_urgent:
-                events.append(RecentEvent(change.at, SEVERITY_SYMBOLS[finding.severity], finding.summary))
+                text = finding.summary
+                if finding.key in visible_keys and change is last_changes[finding.key]:
+                    text = f"Problem found on {finding.subject or 'the cluster'}"
+                events.append(RecentEvent(change.at, SEVERITY_SYMBOLS[finding.severity], text))
         elif summary := urgent_summaries.pop(finding.key, ""):
             if change.is_solved:
                 events.append(RecentEvent(change.at, ("✓", Role.GOOD), f"Cleared: {summary}"))

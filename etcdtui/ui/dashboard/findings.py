@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from functools import lru_cache
 from typing import ClassVar
 
@@ -44,6 +45,16 @@ class FindingsPane(ItemList):
         self.set_empty_text(empty_text)
         self.set_items([make_finding_entry(finding) for finding in findings])
 
+    def list_visible_findings(self, width: int, height: int) -> list[Finding]:
+        """Return the findings that can be read in full without scrolling."""
+        visible, top = [], -self.scroll_offset.y
+        for finding in self._findings:
+            bottom = top + _count_finding_lines(finding, width)
+            if top >= 0 and bottom <= height:
+                visible.append(finding)
+            top = bottom
+        return visible
+
     def count_lines(self, width: int) -> int:
         """Return the number of lines that all findings need at this width."""
         return sum(_count_finding_lines(finding, width) for finding in self._findings)
@@ -69,8 +80,9 @@ def _count_finding_lines(finding: Finding, width: int) -> int:
 
 def list_pane_findings(state: ScreenState) -> list[Finding]:
     """Return the findings for the pane. Of the good news, only the last backup adds to the header."""
+    banner_action = state.findings[0].action if needs_banner(state) else None
     return [
-        finding
+        replace(finding, next_step="") if banner_action and finding.action == banner_action else finding
         for finding in group_findings_by_cause(list_findings_outside_banner(state))
         if finding.severity is not Severity.GOOD or finding.code is FindingCode.BACKUP_GOOD
     ]

@@ -18,6 +18,7 @@ from textual.widgets import Input
 from etcdtui.model.cluster.backup_inventory import find_all_pending_uploads
 from etcdtui.model.cluster.measurements.history import READ_STEP_SECONDS
 from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.findings.finding import Finding
 from etcdtui.text import format_count
 from etcdtui.ui import keys
 from etcdtui.ui.base import BaseScreen
@@ -31,7 +32,7 @@ from etcdtui.ui.dashboard.findings import (
     render_worst_finding,
 )
 from etcdtui.ui.dashboard.footer_keys import FILTER_KEYS, list_footer_keys
-from etcdtui.ui.dashboard.header import Banner, HeaderBar
+from etcdtui.ui.dashboard.header import Banner, HeaderBar, needs_banner
 from etcdtui.ui.dashboard.latency import LatencyPane
 from etcdtui.ui.dashboard.layout import (
     BACKUPS,
@@ -240,7 +241,9 @@ class DashboardScreen(BaseScreen, CachedWidget):
         if state is not None and self._is_verdict_drawn:
             has_detail = selection.pane != GRAPHS
             self.detail.show_selection(
-                state, selection if has_detail else Selection(MEMBERS, self.members.current)
+                state,
+                selection if has_detail else Selection(MEMBERS, self.members.current),
+                self._list_visible_findings(state),
             )
         footer_keys: Sequence[KeyHint] = FILTER_KEYS
         if not self.filter_input.display:
@@ -255,6 +258,14 @@ class DashboardScreen(BaseScreen, CachedWidget):
             self._footer_keys = footer_keys
             self._footer.update_keys()
         self._update_subtitles()
+
+    def _list_visible_findings(self, state: ScreenState) -> list[Finding]:
+        findings = [state.findings[0]] if needs_banner(state) else []
+        if area := self._areas.get(FINDINGS):
+            findings += self.findings.list_visible_findings(
+                area.width - TEXT_MARGIN_COLUMNS, area.height - BORDER_LINES
+            )
+        return findings
 
     @property
     def footer_keys(self) -> Sequence[KeyHint]:
@@ -426,7 +437,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
             self.backups.limit_columns_to(
                 None if maximised else calculate_guaranteed_width(width) - TABLE_MARGIN_COLUMNS
             )
-            self._update_subtitles()
+            self._follow_selection()
 
     def _place_panes(self, areas: dict[int, PaneArea]) -> None:
         self._areas = areas

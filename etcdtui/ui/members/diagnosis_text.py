@@ -92,7 +92,12 @@ def render_other_problems(problems: Iterable[NodeProblem], diagnosis: DiagnosisR
 
 
 def render_conclusion(
-    diagnosis: DiagnosisReport, next_step: NextStep | None, read_only: bool, *, is_narrow: bool = False
+    diagnosis: DiagnosisReport,
+    next_step: NextStep | None,
+    read_only: bool,
+    *,
+    is_narrow: bool = False,
+    shows_step: bool = True,
 ) -> list[Paragraph]:
     """Render the cause, the next step, its command on a line of its own, and the confidence."""
     plan_key = None  # the key that plans the next step, if that step is for this member
@@ -111,7 +116,8 @@ def render_conclusion(
         step_line += ((" (press ", Role.MUTED), (plan_key.key, Role.KEY), (")", Role.MUTED))
     elif plan_key is not None and not diagnosis.command:
         step_line += (("  See ", Role.MUTED), (f":help {plan_key.page}", Role.KEY))
-    paragraphs.append(Paragraph(step_line, 4))
+    if shows_step:
+        paragraphs.append(Paragraph(step_line, 4))
     if diagnosis.command:
         host_note = f"    on {sanitize(diagnosis.host, 100)}" if diagnosis.host else ""
         command = (
@@ -122,7 +128,7 @@ def render_conclusion(
             paragraphs += [Paragraph(command, 6), Paragraph(((f"  {host_note}", Role.MUTED),), 6)]
         else:
             paragraphs.append(Paragraph((*command, (host_note, Role.MUTED)), 6))
-    if diagnosis.conditional_replacement:
+    if diagnosis.conditional_replacement and shows_step:
         verb, key = (
             ("see", f":help {WriteKey.REPLACE.page}") if read_only else ("press", WriteKey.REPLACE.key)
         )

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.cluster.health import MemberHealth, MemberState
 from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.diagnosis.causes import CLIENT_LOAD_CAUSES
 from etcdtui.model.diagnosis.report import LayerStatus
 from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import Finding
 from etcdtui.text import sanitize
-from etcdtui.ui.finding_text import make_finding_entry
+from etcdtui.ui.finding_text import make_finding_entry, render_finding_evidence
 from etcdtui.ui.members.diagnosis_text import apply_next_step, render_conclusion, render_layers
 from etcdtui.ui.members.node_ref import (
     format_node_label,
@@ -18,14 +22,30 @@ from etcdtui.ui.rendering.symbols import MEMBER_STATE_SYMBOLS, describe_member_s
 from etcdtui.ui.screen_state import ScreenState
 
 
-def render_member_verdict(state: ScreenState, row: MemberHealth) -> list[Paragraph]:
-    """Render the cause and the next step. Without a diagnosis, render the member's findings or its state."""
+def render_member_verdict(
+    state: ScreenState, row: MemberHealth, visible: Sequence[Finding]
+) -> list[Paragraph]:
+    """Render the cause and the next step, or only the evidence if a ``visible`` finding states them.
+
+    Without a diagnosis, render the member's finding or its state.
+    """
     diagnosis = state.assessment.get_diagnosis(row.member.id)
-    if diagnosis is not None:
+    # The step for client load names a key that only the member's page has. Its finding leads there.
+    if diagnosis is not None and diagnosis.cause not in CLIENT_LOAD_CAUSES:
         next_step = state.assessment.get_step(row.member.id)
-        return render_conclusion(
-            apply_next_step(diagnosis, next_step), next_step, state.read_only, is_narrow=True
+        is_stated = any(
+            (finding.member_id, finding.cause) == (row.member.id, diagnosis.cause) for finding in visible
         )
+        # Without quorum, the banner has the one step for all members.
+        has_banner_step = any(finding.code is FindingCode.QUORUM_LOST for finding in visible)
+        headline, *rest = render_conclusion(
+            apply_next_step(diagnosis, next_step),
+            next_step,
+            state.read_only,
+            is_narrow=True,
+            shows_step=not (is_stated or (has_banner_step and not diagnosis.command)),
+        )
+        return [_render_member_state(state, row) if is_stated else headline, *rest]
     # The finding about a lost quorum names a member too, but the banner shows it already.
     own_findings = (
         finding
@@ -33,18 +53,24 @@ def render_member_verdict(state: ScreenState, row: MemberHealth) -> list[Paragra
         if finding.member_id == row.member.id and finding.code is not FindingCode.QUORUM_LOST
     )
     finding = next(own_findings, None)
+    paragraphs = [_render_member_state(state, row)]
     if finding is not None:
+        if any(other.key == finding.key for other in visible):
+            return [*paragraphs, *render_finding_evidence(finding)]
         return list(make_finding_entry(finding).paragraphs)
+    if row.problem is not None:
+        paragraphs.append(Paragraph(((f"  {sanitize(row.problem.message, 1000)}", Role.PLAIN),), 2))
+    hint = (("  Press ", Role.MUTED), ("Enter", Role.KEY), (" to check it from every host.", Role.MUTED))
+    return [*paragraphs, Paragraph(hint, 2)]
+
+
+def _render_member_state(state: ScreenState, row: MemberHealth) -> Paragraph:
     symbol, role = MEMBER_STATE_SYMBOLS[row.state]
     description = describe_member_state(row, state.view.now)
     if row.state is MemberState.HEALTHY:
         description = f"{description} {row.role}".strip()
     headline = f"{description[:1].upper()}{description[1:]}"
-    paragraphs = [Paragraph(((f"{symbol} ", role), (headline, Role.STRONG)), 2)]
-    if row.problem is not None:
-        paragraphs.append(Paragraph(((f"  {sanitize(row.problem.message, 1000)}", Role.PLAIN),), 2))
-    hint = (("  Press ", Role.MUTED), ("Enter", Role.KEY), (" to check it from every host.", Role.MUTED))
-    return [*paragraphs, Paragraph(hint, 2)]
+    return Paragraph(((f"{symbol} ", role), (headline, Role.STRONG)), 2)
 
 
 def render_member_layers(state: ScreenState, row: MemberHealth) -> tuple[list[Paragraph], list[Paragraph]]:
@@ -60,16 +86,19 @@ def render_member_layers(state: ScreenState, row: MemberHealth) -> tuple[list[Pa
     return render_layers(layers), condensed
 
 
-def render_node_verdict(state: ScreenState, node: ClusterNode) -> list[Paragraph]:
-    """Render why a node has no member, and the next step."""
+def render_node_verdict(
+    state: ScreenState, node: ClusterNode, visible: Sequence[Finding] = ()
+) -> list[Paragraph]:
+    """Render why a node has no member, and the next step unless a ``visible`` finding has it."""
     problem = state.find_node_problem(node)
     if problem is None:
         return [Paragraph(((f"{format_node_label(node)} has no member", Role.STRONG),))]
     symbol = ("… ", Role.WARN) if problem.step.kind is NextStepKind.WAIT else ("✗ ", Role.BAD)
+    step = Paragraph((("  → ", Role.KEY), (sanitize(problem.step.message, 1000), Role.PLAIN)), 4)
     reasons = problem.diagnosis.reasons if problem.diagnosis else ()
     return [
         Paragraph((symbol, (sanitize(problem.summary, 1000), Role.STRONG)), 2),
-        Paragraph((("  → ", Role.KEY), (sanitize(problem.step.message, 1000), Role.PLAIN)), 4),
+        *(() if any(finding.action == problem.step for finding in visible) else (step,)),
         *(Paragraph(muted_line(f"  {sanitize(reason, 1000)}"), 2) for reason in reasons),
     ]
 
