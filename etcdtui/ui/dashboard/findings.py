@@ -80,12 +80,20 @@ def _count_finding_lines(finding: Finding, width: int) -> int:
 
 def list_pane_findings(state: ScreenState) -> list[Finding]:
     """Return the findings for the pane. Of the good news, only the last backup adds to the header."""
-    banner_action = state.findings[0].action if needs_banner(state) else None
+    banner = state.findings[0] if needs_banner(state) else None
     return [
-        replace(finding, next_step="") if banner_action and finding.action == banner_action else finding
+        replace(finding, next_step="") if banner and _is_step_in_banner(finding, banner) else finding
         for finding in group_findings_by_cause(list_findings_outside_banner(state))
         if finding.severity is not Severity.GOOD or finding.code is FindingCode.BACKUP_GOOD
     ]
+
+
+def _is_step_in_banner(finding: Finding, banner: Finding) -> bool:
+    if finding.action is None or banner.action is None:
+        return False
+    if banner.code is FindingCode.QUORUM_LOST and finding.code is FindingCode.MEMBER_FAILED:
+        return finding.action.member_id == banner.action.member_id
+    return finding.action == banner.action
 
 
 def choose_empty_text(state: ScreenState) -> str:
