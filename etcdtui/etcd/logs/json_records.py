@@ -5,7 +5,6 @@ from __future__ import annotations
 import json
 import re
 from datetime import UTC, datetime
-from typing import Any
 
 from etcdtui.etcd.logs.line_formats import MAX_EPOCH_SECONDS
 
@@ -15,7 +14,7 @@ MAX_RECORD_CHARS = 256 * 1024  # A longer record may stay text.
 _FIRST_RECORD_PATTERN = re.compile(
     r'\n(?!\{"level":"\w+","ts":)(?:[ \t\x1e]*+(?:\[\s*+(?=[{"])|(?=\{\s*+"))|(?="(?:[^"\\\n]|\\.)*+"\n))'
 )
-_SEPARATOR_PATTERN = re.compile(r'(?P<next>\s*+,\s*+(?=[{"])| *+(?=\{))|\s*+\]')
+_SEPARATOR_PATTERN = re.compile(r"(?P<next>\s*+,\s*+(?=[^\]])| *+(?=\{))|\s*+,?\s*+\]")
 _LEADING_FIELDS = ("level", "ts", "logger", "caller", "msg")
 _DECODER = json.JSONDecoder()
 
@@ -25,6 +24,7 @@ class JsonRecordRewriter:
 
     def __init__(self) -> None:
         self.omitted_count = 0  # messages that journalctl replaced with null because of their length
+        self.has_broken_array = False
         self._text = "\n"
         self._is_at_record = False
 
@@ -49,6 +49,7 @@ class JsonRecordRewriter:
                 record, end = _DECODER.raw_decode(text, start)
                 output.append(f"\n{self._format_record(record)}\n".encode(errors="replace").decode())
             except (ValueError, RecursionError):
+                self.has_broken_array |= self._is_at_record
                 output.append(text[position:start])
                 position, self._is_at_record = start, False
                 continue
@@ -58,9 +59,9 @@ class JsonRecordRewriter:
         self._text = text[position:]
         return "".join(output)
 
-    def _format_record(self, record: str | dict[str, Any]) -> str:
-        if isinstance(record, str):
-            return record
+    def _format_record(self, record: object) -> str:
+        if not isinstance(record, dict):
+            return str(record)
         message = record.get("MESSAGE")
         # journalctl prints a message with control characters as a list of bytes.
         if isinstance(message, list) and all(isinstance(byte, int) for byte in message):

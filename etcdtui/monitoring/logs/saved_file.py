@@ -85,6 +85,8 @@ class SavedFileParser:
                 f"{format_large_count(self._entry_count, 'line')}), so warnings may be missing. "
                 "Save the log as oc logs or journalctl prints it."
             )
+        if self._rewriter.has_broken_array:
+            yield f"The JSON array in {name} is damaged, so warnings may be missing. Save the log again."
         if count := self._rewriter.omitted_count:
             yield (
                 f"journalctl left {format_large_count(count, 'long message')} out of {name}. "

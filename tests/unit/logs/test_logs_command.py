@@ -201,7 +201,7 @@ def test_prefixed_pods_are_separate_members(tmp_path, capsys):
 
 @pytest.mark.parametrize(
     ("text", "notice"),
-    [("a;b\nc;d", "2 of 2 lines"), ('[{"log": "x"}, {"lo', "unknown format"), ('{"MESSAGE":null}', "--all")],
+    [("a;b\nc;d", "2 of 2 lines"), ('[{"log": "x"}, {"lo', "is damaged"), ('{"MESSAGE":null}', "--all")],
 )
 def test_file_that_is_not_understood_gets_a_notice(text, notice, tmp_path, capsys):
     (tmp_path / "node.log").write_text(text)
