@@ -27,7 +27,9 @@ _TAIL_BYTES = 64 * 1024
 _MAX_UNDATED_ENTRIES = 1000  # of one container, that wait for its first time
 _ARCHIVE_MAGICS = (GZIP_MAGIC, b"PK\x03\x04", b"\xfd7zXZ", b"BZh9", b"\x28\xb5\x2f\xfd", b"7z\xbc\xaf")
 _TAR_MAGIC_OFFSET = 257
-_POD_PREFIX_PATTERN = re.compile(r"\[pod/(?:etcd-)?([\w.-]+/[\w.-]+)\](?:\s|$)")  # oc logs --prefix
+_COLOURS = r"(?:\x1b\[[\d;]*m)*"
+# What oc logs --prefix adds
+_POD_PREFIX_PATTERN = re.compile(rf"{_COLOURS}\[pod/(?:etcd-)?([\w.-]+/[\w.-]+)\]{_COLOURS}(?:\s|$)")
 
 
 class UnreadableContent(OSError):
@@ -96,7 +98,7 @@ class SavedFileParser:
     def _parse_lines(self, lines: Iterable[str], *, is_last: bool = False) -> Iterator[list[LogEntry]]:
         groups: dict[str, list[str]] = defaultdict(list, {container: [] for container in self._parsers})
         for line in lines:
-            match = _POD_PREFIX_PATTERN.match(line) if line[0] == "[" else None
+            match = _POD_PREFIX_PATTERN.match(line) if line[0] != "{" else None
             if match and (match[1] in groups or len(groups) < MAX_CONTAINERS):
                 groups[match[1]].append(line[match.end() :])
             else:

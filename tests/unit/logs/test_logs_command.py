@@ -190,7 +190,7 @@ def test_converted_log_has_the_summary_of_the_plain_one(form, tmp_path, capsys, 
 def test_prefixed_pods_are_separate_members(tmp_path, capsys):
     (tmp_path / "all.log").write_text(
         f"[pod/etcd-a/etcd] {make_slow_read(AT + 600)}\n[pod/etcd-a/etcdctl] hello\n"
-        f"[pod/etcd-b/etcd] {add_runtime_time(AT, make_slow_read(AT))}\n"
+        f"\x1b[31m[pod/etcd-b/etcd]\x1b[0m {add_runtime_time(AT, make_slow_read(AT))}\n"
     )
     summary = read_summary(capsys, "--from", tmp_path)
     assert summary["members"] == ["a", "a/etcdctl", "b"] and summary["last"].startswith("2020")
