@@ -24,7 +24,7 @@ from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.view import DEFAULT_MAX_BACKUP_AGE_SECONDS, ClusterView, EndpointView, HostView
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList
-from etcdtui.model.sources.problems import Problem
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.metric_recording import record_endpoint_metrics
 
@@ -34,6 +34,7 @@ if TYPE_CHECKING:
     from etcdtui.remote.runner import LoginStatus
 
 MAX_ROUND_TRIP_SAMPLES = 10  # kept for each host
+LONE_MEMBER_SILENCE_SECONDS = 5.0  # after this long, its member list is in doubt
 MAX_SHARED_VIEW_AGE_SECONDS = 1.2  # a little more than the time between two updates of the screen
 
 log = logging.getLogger(__name__)
@@ -294,9 +295,24 @@ class ClusterState:
 
     @property
     def has_live_member_list(self) -> bool:
-        """Whether a member has reported the member list during this run."""
+        """Whether a member has reported the member list during this run, and it has not expired."""
         with self._lock:
             return self._has_live_member_list
+
+    def expire_list_of_silent_member(self) -> bool:
+        """Treat the list like a saved one if its only member is silent, and return whether that is so.
+
+        A lone member needs no peers, so it may be back on the data of a larger cluster, as after the undo of
+        a restore. etcd cannot report that, because it serves nothing until it has quorum.
+        """
+        with self._lock:
+            member_list, age = self._members.value, self._members.age(self.clock()) or 0.0
+            problems = (endpoint.status.problem for endpoint in self._endpoints.values())
+            is_silent = any(problem and problem.fault is Fault.SILENT for problem in problems)
+            is_alone = member_list is not None and len(member_list.members) == 1
+            if is_expired := is_alone and is_silent and age >= LONE_MEMBER_SILENCE_SECONDS:
+                self._has_live_member_list = False
+            return is_expired
 
     def set_api_facts(self, facts: ApiFacts) -> None:
         log.info("the API is responding", extra={"about": "api"})

@@ -213,10 +213,11 @@ class HostWatcher(Watcher):
         """Offer this host as a query host if it can query etcd, and withdraw it otherwise.
 
         Its access details are read at first, every ``FULL_READ_INTERVAL`` seconds, and after a failure or a
-        change of layout.
+        change of layout. They also correct a member list that has expired.
         """
         if (
-            self._access is None
+            self.state.expire_list_of_silent_member()
+            or self._access is None
             or layout != self._access_layout
             or time.monotonic() - self._access_read_at > FULL_READ_INTERVAL
         ):

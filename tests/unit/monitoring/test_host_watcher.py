@@ -3,17 +3,24 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Any, cast
 from unittest.mock import Mock
 
+import pytest
+
 from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import CommandResult
+from tests.support.clusters.views import make_member
 
 
 class SwitchingTransport:
@@ -49,3 +56,32 @@ def test_facts_read_after_a_switch_to_the_api_are_marked_as_lacking_host_access(
     ).poll()
     (host,) = state.view().hosts
     assert host.facts.value is not None and not host.facts.value.has_host_access
+
+
+@pytest.mark.parametrize(
+    ("size", "fault", "seconds", "shown_count"),
+    [(1, Fault.SILENT, 10, 3), (1, Fault.SILENT, 2, 1), (1, Fault.REFUSED, 10, 1), (2, Fault.SILENT, 10, 2)],
+)
+def test_hosts_files_replace_the_member_list_only_if_a_lone_member_stays_silent(
+    size, fault, seconds, shown_count
+):
+    clock, members = Mock(return_value=100.0), tuple(map(make_member, (1, 2, 3)))
+    state = ClusterState(ClusterSettings("prod", False, True), clock)
+    state.set_members(MemberList(0xC2, members[:size]))
+    state.set_endpoints(["url"])
+    transport = SwitchingTransport()
+    transport.access_method = AccessMethod.API
+    watcher = HostWatcher(
+        ConfiguredHost("master1", "10.0.0.1"),
+        transport,
+        state,
+        QueryHostSelector(state, lambda: None),
+        lambda *_: state.set_provisional_members(MemberList(0, members)),
+        lambda lock: lock,
+    )
+    watcher.poll()
+    state.update_endpoint("url", lambda old: replace(old, status=Reading(problem=Problem(fault, ""))))
+    clock.return_value += seconds
+    watcher.poll_was_requested = True  # the transport has no quick probe
+    watcher.poll()
+    assert len(state.view().members.value.members) == shown_count
