@@ -77,6 +77,7 @@ class WatchList:
         self._host_watchers: dict[str, HostWatcher] = {}
         self._endpoint_watchers: dict[str, EndpointWatcher] = {}
         self._endpoints_by_host: dict[str, tuple[str, ...]] = {}  # from each host's etcd.env
+        self._former_members: MemberList | None = None  # before they shrank to one, as in a restore
         self._closed = False
         self._save_lock = threading.Lock()  # so that the newest view is saved last
         self._names_known = threading.Event()  # set once the hosts are known by name
@@ -241,7 +242,10 @@ class WatchList:
             return
         known_members = self._state.get_members().value
         if known_members is None or set(list_client_urls(known_members)) != set(access.endpoints):
-            self._state.set_provisional_members(make_provisional_member_list(access))
+            members = self._former_members  # etcd.env has no IDs, and does not always give the names
+            if members is None or set(list_client_urls(members)) != set(access.endpoints):
+                members = make_provisional_member_list(access)
+            self._state.set_provisional_members(members)
             self._backup_watchers.recheck_backup_origins()
         self._watch_endpoints(access.endpoints)
 
@@ -297,6 +301,8 @@ class WatchList:
         takes_over = known_members is not None and member_list.is_larger_cluster_than(known_members)
         if is_previous_current and (not has_leader or (is_other_cluster and not takes_over)):
             return
+        if known_members is not None and len(known_members.members) > len(member_list.members) == 1:
+            self._former_members = known_members
         self._state.set_members(member_list)
         # Do this every time, because a thread with an older list may have run in between.
         self._watch_endpoints(list_client_urls(member_list))

@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -143,6 +144,18 @@ def test_member_list_of_another_cluster_id_does_not_replace_the_current_list(sta
     cluster._watchers.handle_member_list(MemberList(0xBAD, (make_member(1),)), True)
     members = cluster.view().members.value
     assert members is not None and members.cluster_id == 0xC1 and len(cluster.view().endpoints) == 3
+
+
+def test_expired_list_of_a_lone_member_gives_way_to_the_former_members(start_cluster, monkeypatch):
+    cluster, _ = start_cluster(ClusterConfig("prod", hosts=(ConfiguredHost("m1", "10.0.0.1"),)))
+    watchers = cluster._watchers
+    monkeypatch.setattr(watchers, "merge_duplicate_hosts", Mock())
+    watchers.handle_member_list(MEMBERS, True)
+    watchers.handle_member_list(MemberList(0xC1, (make_member(1),)), True)
+    cluster._state._has_live_member_list = False
+    access = Mock(endpoints=tuple(member.client_urls[0] for member in MEMBERS.members))
+    watchers._handle_host_access(ConfiguredHost("m1", "10.0.0.1"), access)
+    assert (cluster.view().members.value, cluster.view().members.read_at) == (MEMBERS, None)
 
 
 def start_with_duplicate_host(start: StartCluster) -> Cluster:
