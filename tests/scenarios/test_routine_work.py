@@ -190,3 +190,19 @@ def test_routine_work_needs_action_once_its_wait_is_over(simulate, get_stuck, re
     assert not list_alarms(view)
     cluster.advance(assess_cluster(view).next_steps[0].wait_seconds + 60)
     assert assess_cluster(read(etcdtui)).next_steps[0].kind is not NextStepKind.WAIT
+
+
+@ci
+def test_starting_member_is_not_waited_for_while_the_quorum_needs_a_host_that_is_off(simulate):
+    cluster, etcdtui = simulate()
+    for host in cluster.hosts.values():
+        host.power_off()
+    etcdtui.wait(POWER_OFF_SECONDS)
+    cluster.hosts[NODE_1].power_on()
+    messages = []
+    for _ in range(10):
+        assessment = assess_cluster(diagnose_members(etcdtui.monitor))
+        if any(problem.cause is Cause.STARTING for problem in assessment.problems):
+            messages.append(assessment.next_steps[0].message)
+        etcdtui.wait(1)
+    assert messages and all(message.startswith("Bring back") for message in messages), messages

@@ -32,6 +32,8 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
         return make_manual_step(f"{FIND_OVERLOAD_STEP}.")
     if not ready:
         return make_manual_step("Enough members are running. Check port 2380 between them, both ways.")
+    if outlook.prospect is Prospect.HOST_DOWN:  # waiting for another member cannot bring quorum back
+        ready.sort(key=lambda problem: problem.step.kind is NextStepKind.WAIT)
     step = ready[0].step
     fallback = choose_quorum_step(view, health, ready[1:]) if ready[1:] else restore
     rows = [row for prospect, row in outlook.voters if Prospect.STOPPED <= prospect <= outlook.prospect]
