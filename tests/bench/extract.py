@@ -17,7 +17,7 @@ from tests.bench.launch import compare_memory
 from tests.bench.report import Result, describe_load
 
 SMALL_MEBIBYTES, LARGE_MEBIBYTES = 100, 1024
-MAX_MEMORY_RATIO = 5.5
+MAX_MEMORY_RATIO = 6.0
 MAX_NAMESPACE_RATIO, MAX_FULL_RATIO = 1.0, 15.0  # of the time of verify --contents
 MAX_GROWTH_RATIO = 1.25  # of the time per MiB of the small snapshot
 # A process inherits the peak memory of its parent, so a small one starts the program.

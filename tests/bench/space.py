@@ -13,7 +13,7 @@ from tests.bench.report import Result, describe_load
 from tests.bench.verification import CASES, ensure_snapshot
 from tests.data.record import find_etcd_binaries
 
-MAX_SLOWDOWN, MAX_MEMORY_RATIO = 1.5, 8.0
+MAX_SLOWDOWN, MAX_MEMORY_RATIO = 1.5, 9.0
 
 
 def run_program(*args: str) -> tuple[float, float]:

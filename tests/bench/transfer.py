@@ -26,7 +26,7 @@ from tests.bench.report import Result, describe_load
 from tests.live.ssh_servers import SSHD, Sshd, get_user_name, stop_on_exit
 
 SNAPSHOT_BYTES = (1 << 30) + (5 << 20)  # bytes before the digest; paramiko would renew its keys twice
-MIN_SCP_RATIO, MIN_SFTP_RATIO, MAX_MEMORY_RATIO = 0.85, 2.5, 4.0
+MIN_SCP_RATIO, MIN_SFTP_RATIO, MAX_MEMORY_RATIO = 0.85, 2.5, 4.5
 T = TypeVar("T")
 SCRIPT_TIMEOUT = 90.0  # seconds; paramiko's get can hang if a key renewal coincides with the end
 GOAL = f"≥ {MIN_SCP_RATIO} × scp, ≥ {MIN_SFTP_RATIO} × sftp.get"

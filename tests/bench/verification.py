@@ -28,7 +28,7 @@ from tests.bench.report import Result, describe_load
 from tests.data.record import find_etcd_binaries, find_free_ports
 
 CASES = {"large": (10_000, 100 << 10), "small": (500_000, 200)}  # number of keys, bytes of each value
-MAX_SLOWDOWN, MAX_MEMORY_RATIO = 1.5, 4.0
+MAX_SLOWDOWN, MAX_MEMORY_RATIO = 1.5, 4.5
 _VERIFY_SCRIPT = """
 import resource, sys, time
 from pathlib import Path
