@@ -72,7 +72,7 @@ def test_restore_undo_and_second_restore_each_raise_the_revision_and_refresh_the
     etcdtui.take_backup()
     with expect_restore(cluster, {"/wanted/a"}):  # the oldest backup is furthest behind
         etcdtui.complete(etcdtui.plan_restore(backup=restore.decision.backup.stamp))
-    assert "watchers" not in [question.step for question in etcdtui.user.questions]
+    assert "Restart clients" not in etcdtui.user.output
     assert cluster.voting_hosts == ALL_NODES and cluster.stays_stable()
 
 
