@@ -6,6 +6,7 @@ from functools import cache, partial
 import pytest
 
 from etcdtui.errors import NotFound
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import ETCDS, LEASES, NODES, SECRETS
 from etcdtui.lab.operators.leader_election import LEASE_NAME
@@ -38,6 +39,7 @@ from tests.sim.faults import inject, start_rollout
 from tests.sim.files import MANIFESTS
 from tests.sim.operators import REAL_DELAYS
 from tests.sim.user import User
+from tests.support.procedures.fakes import FakeContext
 
 ALL_NODES = [NODE_1, NODE_2, NODE_3]
 POLL_SECONDS = 15
@@ -216,11 +218,18 @@ def test_operator_status_and_lease_stay_stale_for_minutes_after_an_outage(simula
 # -- A restore
 
 
+def report_remaining_tasks(etcdtui, decision):
+    """Return the last step's facts for a restore that has raised the revision."""
+    context = FakeContext(etcdtui.wait(0))
+    context.step_results["etcd"] = CheckResult(True, "", {"revision": 2_000_000_000})
+    return final_checks.report_remaining_tasks(decision, context)
+
+
 def test_etcd_only_restore_stabilises_without_a_forced_redeployment(restored):
     cluster, etcdtui, decision = restored()
     assert run_steps(etcdtui, etcd_only.make_etcd_rollout_steps(decision)).ending is Ending.DONE
     assert not cluster.is_guard_off and read_redeployment_reason(cluster) == "" and cluster.stays_stable()
-    assert INCOMPLETE_FACT not in final_checks.report_remaining_tasks(decision, etcdtui.wait(0))
+    assert INCOMPLETE_FACT not in report_remaining_tasks(etcdtui, decision)
 
 
 def test_single_node_restore_does_not_change_the_quorum_guard(restored):
@@ -278,7 +287,7 @@ def test_following_the_final_advice_repairs_a_cluster_restored_with_two_hosts_of
     cluster.operators.other_conditions["control-plane-machine-set"] = "Degraded"  # it needs those hosts
     assert run_steps(etcdtui, etcd_only.make_etcd_rollout_steps(decision)).ending is Ending.DONE
     cluster.operators.other_conditions.clear()
-    steps = final_checks.report_remaining_tasks(decision, etcdtui.wait(0))[NEXT_STEPS_FACT]
+    steps = report_remaining_tasks(etcdtui, decision)[NEXT_STEPS_FACT]
     assert steps[0].startswith(f"Do not restart {NODE_1}") and "drops all other members" in steps[0]
     assert f":replace {NODE_2}" in steps[2] and f":replace {NODE_3}" in steps[3]
 
@@ -307,7 +316,7 @@ def test_restore_resumed_after_a_host_rebuild_keeps_the_quorum_guard_on_and_dele
     cluster, etcdtui, _ = restored(is_run=False)
     assert run_steps(etcdtui, etcd_only.make_etcd_rollout_steps(decision)).ending is Ending.DONE
     assert not cluster.is_guard_off
-    (only_step,) = final_checks.report_remaining_tasks(decision, etcdtui.wait(0))[NEXT_STEPS_FACT]
+    (only_step,) = report_remaining_tasks(etcdtui, decision)[NEXT_STEPS_FACT]
     assert "delete the old data" in only_step
 
 
