@@ -110,3 +110,18 @@ def test_phrases_of_two_backups_from_the_same_minute_differ(simulate):
         etcdtui.plan_restore(backup=backup.stamp).decision for backup in etcdtui.monitor.view().known_backups
     )
     assert first.backup.taken // 60 == second.backup.taken // 60 and first.phrase != second.phrase
+
+
+@pytest.mark.parametrize("last_step", ["begin", f"stop etcd {NODE_2}"])
+def test_resumed_restore_asks_again_before_it_stops_a_working_cluster(simulate, last_step):
+    cluster, etcdtui = simulate(back_up)
+    plan = etcdtui.plan_restore(host=NODE_1)
+    etcdtui.run(plan, leave_after(last_step))
+    cluster.advance(3600)
+    etcdtui.wait(30)
+    running = list(cluster.running_origins)
+    etcdtui.resume(plan, User().answers("begin", UserChoice.STOP))
+    assert not cluster.list_changes("cluster-restore.sh") and list(cluster.running_origins) == running
+    etcdtui.resume(plan, leave_after("restore"))
+    assert list_confirmations(etcdtui.user) == [plan.decision.phrase]
+    assert cluster.list_changes("cluster-restore.sh")

@@ -214,7 +214,7 @@ class _StepSequence:
         for step in self._procedure.steps:
             self._current_step = step
             step_history = self._session.history.get_step(step.key)
-            if step_history.is_settled and not step.transient:
+            if step_history.is_settled and not step.transient and not self._needs_reconfirmation(step):
                 self._session.send_event(self._session.make_state_event(step))
             else:
                 self._run_step(step)
@@ -222,6 +222,12 @@ class _StepSequence:
                 message = step_history.message or message
         self._clean_up_jobs()
         return message
+
+    def _needs_reconfirmation(self, step: Step) -> bool:
+        if not step.reconfirm_until:
+            return False
+        later_step = self._session.history.get_step(step.reconfirm_until)
+        return not (later_step.has_started or later_step.is_settled)
 
     def _make_done_result(self, message: str) -> Finished:
         """Build the result of a run that reached its end.

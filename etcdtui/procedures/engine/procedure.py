@@ -340,6 +340,8 @@ class Step:
     # Makes the gate when the step is reached, from the state at that moment.
     make_gate: GateFactory | None = None
     covered_gate: Gate | None = None  # see ``cover_gate``
+    # A resumed run repeats this confirmation, unless the step with this key has started.
+    reconfirm_until: str = ""
     # What only this step needs in order to start. Whatever must stay true for longer is a Condition.
     prechecks: tuple[Check, ...] = ()
     # It makes the cluster safer in every state, so only another run's lock and its prechecks can block it.

@@ -28,6 +28,8 @@ def merge_questions(decision: RestoreTargets, steps: Iterable[Step]) -> tuple[St
                 title="Confirm the restore",
                 gate=_announce_stop(decision, script.gate),
                 make_gate=lambda context: _announce_stop(decision, make_gate(context)),
+                # A working cluster keeps writing during an interruption, so more is lost than was confirmed.
+                reconfirm_until=f"stop etcd {decision.recovery.host}" if decision.may_have_had_quorum else "",
             )
         if step is not script:
             return step
