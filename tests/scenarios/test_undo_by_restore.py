@@ -241,3 +241,16 @@ def test_undo_of_an_earlier_version_is_not_resumed_and_a_new_one_works(simulate,
     if finished.ending is Ending.STOPPED:
         abandon(etcdtui, old_undo)
     undo_until_etcd_runs(cluster, etcdtui)
+
+
+@CI
+def test_resumed_undo_asks_again_before_it_stops_a_working_cluster(simulate):
+    cluster, etcdtui = simulate()
+    etcdtui.take_backup()
+    restore = etcdtui.plan_restore()
+    etcdtui.complete(restore)
+    undo = plan_undo(etcdtui, restore)
+    etcdtui.run(undo, leave_after("begin"))
+    etcdtui.wait(600)
+    etcdtui.resume(undo, User().answers("begin", UserChoice.STOP))
+    assert get_gate(etcdtui.user).phrase and len(cluster.voting_hosts) == 3

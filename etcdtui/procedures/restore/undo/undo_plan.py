@@ -322,7 +322,7 @@ def _make_second_restore_steps(
                 explanation="The current data is moved away and kept on the hosts.",
                 gate=make_undo_gate(decision, outlook),
                 make_gate=make_undo_by_restore_gate(decision),
-                reconfirm_until="",
+                reconfirm_until=f"stop etcd {decision.recovery.host}",  # it may keep writing until then
             )
         if step.key == SCRIPT_STEP_KEY:
             return replace(step, gate=Gate(), make_gate=None, covered_gate=None)
