@@ -189,6 +189,10 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if not node.ready:
             member = members.get(node.name)
             step = f"To see why, run: oc describe node {text.sanitize(node.name)}"
+            if node.is_kubelet_silent and any(
+                row.member == member and row.is_voting for row in health.members
+            ):
+                step = f"Restart its kubelet. If the host was reinstalled, delete its old Node first. {step}"
             yield Finding(
                 FindingCode.NODE_NOT_READY,
                 f"node-{node.name}",

@@ -113,6 +113,9 @@ _HOST_CURES = {
     **dict.fromkeys(CRASH_LINES, _end_crashes),
     **dict.fromkeys((Cause.DISK_FULL, Cause.DISK_ALMOST_FULL), _free_disk),
     **dict.fromkeys((Cause.KUBELET_STOPPED, Cause.KUBELET_FAILING), _restart_kubelet),
+    FindingCode.NODE_NOT_READY: lambda cluster, host, step: (
+        "kubelet" in step.message and _restart_kubelet(cluster, host, step)
+    ),
     **dict.fromkeys(CERTIFICATE_CAUSES, _issue_certificates),
 }
 
