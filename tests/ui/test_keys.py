@@ -493,6 +493,6 @@ async def test_narrow_footer_keeps_the_most_important_keys() -> None:
         await driver.press("enter")
         assert driver.footer == " F Repair…  X Replace…  l Logs  d Details  esc Back  ? Help"
         await driver.resize(80, 24)
-        await driver.wait_until(lambda: driver.footer.endswith("y Copy  esc Back  ? Help ▏^p palette"))
+        await driver.wait_until(lambda: driver.footer.endswith("a Accounts  y Copy  esc Back  ? Help"))
         await driver.resize(30, 20)
         await driver.wait_until(lambda: driver.footer == " F Repair…  esc Back  ? Help")
