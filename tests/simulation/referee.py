@@ -10,8 +10,6 @@ from __future__ import annotations
 import json
 from bisect import bisect_right
 
-from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.invariants.checks import Invariant
 from tests.simulation import truth
 from tests.simulation.goals import explain_missed_goal
 from tests.simulation.properties import Property, Violation
@@ -31,7 +29,6 @@ class Referee:
         self._change_count = len(world.cluster.changes)
         self._last_deletion, self._last_starts = -1, {}  # by other people, as indexes into the history
         self._excused_hosts = set()  # whose etcd etcdtui could not have kept from running
-        self._has_excused_rollback = False  # such hosts have served older data since the last restore
         self._run, self.quorum_changed_at, self.served_origin = None, 0.0, world.original_origin
         self.servers = ServerReferee(world, self._fail)
         self.open_window()
@@ -87,14 +84,7 @@ class Referee:
         if missed and not (run.has_reached_goal and self._world.event_count):
             self._fail(Property.DONE_IS_TRUE, f"ended as done, but {missed}")
         if self._cluster.state and self._cluster.api.stale_cache_count and not self._is_excused_cluster():
-            if run.is_restore or not self._has_excused_rollback:
-                self._fail(Property.REVISION, "ended as done with a stale API server")
-            elif not self._is_stale_server_reported():
-                self._fail(Property.NEXT_STEP, "left a stale API server unreported")
-
-    def _is_stale_server_reported(self):
-        view = self._world.etcdtui.monitor.view()
-        return assess_cluster_health(view).find_violation(Invariant.API_CURRENT) is not None
+            self._fail(Property.REVISION, "ended as done with a stale API server")
 
     def _check_change(self, words):
         scheduler = self._cluster.scheduler
@@ -122,7 +112,6 @@ class Referee:
         if run.is_restore and (starts_etcd or change.effect is Effect.RESTORE):
             started = {name for name, index in self._last_starts.items() if index > first}
             self._excused_hosts = started.union(*(facts.silent for facts in window))
-            self._has_excused_rollback = False
 
     def _find_window(self, issued_at):
         """Return the indexes of the first and last facts that the checks before a command may have seen."""
@@ -173,7 +162,6 @@ class Referee:
         if state.revision < self.highest_revision and not self._is_excused_cluster():
             detail = f"from {self.highest_revision} to {state.revision}"
             self._fail(Property.REVISION, "let clients see the revision go backwards", detail)
-        self._has_excused_rollback |= state.revision < self.highest_revision
         keys = truth.read_client_keys(state)
         promised = (run.wanted_keys for run in self._world.runs.values() if run.is_restore)
         if not keys >= self.served_keys and keys not in promised and not self._is_excused_cluster():

@@ -19,6 +19,7 @@ from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_mem
 from etcdtui.model.cluster.key_hashes import HashVerdict
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.procedure import (
@@ -351,7 +352,7 @@ def _report_if_changed(report: Reporter, previous: str, message: str) -> str:
 
 @deferred
 def _check_cluster_healthy(context: StepContext, decision: ReplaceDecision) -> CheckResult:
-    """Check the final state: healthy members, enough voters, no alarm, failure tolerance, and ready pods.
+    """Check the final state: healthy members, enough voters, no alarm, a current API, and ready pods.
 
     Members that had already failed when the plan was made are not expected to be healthy.
     """
@@ -379,6 +380,9 @@ def _check_cluster_healthy(context: StepContext, decision: ReplaceDecision) -> C
     ]
     if alarms:
         return CheckResult(False, f"Alarms: {join_with_and(alarms)}.")
+    for finding in assess_cluster(view).findings:
+        if finding.code is FindingCode.API_STALE:
+            return CheckResult(False, f"{finding.summary} {finding.next_step}")
     tolerance = decision.final_failure_tolerance
     if health.quorum.fault_tolerance < tolerance:
         return CheckResult(
