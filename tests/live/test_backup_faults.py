@@ -192,7 +192,7 @@ def test_backup_that_hits_a_local_size_limit_can_be_resumed(backup_lab: BackupLa
 
     result = backup_lab.run_etcdtui("backup", "--host", HOST, "--yes", preexec_fn=limit)
     assert result.returncode == 2, result.stdout + result.stderr
-    assert "File too large" in result.stdout and "Free up space and try again." in result.stdout
+    assert "File too large" in result.stdout and "Raise the limit on file size (ulimit -f)" in result.stdout
     run = backup_lab.journal.list_runs("lab")[0]
     assert f"etcdtui --config {backup_lab.config} resume {run.id}" in result.stderr
     part = next(backup_lab.local_directory.rglob(f"*.db{PART_SUFFIX}"))

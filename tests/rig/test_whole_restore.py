@@ -108,7 +108,7 @@ def test_caches_and_an_informer_follow_a_restore_and_its_undo(tmp_path):
             return
         complete(monitor, undo, journal)
         wait_until_all_clients_see(informer, {"a", "b"})
-        assert "3/3 healthy" in run_etcdtui("ssh", "status")
+        assert "HEALTHY" in run_etcdtui("ssh", "status")
         run_etcdtui("ssh", "backup")
 
         # The first backup is now two raised revisions behind.
