@@ -65,6 +65,7 @@ def find_rehearsal_binaries(needed: MinorVersion, etcd_dir: Path | None = None) 
 
 def parse_minor_version(version: str) -> MinorVersion:
     """Return the major and minor number of a version, or (0, 0) if it cannot be parsed."""
+    # The lab uses this module, and must not depend on the parser in the model.
     match = re.match(r"([0-9]{1,4})\.([0-9]{1,4})", version)
     return (int(match[1]), int(match[2])) if match else (0, 0)
 

@@ -1,4 +1,4 @@
-"""Decide which certificates are accepted, in the same way on every version of Python."""
+"""Decide which certificates are accepted, regardless of the Python version."""
 
 from __future__ import annotations
 

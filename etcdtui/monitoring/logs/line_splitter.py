@@ -13,7 +13,7 @@ _MAX_BUFFERED_CHARS = 2 * MAX_LINE_CHARS
 class LineSplitter:
     """Decodes blocks and returns complete lines. Invalid bytes are replaced, and very long lines are cut.
 
-    ``rewrite`` may change the text before that. It is told whether the text has ended.
+    ``rewrite`` may change the text before that. Its second argument is true for the last piece.
     """
 
     def __init__(self, encoding: str = "utf-8", rewrite: Callable[[str, bool], str] | None = None) -> None:
