@@ -479,6 +479,13 @@ async def test_problem_and_its_advice_appear_once_whichever_pane_is_active() -> 
 
 
 @pytest.mark.tier("ci")
+async def test_lost_quorum_and_its_step_appear_only_in_the_banner() -> None:
+    async with drive_app(fakes.make_no_quorum_view(), (160, 50)) as driver:
+        for text in ("Quorum lost", "Press Enter on masternode2", "Restoring (R)"):
+            assert driver.text.count(text) == 1
+
+
+@pytest.mark.tier("ci")
 @pytest.mark.parametrize("idle_seconds", [1, 3600])
 async def test_unfinished_download_is_shown_in_the_row_of_its_backup(idle_seconds: int) -> None:
     view = fakes.make_healthy_view()

@@ -375,7 +375,7 @@ def format_default_step(cause: Cause, hints: HintStyle) -> str:
         space=hints.format_key(ReadKey.SPACE),
         certificates=hints.format_help_command("certificates"),
         again=hints.choose_wording(" (r)", ""),
-        audit=hints.format_key_hint("press a", "diagnose --audit"),
+        audit=hints.format_key_hint("press a in the diagnosis", "diagnose --audit"),
     )
 
 

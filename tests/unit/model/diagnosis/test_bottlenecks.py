@@ -552,3 +552,11 @@ def test_audit_log_is_matched_by_api_name_or_said_not_to_record_the_requests(kin
     member = make_member_profile(traffic=Traffic(MIB, 900_000, 200))
     view = add_profile(member, writes=replace(WRITE_LOOP, resource=ResourceScope(kind)))
     assert expected in "; ".join(diagnose(replace(view, audit=audit)).reasons)
+
+
+def test_step_for_client_load_says_where_its_key_works():
+    """Refusals repeat the step on pages that do not have the key."""
+    view = add_profile(make_member_profile(traffic=Traffic(MIB, 900_000, 200)), writes=WRITE_LOOP)
+    assert diagnose(view).step.endswith(": press a in the diagnosis")
+    (finding,) = list_member_findings(view)
+    assert finding.next_step.startswith("Press Enter on masternode3, then press a")

@@ -89,6 +89,15 @@ def test_plan_names_the_largest_group_when_enough_is_freed() -> None:
     assert not plan.warning
 
 
+def test_plan_gives_the_database_size_of_each_member() -> None:
+    view = make_full_view()
+    *others, third = view.endpoints
+    status = replace(third.status, value=replace(third.status.value, db_size=99 * MIB))
+    view = replace(view, endpoints=(*others, replace(third, status=status)))
+    sizes = dict(make_plan_without_history(NospaceRequest(), FakeContext(view)).summary)["Database"]
+    assert sorted(sizes.split(", ")) == ["100M on masternode1", "100M on masternode2", "99M on masternode3"]
+
+
 def test_plan_has_the_same_steps_when_measuring_fails() -> None:
     failed = make_plan_without_history(NospaceRequest(), FakeContext(make_full_view()))
     measured = make_plan_without_history(NospaceRequest(), FakeMeasuringContext(make_usage(REPORTS)))
