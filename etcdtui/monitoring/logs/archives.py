@@ -29,6 +29,7 @@ from etcdtui.text import describe_exception, format_size, sanitize
 MAX_ENTRIES = 1_000_000
 MAX_UNPACKED_BYTES = 64 * 1024**3
 MAX_KEPT_BYTES = 256 * 1024**2  # of compressed logs
+MAX_ZIP_INDEX_BYTES = 64 * 1024**2
 _MAX_LOOSE_LOG_DEPTH = 2  # as in an archive of one directory
 # zipfile raises RuntimeError for encryption and for unknown compression methods.
 _ARCHIVE_ERRORS = (
@@ -98,8 +99,17 @@ def _compress(file: IO[bytes], max_bytes: int) -> bytes:
     return output.getvalue()
 
 
+class _LimitedZipFile(io.FileIO):
+    """zipfile loads its whole list of files in one read, before they can be counted."""
+
+    def read(self, size: int | None = -1, /) -> bytes:
+        if size is not None and size > MAX_ZIP_INDEX_BYTES:
+            raise UnreadableContent(f"its list of files exceeds {format_size(MAX_ZIP_INDEX_BYTES)}")
+        return super().read(size)
+
+
 def _iter_zip_entries(path: Path) -> Iterator[_Entry]:
-    with zipfile.ZipFile(path) as archive:
+    with _LimitedZipFile(path) as file, zipfile.ZipFile(file) as archive:
         for entry in archive.infolist():
             if not entry.is_dir():
                 yield entry.filename, entry.file_size, partial(archive.open, entry.filename)

@@ -8,6 +8,7 @@ import shutil
 import subprocess
 import sys
 import tarfile
+import zipfile
 from itertools import islice
 from pathlib import Path
 from typing import Any
@@ -232,6 +233,15 @@ def test_truncated_archive_gives_its_logs_and_a_notice(form, size, tmp_path, cap
     archive.write_bytes(archive.read_bytes()[:size])
     lines = read_lines(capsys, "--from", archive, code=1)
     assert [line["kind"] for line in lines] == ["slow-request", "slow-request", "unreadable"]
+
+
+def test_zip_with_a_huge_list_of_files_is_refused(tmp_path, capsys, monkeypatch):
+    monkeypatch.setattr(archives, "MAX_ZIP_INDEX_BYTES", 1000)
+    with zipfile.ZipFile(tmp_path / "packed.zip", "w") as archive:
+        for number in range(100):
+            archive.writestr(f"{number}.yaml", "")
+    assert main(["logs", "--from", archive.filename]) == 2
+    assert "list of files exceeds" in " ".join(capsys.readouterr().err.split())
 
 
 @pytest.mark.parametrize("limit", ["MAX_ENTRIES", "MAX_UNPACKED_BYTES", "MAX_KEPT_BYTES"])
