@@ -6,11 +6,13 @@ import pytest
 
 from etcdtui.procedures.engine.procedure import uncover_gates
 from etcdtui.procedures.replace import replace_plan
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore import plan as restore_plan
 from etcdtui.procedures.states import StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.faults import inject
 from tests.sim.user import User
-from tests.support.procedures.replacements import CRASHING, OFF, planned
+from tests.support.procedures.replacements import CRASHING, GONE, OFF, list_changing_keys, planned
 from tests.support.restore.simulated import (
     back_up,
     leave_after,
@@ -47,6 +49,29 @@ def test_replacement_with_a_recent_backup_asks_only_about_losses_and_the_new_hos
     assert list_confirmations(etcdtui.user) == expected
 
 
+@pytest.mark.parametrize("is_first_step_done", [False, True])
+def test_replacement_of_a_removed_member_asks_once_before_its_first_change(simulate, is_first_step_done):
+    cluster, etcdtui = simulate()
+    etcdtui.take_backup()
+    inject(cluster, GONE, NODE_3)
+    cluster.remove_member(NODE_3)
+    etcdtui.wait(60)
+    plan = etcdtui.plan(ReplaceRequest(node=NODE_3))
+    first, second, *_ = routine = [key for key in list_changing_keys(plan) if key != "machine"]
+    if is_first_step_done:
+        cluster.set_quorum_guard(off=True)
+    etcdtui.complete(plan, User())
+    asked = [key for key in list_confirmations(etcdtui.user) if key in routine]
+    assert asked == [second if is_first_step_done else first]
+
+
+def test_restore_question_says_if_the_loss_cannot_be_counted(simulate):
+    plan = simulate(lose_quorum)[1].plan_restore(host=NODE_1)
+    uncounted = restore_plan.build(plan.id, plan.cluster, replace(plan.decision, counted=False))
+    assert "Loss" not in dict(plan.get_step("begin").gate.facts)
+    assert "cannot be counted" in dict(uncounted.get_step("begin").gate.facts)["Loss"]
+
+
 def test_serving_certificate_is_asked_about_if_this_run_did_not_admit_its_node(simulate):
     _, etcdtui = simulate(planned(OFF))
     plan = etcdtui.prepared
@@ -73,9 +98,11 @@ def test_restore_of_a_working_cluster_keeps_the_phrase_for_that_risk(simulate):
     assert list_confirmations(etcdtui.user) == ["take prod back", plan.decision.phrase]
 
 
-def test_restore_asks_again_if_more_is_lost_than_was_confirmed(simulate):
-    cluster, etcdtui = simulate(lose_quorum)
-    user = User().at("begin", StepState.DONE, lambda: raise_revision([cluster.hosts[NODE_1]], 50))
+@pytest.mark.parametrize("release", ["4.16", "4.19"])
+@pytest.mark.parametrize("host", [NODE_1, NODE_2])
+def test_restore_asks_again_if_more_is_lost_than_was_confirmed(simulate, release, host):
+    cluster, etcdtui = simulate(lose_quorum, release=release)
+    user = User().at("begin", StepState.DONE, lambda: raise_revision([cluster.hosts[host]], 50))
     etcdtui.run(etcdtui.plan_restore(host=NODE_1), user.answers("restore", UserChoice.STOP))
     first, second = (question.gate for question in user.questions[-2:])
     assert second.has_changed and second.prompt != first.prompt

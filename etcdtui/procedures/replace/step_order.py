@@ -76,10 +76,21 @@ def _cover_routine_gates(decisions: Sequence[ReplaceDecision], steps: Sequence[S
     keys = {key for decision in decisions for key in decision.select_steps(*_ROUTINE_STEP_KEYS)}
     keys |= {decision.format_step_key("add") for decision in decisions if decision.learner}
     covered = [step.key for step in steps if step.key in keys and step.gate.kind is GateKind.CONFIRM]
-    if not any(decision.has_member for decision in decisions):
-        # No name is typed, and a single Enter must not start a rollout that can interrupt the API.
-        covered = covered[1:]
-    return [cover_gate(step) if step.key in covered else step for step in steps]
+    if any(decision.has_member for decision in decisions):
+        return [cover_gate(step) if step.key in covered else step for step in steps]
+    # No name is typed, and a single Enter must not start a rollout that can interrupt the API.
+    return [_ask_only_if_first(step, covered) if step.key in covered[1:] else step for step in steps]
+
+
+def _ask_only_if_first(step: Step, keys: Sequence[str]) -> Step:
+    """Cover the step's question, unless none of these steps has run because somebody else did their work."""
+
+    def make_gate(context: StepContext) -> Gate:
+        if any(context.get_step_history(key).has_started for key in keys):
+            return Gate()
+        return step.make_gate(context) if step.make_gate else step.gate
+
+    return replace(cover_gate(step), make_gate=make_gate)
 
 
 def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[Step]:

@@ -188,7 +188,7 @@ def make_restore_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
                 after_cancel=report_state_after_cancel(decision),
             ),
             host=host,
-            gate=_make_restore_gate(decision, describe_loss(decision, decision.highest_revision)),
+            gate=make_restore_gate(decision, describe_loss(decision, decision.highest_revision)),
             make_gate=_make_current_restore_gate(decision),
             prechecks=(*list_script_checks(decision), check_backup_digests(decision)),
             already_done=check_restored_etcd_started(decision),
@@ -205,22 +205,24 @@ def make_restore_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
 @deferred
 def _make_current_restore_gate(context: StepContext, decision: RestoreDecision) -> Gate:
     lost = describe_current_loss(decision, context)
-    return keep_ages_current(lambda: _make_restore_gate(decision, lost, context.now()))
+    return keep_ages_current(lambda: make_restore_gate(decision, lost, context.now()))
 
 
-def _make_restore_gate(decision: RestoreDecision, lost: str, now: float | None = None) -> Gate:
+def make_restore_gate(decision: RestoreDecision, lost: str, now: float | None = None) -> Gate:
     """Return the gate before the script. Without ``now``, as in the plan, the backup's age is left out."""
     backup = decision.backup
     age_seconds = None if now is None else compute_backup_age(backup.taken or None, now)
     backup_age = "" if age_seconds is None else f"{format_duration(age_seconds)} old, "
     if decision.merges_questions and decision.had_quorum:  # it is still writing, so a count would be too low
         lost = describe_loss(decision, backup.revision)
+    caveat = () if decision.counted or decision.old_data else (("Loss", "cannot be counted in revisions"),)
     return Gate(
         GateKind.PHRASE,
         decision.phrase,
         f"Restore {decision.cluster_label} to {backup.when}? You will lose {lost.rstrip('.')}.",
         facts=(
             ("Backup", f"{backup.stamp}, {backup_age}verified, revision {format_number(backup.revision)}"),
+            *caveat,
             ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),
         ),
         command=shlex.join(build_restore_command(decision)),

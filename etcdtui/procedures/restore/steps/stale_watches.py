@@ -23,6 +23,7 @@ from etcdtui.text import format_number, join_with_and
 
 MIN_BUMP_REVISIONS = 200  # more than the restored etcd can write by itself before it is checked
 WATCH_STEP_KEY: Final = "past"
+ACCEPTED_LAST_REVISION: Final = "last_lost_revision"  # in ``Gate.accepts``
 
 CLIENTS_UP_TO_DATE_NOTE = "clients relist automatically, or have missed nothing"
 
@@ -108,7 +109,8 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
 
 def describe_current_loss(decision: RestoreDecision, context: StepContext) -> str:
     """Describe what is lost, including anything written between planning and stopping etcd."""
-    return describe_loss(decision, max(decision.highest_revision, context.get_fact("safe", "revision") or 0))
+    later_revisions = (context.get_fact("safe", "revision"), context.get_accepted(ACCEPTED_LAST_REVISION))
+    return describe_loss(decision, max([decision.highest_revision, *filter(None, later_revisions)]))
 
 
 def describe_loss(decision: RestoreDecision, last_revision: int) -> str:
