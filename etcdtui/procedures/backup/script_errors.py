@@ -56,7 +56,12 @@ _KNOWN_ERRORS = (
         "{script} cannot be run on {host}: “{line}”.",
     ),
     (
-        r"error finding (?:manifests|static-pod-resources) for the (?P<what>[\w-]+) pod",
+        r"error finding static-pod-resources for the (?P<what>[\w-]+) pod",
+        "The script cannot find the files of the static pod {what} on {host}. Take the backup on another "
+        "host. After a restore, wait until the operator has redeployed that pod.",
+    ),
+    (
+        r"error finding manifests for the (?P<what>[\w-]+) pod",
         "The static pod {what} is not in the manifests on {host}, so the script stopped. Take the backup "
         "on another host.",
     ),

@@ -339,6 +339,7 @@ class Step:
     gate: Gate = field(default_factory=Gate)  # as shown in the plan
     # Makes the gate when the step is reached, from the state at that moment.
     make_gate: GateFactory | None = None
+    may_need_no_input: bool = False  # the plan says “if needed” of its question or manual task
     covered_gate: Gate | None = None  # see ``cover_gate``
     # A resumed run repeats this confirmation, unless the step with this key has started.
     reconfirm_until: str = ""

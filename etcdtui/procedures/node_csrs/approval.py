@@ -125,6 +125,7 @@ class CsrApprover:
             ),
             gate=Gate(GateKind.CONFIRM, prompt="Each request is shown before it is approved."),
             make_gate=partial(self._build_gate, state),
+            may_need_no_input=True,
             already_done=partial(self._check_nothing_to_approve, until),
             changes=(StepChange("the certificate requests that you approve let nodes into the cluster"),),
         )

@@ -121,6 +121,7 @@ def _make_fresh_backup_step() -> Step:
         phase=BACKUP_PHASE,
         action=ManualTask((ManualCommand(format_cli_command("backup"), "this machine"),)),
         already_done=check_fresh_backup,
+        may_need_no_input=True,
         goal=Goal(check_fresh_backup, REMINDER_INTERVAL),
     )
 

@@ -199,8 +199,15 @@ def describe_user_input(steps: tuple[Step, ...]) -> str:
         return _describe_phrase(phrase_gate)
     confirm_steps = [step for step in steps if step.gate.kind is GateKind.CONFIRM]
     if confirm_steps:
-        return "confirm" if any(step.skip_if is None for step in confirm_steps) else "confirm if needed"
-    return "manual" if any(isinstance(step.action, ManualTask) for step in steps) else ""
+        return "confirm" if any(map(_is_input_certain, confirm_steps)) else "confirm if needed"
+    manual_steps = [step for step in steps if isinstance(step.action, ManualTask)]
+    if manual_steps:
+        return "manual" if any(map(_is_input_certain, manual_steps)) else "manual if needed"
+    return ""
+
+
+def _is_input_certain(step: Step) -> bool:
+    return step.skip_if is None and not step.may_need_no_input
 
 
 def _describe_phrase(gate: Gate) -> str:

@@ -233,6 +233,11 @@ def _make_failure_explainer(node: ControlPlaneNode) -> Callable[[int, str], str]
         advice = " Nothing has been stopped. Try again, or skip it: the data on every host is kept."
         if exit_code == TIMED_OUT_EXIT_CODE:
             return f"{prefix}it did not finish within {BACKUP_TIMEOUT // 60} min.{advice}"
+        if "error finding static-pod-resources for the etcd pod" in output:
+            return (
+                f"{prefix}the script cannot find the files of etcd's pod, which is normal while a restore "
+                "pod runs. Nothing has been stopped. If you skip this step, the data on every host is kept."
+            )
         reason = sanitize(stderr_causes.find_last_error_line(output), 200) or "the script printed nothing"
         return f"{prefix}{reason} (exit code {exit_code}).{advice}"
 

@@ -565,6 +565,7 @@ def cancel_unless_prompted(human: FakeUser) -> None:
         ("Error: write /home/core/backup/x.db.part: file too large", "The file is too large for"),
         ("sudo: a password is required", "“sudo: a password is required”"),
         ("sudo: /usr/local/bin/cluster-backup.sh: command not found", "cannot be run on masternode2"),
+        ("error finding static-pod-resources for the etcd pod. please check", "After a restore, wait"),
         ("error finding manifests for the etcd pod. please check if it is running.", "The static pod etcd"),
     ],
 )
