@@ -108,7 +108,9 @@ def _find_installed_revision(shell, pod):
     if manifest is None:
         raise ScriptFailed(f"error finding manifests for the {pod} pod. please check if it is running.")
     directory = f"{LAYOUT.resources}/{pod}-pod-{manifest.revision}"
-    if not shell.files.exists(directory):
+    # Newer scripts take the directory from the manifest, and a restore pod mounts none.
+    is_unnamed = manifest.restore and "checked" in shell.cluster.release.features
+    if is_unnamed or not shell.files.exists(directory):
         raise ScriptFailed(
             f"error finding static-pod-resources for the {pod} pod. please check if it is running."
         )
