@@ -89,6 +89,7 @@ def test_restore_without_quorum_asks_twice_before_anything_stops(simulate, relea
         plan, User().at("begin", StepState.WAITING, lambda: running.extend(cluster.running_origins))
     )
     assert list_confirmations(etcdtui.user) == [BOTH_OFF, plan.decision.phrase] and running == [NODE_1]
+    assert plan.get_step("begin").gate.action == "Stop etcd and restore"
 
 
 def test_restore_of_a_working_cluster_keeps_the_phrase_for_that_risk(simulate):

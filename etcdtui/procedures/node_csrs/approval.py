@@ -157,7 +157,9 @@ class CsrApprover:
         state.displayed = frozenset((request.name, request.uid) for request in displayed)
         # If such an approval fails, ask, so that it is not repeated endlessly.
         is_first_try = state.tried_without_question.isdisjoint(state.displayed)
-        if is_first_try and all(self._follows_admission(request, state, context) for request in displayed):
+        if is_first_try and all(
+            self._is_from_admitted_node(request, state, context) for request in displayed
+        ):
             state.tried_without_question |= state.displayed
             return Gate()
         remaining = len(waiting) - len(displayed)
@@ -171,7 +173,7 @@ class CsrApprover:
             action="Approve",
         )
 
-    def _follows_admission(
+    def _is_from_admitted_node(
         self, request: CertificateRequest, state: _ApprovalState, context: StepContext
     ) -> bool:
         """Return whether an approvable request is for the serving certificate of an admitted node."""

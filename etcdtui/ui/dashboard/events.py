@@ -66,7 +66,7 @@ def _list_finding_events(state: ScreenState, visible_keys: Collection[str]) -> l
             if is_urgent:
                 text = finding.summary
                 if finding.key in visible_keys and change is last_changes[finding.key]:
-                    text = f"Problem found on {finding.subject}" if finding.subject else "Problem found"
+                    text = f"{finding.subject or 'Cluster'}: new problem"
                 events.append(RecentEvent(change.at, SEVERITY_SYMBOLS[finding.severity], text))
         elif summary := urgent_summaries.pop(finding.key, ""):
             if change.is_solved:

@@ -73,7 +73,7 @@ def summarize_ovn_restart(decision: RestoreTargets) -> LabelledLines:
     steps = make_ovn_restart_steps(decision) if isinstance(decision, RestoreDecision) else ()
     if not any(step.covered_gate for step in steps):
         return ()
-    return (("Network", "OVN-Kubernetes, if used, restarts: about 1 min offline per node"),)
+    return (("Network", "with OVN-Kubernetes, each node is offline for about a minute"),)
 
 
 def was_ovn_restarted(decision: RestoreTargets, context: StepContext) -> bool:
