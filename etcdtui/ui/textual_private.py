@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TextIO
 
 from rich.style import Style
@@ -58,6 +58,18 @@ class QuietApp(App[None]):
         return timer
 
 
+class _AcyclicStrip(Strip):
+    """A line that is freed as soon as it is replaced.
+
+    A plain strip that needs no cut stores itself in its own cache. Every painted line would then be left to
+    the garbage collector, whose pauses delay keys.
+    """
+
+    def divide(self, cuts: Iterable[int]) -> Sequence[Strip]:
+        positions = list(cuts)
+        return [self] if positions == [self.cell_length] else super().divide(positions)
+
+
 class CachedWidget(Widget):
     """A widget that keeps its style and its lines for as long as Textual keeps what it rendered from them.
 
@@ -76,7 +88,8 @@ class CachedWidget(Widget):
 
     def render_lines(self, crop: Region) -> list[Strip]:
         if self._cached_lines is None or self._cached_lines[0] != crop:
-            self._cached_lines = crop, super().render_lines(crop)
+            lines = super().render_lines(crop)
+            self._cached_lines = crop, [_AcyclicStrip(line, line.cell_length) for line in lines]
         return self._cached_lines[1]
 
     def notify_style_update(self) -> None:

@@ -104,6 +104,16 @@ async def test_moving_the_focus_does_not_repaint_the_whole_dashboard(monkeypatch
         assert repaints == []
 
 
+async def test_painted_line_does_not_refer_to_itself() -> None:
+    async with drive_app() as driver:
+        header = driver.app.dashboard.header
+        line = header.refresh().render_lines(header.outer_size.region)[0]
+        reference_count = sys.getrefcount(line)
+        widths = [part.cell_length for part in line.divide([line.cell_length])]
+        assert widths == [header.outer_size.width]
+        assert sys.getrefcount(line) == reference_count
+
+
 async def test_cached_lines_equal_a_full_repaint_after_changes_of_view_focus_and_theme() -> None:
     def assert_caches_are_current() -> None:
         for widget in driver.app.dashboard.query(CachedWidget):

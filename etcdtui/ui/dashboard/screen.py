@@ -104,13 +104,14 @@ class DashboardScreen(BaseScreen, CachedWidget):
         )
         self.graphs.border_title = PANE_TITLES[GRAPHS]  # until it has something to draw
         self.detail = DetailPane()
-        self._footer = KeyFooter()
+        self._footer = KeyFooter(follows_bindings=False)  # Textual reports them twice for each focus change
         self._active_pane = MEMBERS  # it stays active while the filter or another window has the focus
         self._selected_pane = FINDINGS  # the stacked pane that is shown even if only one fits
         self._maximised_pane = 0  # 0 if no pane is maximised
         self._areas: dict[int, PaneArea] = {}
         self._subtitles: dict[Widget, Content] = {}
         self._footer_keys: Sequence[KeyHint] = ()
+        self._footer_focus: Widget | None = None  # it matters because the filter takes keys from the app
         self._is_verdict_drawn = False
         self._graphs_drawn_at = 0.0  # the time of their view
         self._state: ScreenState | None = None
@@ -254,8 +255,8 @@ class DashboardScreen(BaseScreen, CachedWidget):
                 upload_pending=self._upload_pending,
                 shows_run=self.app.controller.has_run_to_view,
             )
-        if footer_keys != self._footer_keys:
-            self._footer_keys = footer_keys
+        if footer_keys != self._footer_keys or self.focused is not self._footer_focus:
+            self._footer_keys, self._footer_focus = footer_keys, self.focused
             self._footer.update_keys()
         self._update_subtitles()
 
@@ -290,7 +291,9 @@ class DashboardScreen(BaseScreen, CachedWidget):
 
     def _focus_pane(self, number: int) -> None:
         self._rearrange_panes()
-        self.set_focus(self.panes[number if number in self._areas else min(self._areas)])
+        self.set_focus(
+            self.panes[number if number in self._areas else min(self._areas)], scroll_visible=False
+        )
 
     def action_filter(self) -> None:
         pane = self.panes[self._get_focused_pane_number()]

@@ -7,6 +7,7 @@ from typing import ClassVar
 
 from textual import events
 from textual.binding import Binding, BindingType
+from textual.cache import FIFOCache
 from textual.strip import Strip
 
 from etcdtui.model.logs.entries import LogEntry
@@ -17,7 +18,7 @@ from etcdtui.ui.widgets.row_list import RowList, truncate_line
 
 _SIDEWAYS_STEP_COLUMNS = 20
 _MAX_SIDEWAYS_COLUMNS = 1200
-_MAX_CACHED_STRIPS = 500
+_MAX_CACHED_STRIPS = 100  # a tall screen; more would lengthen the pauses of the garbage collector
 
 
 class LogRowList(RowList):
@@ -37,7 +38,7 @@ class LogRowList(RowList):
         self._row_layout: RowLayout | None = None
         self._shift_columns = 0
         self._requested_rows: list[tuple[LogRow, int, bool]] = []  # what ``set_rows`` last wanted to show
-        self._strips: dict[tuple[LogRow, int, bool, int, int], Strip] = {}
+        self._strips: FIFOCache[tuple[LogRow, int, bool, int, int], Strip] = FIFOCache(_MAX_CACHED_STRIPS)
 
     @property
     def current_row(self) -> LogRow | None:
@@ -108,16 +109,14 @@ class LogRowList(RowList):
         self._strips.clear()
 
     def render_line(self, y: int) -> Strip:
-        index, width = self.scroll_offset.y + y, self.scrollable_content_region.width
+        index, width = self.scroll_offset.y + y, self.line_width
         if index >= len(self.rows.rows) or self._row_layout is None:
             is_hint_line = y == 1 and not self.rows.rows
             line: Line = ((f"  {self.empty_text}", Role.MUTED),) if is_hint_line else ()
-            return to_strip(line, width, get_palette(self), self.base_style)
+            return to_strip(line, width, get_palette(self), self.rich_style)
         row = self.rows.rows[index]
         key = (row, len(row.entries), index == self.cursor, width, self._shift_columns)
         if key not in self._strips:
-            if len(self._strips) >= _MAX_CACHED_STRIPS:
-                self._strips.clear()
             self._strips[key] = self._make_strip(
                 render_row(row, self._row_layout), index == self.cursor, width
             )
@@ -125,6 +124,6 @@ class LogRowList(RowList):
 
     def _make_strip(self, line: Line, has_cursor: bool, width: int) -> Strip:
         palette, end = get_palette(self), self._shift_columns + width
-        style = self.base_style + palette.cursor if has_cursor else self.base_style
+        style = self.rich_style + palette.cursor if has_cursor else self.rich_style
         strip = to_strip(truncate_line(line, end), end, palette, style)
         return strip.crop(self._shift_columns, end) if self._shift_columns else strip

@@ -25,6 +25,7 @@ from etcdtui.ui.logs.pages import LogSummaryScreen, LogTextScreen
 from etcdtui.ui.logs.row_list import LogRowList
 from etcdtui.ui.page import BasePage
 from etcdtui.ui.rendering.styled_text import Line, Role
+from etcdtui.ui.textual_private import CachedWidget
 from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
 
@@ -32,7 +33,7 @@ SPANS_SECONDS = (DEFAULT_SPAN_SECONDS, 6 * 3600.0, 24 * 3600.0, None, 600.0)  # 
 _TALL_LINES = 36  # From this height on, the histogram, the notices and the preview get more lines.
 
 
-class LogScreen(BasePage):
+class LogScreen(BasePage, CachedWidget):
     """Reads logs while it is open. With ``cited_lines``, it opens on the lines that a diagnosis relies on."""
 
     CSS_PATH = "../styles/logs.tcss"
@@ -59,6 +60,7 @@ class LogScreen(BasePage):
         self._session: LogSession | None = None
         self._is_update_posted = False
         self._has_shown_cited_lines = False
+        self._previewed_row: LogRow | None = None
         self._row_layout = row_text.make_row_layout(self.snapshot, self.app.size.width)
         self.row_list = LogRowList()
         self.histogram = Bar(id="histogram", max_lines=6)
@@ -130,6 +132,7 @@ class LogScreen(BasePage):
             self.call_after_refresh(
                 lambda: self.row_list.move_to(self.row_list.rows.find_row(first_cited), centre=True)
             )
+        self._show_title()
         self._show_cursor_details()
 
     def on_resize(self, event: events.Resize) -> None:
@@ -140,18 +143,26 @@ class LogScreen(BasePage):
         return self.app.size.height >= _TALL_LINES
 
     @on(LogRowList.CursorMoved)
+    def _follow_cursor(self) -> None:
+        self._show_title()
+        if self.row_list.current_row is not self._previewed_row:
+            self._show_cursor_details()
+
+    def _show_title(self) -> None:
+        snapshot, layout, is_following = self.snapshot, self._row_layout, self.row_list.stays_at_end
+        self.title_bar.set_builder(
+            lambda width: header_text.render_title(snapshot, self.request, layout, is_following, width)
+        )
+
     def _show_cursor_details(self) -> None:
         snapshot, layout, row = self.snapshot, self._row_layout, self.row_list.current_row
-        is_following = self.row_list.stays_at_end
+        self._previewed_row = row
         bar_lines, preview_lines = (3, 4) if self._is_tall else (1, 3)
 
         def render_preview(width: int) -> list[Line]:
             lines = row_text.render_preview(row, layout, width, preview_lines) if row else []
             return [*lines, *[()] * preview_lines][:preview_lines]  # a fixed height keeps the list still
 
-        self.title_bar.set_builder(
-            lambda width: header_text.render_title(snapshot, self.request, layout, is_following, width)
-        )
         self.histogram.set_builder(
             lambda width: header_text.render_histogram(snapshot, row.at if row else None, width, bar_lines)
         )

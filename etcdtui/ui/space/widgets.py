@@ -57,7 +57,6 @@ class NodeRows(RowList):
         self._position: TreePosition | None = None
         self._columns: ColumnLayout | None = None
         self._lines_below: list[LinkedLine] = []
-        self._line_width = 0
         self._strips: list[Strip] = []
         self._drawn_from: tuple[object, ...] = ()  # everything that the strips depend on
 
@@ -113,15 +112,15 @@ class NodeRows(RowList):
 
     def render_lines(self, crop: Region) -> list[Strip]:
         """Reuse the last strips if nothing has changed, as when the focus moves to the filter and back."""
-        self._line_width = self.scrollable_content_region.width  # It is slow to look up for each line.
+        width = self.scrollable_content_region.width
         content = (self.rows, self._columns, self._lines_below, self.deletions, self.cursor)
-        look = (crop, self.size, self._line_width, self.scroll_offset, get_palette(self), self.rich_style)
+        look = (crop, self.size, width, self.scroll_offset, get_palette(self), self.rich_style)
         if (content, look) != self._drawn_from:
             self._strips, self._drawn_from = super().render_lines(crop), (content, look)
         return self._strips
 
     def render_line(self, y: int) -> Strip:
-        index, palette, style = self.scroll_offset.y + y, get_palette(self), self.base_style
+        index, palette, style = self.scroll_offset.y + y, get_palette(self), self.rich_style
         line: Line = ()
         if index < len(self.rows) and self._columns is not None:
             node, has_cursor = self.rows[index], index == self.cursor
@@ -130,7 +129,7 @@ class NodeRows(RowList):
             style = style + palette.cursor if has_cursor else style
         elif 0 <= index - len(self.rows) < len(self._lines_below):
             line = ((" ", Role.PLAIN), *self._lines_below[index - len(self.rows)].line)
-        return to_strip(line, self._line_width, palette, style)
+        return to_strip(line, self.line_width, palette, style)
 
 
 class LinesView(Widget):

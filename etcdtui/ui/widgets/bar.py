@@ -58,8 +58,10 @@ class Bar(CachedWidget):
         if len(lines) != len(self._lines) or not self._is_built:
             self.display = bool(lines)
             self.styles.height = max(1, len(lines))
+            self.refresh()
+        else:
+            self.refresh_rows([row for row, line in enumerate(lines) if line != self._lines[row]])
         self._lines, self._is_built = lines, True
-        self.refresh()
 
     def render_line(self, y: int) -> Strip:
         base_style, width = self.rich_style, self.size.width

@@ -97,9 +97,3 @@ class CursorView(ScrollView, CachedWidget, can_focus=True):
             if self.keys and self.focusable:
                 self.screen.set_focus(self, scroll_visible=False)  # keys must act on the row that it selects
             self.action_step(distance)
-
-    def on_focus(self) -> None:
-        self.refresh()
-
-    def on_blur(self) -> None:
-        self.refresh()

@@ -75,10 +75,16 @@ class KeyFooter(CachedWidget, can_focus=False):
 
     dropped_keys: tuple[KeyHint, ...] = ()
     _keys: tuple[KeyHint, ...] = ()
-    _has_bindings = False  # False until the first bindings are known
+
+    def __init__(self, *, follows_bindings: bool = True) -> None:
+        """Without ``follows_bindings``, the screen calls ``update_keys`` when its keys change."""
+        super().__init__()
+        self._follows_bindings = follows_bindings
+        self._has_bindings = not follows_bindings  # False until the first bindings are known
 
     def on_mount(self) -> None:
-        self.screen.bindings_updated_signal.subscribe(self, lambda _: self._handle_bindings_updated())
+        if self._follows_bindings:
+            self.screen.bindings_updated_signal.subscribe(self, lambda _: self._handle_bindings_updated())
 
     def _handle_bindings_updated(self) -> None:
         if self.app.app_focus:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import ClassVar
 
 from rich.cells import cell_len, set_cell_size
-from rich.style import Style
 from textual import events
 from textual.binding import Binding, BindingType
 from textual.geometry import Region, Size
@@ -14,12 +13,12 @@ from textual.scroll_view import ScrollView
 from textual.strip import Strip
 
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, measure_width
-from etcdtui.ui.textual_private import refresh_scrollbars
+from etcdtui.ui.textual_private import CachedWidget, refresh_scrollbars
 
 _WHEEL_ROWS = 3
 
 
-class RowList(ScrollView, can_focus=True, inherit_bindings=False):
+class RowList(ScrollView, CachedWidget, can_focus=True, inherit_bindings=False):
     """Handles the cursor, the keys and the mouse. Subclasses call ``set_row_count`` and render the lines."""
 
     ALLOW_SELECT = False
@@ -45,7 +44,7 @@ class RowList(ScrollView, can_focus=True, inherit_bindings=False):
         super().__init__()
         self.cursor = 0
         self.row_count = 0
-        self.base_style = Style()
+        self.line_width = 0
 
     def set_row_count(self, count: int) -> None:
         self.row_count = count
@@ -119,7 +118,7 @@ class RowList(ScrollView, can_focus=True, inherit_bindings=False):
             self.scroll_to_row(self.cursor - self.size.height + 1)
 
     def render_lines(self, crop: Region) -> list[Strip]:
-        self.base_style = self.rich_style  # It is slow to look up for each line.
+        self.line_width = self.scrollable_content_region.width  # It is slow to look up for each line.
         return super().render_lines(crop)
 
 
