@@ -2,28 +2,17 @@
 
 from __future__ import annotations
 
-import os
 import statistics
-import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+from tests.bench.extract import measure_command
 from tests.bench.launch import compare_memory
 from tests.bench.report import Result, describe_load
 from tests.bench.verification import CASES, ensure_snapshot
 from tests.data.record import find_etcd_binaries
 
 MAX_SLOWDOWN, MAX_MEMORY_RATIO = 1.5, 9.0
-
-
-def run_program(*args: str) -> tuple[float, float]:
-    """Seconds of processor time, and peak memory in MB."""
-    silent = [(os.POSIX_SPAWN_OPEN, 1, os.devnull, os.O_WRONLY, 0)]
-    argv = [sys.executable, "-m", "etcdtui", *args]
-    _, status, usage = os.wait4(os.posix_spawn(sys.executable, argv, os.environ, file_actions=silent), 0)
-    if status:
-        raise RuntimeError(f"etcdtui {' '.join(args)} ended with {os.waitstatus_to_exitcode(status)}")
-    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1024
 
 
 def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
@@ -33,7 +22,7 @@ def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
     for name in CASES:
         path = ensure_snapshot(directory, name, binaries)
         rounds = [
-            (*run_program("space", str(path)), run_program("verify", "--contents", str(path))[0])
+            (*measure_command("space", str(path)), measure_command("verify", "--contents", str(path)).seconds)
             for _ in range(1 if quick else 3)
         ]
         space_times, peaks, verify_times = zip(*rounds, strict=True)

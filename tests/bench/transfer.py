@@ -33,7 +33,7 @@ GOAL = f"≥ {MIN_SCP_RATIO} × scp, ≥ {MIN_SFTP_RATIO} × sftp.get"
 
 # Process that only downloads; prints seconds, peak memory in MB, and a profile.
 _FETCH_SCRIPT = """
-import cProfile, contextlib, io, pstats, resource, sys, time
+import cProfile, contextlib, io, pstats, sys, time
 from pathlib import Path
 from etcdtui.config.clusters import ConfiguredHost, SshOptions
 from etcdtui.remote.ssh.ssh_runner import SshRunner
@@ -49,7 +49,9 @@ with watch:
 spent = time.perf_counter() - start
 runner.close()
 assert fetched.size == int(size)
-print(spent, resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024)
+# getrusage would include the peak memory of the parent.
+peak = int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
+print(spent, peak)
 if profile:
     text = io.StringIO()
     pstats.Stats(watch, stream=text).sort_stats("tottime").print_stats(8)

@@ -30,13 +30,14 @@ from tests.data.record import find_etcd_binaries, find_free_ports
 CASES = {"large": (10_000, 100 << 10), "small": (500_000, 200)}  # number of keys, bytes of each value
 MAX_SLOWDOWN, MAX_MEMORY_RATIO = 1.5, 4.5
 _VERIFY_SCRIPT = """
-import resource, sys, time
+import sys, time
 from pathlib import Path
 from etcdtui.etcd.snapshot.verify import verify_snapshot
 start = time.perf_counter()
 result = verify_snapshot(Path(sys.argv[1]))
 seconds = time.perf_counter() - start
-peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
+# getrusage would include the peak memory of the parent.
+peak = int(Path("/proc/self/status").read_text().partition("VmHWM:")[2].split()[0]) / 1024
 print(seconds, peak, result.is_good, result.facts.revision, result.facts.entries)
 """
 
