@@ -76,6 +76,16 @@ def test_member_of_a_lost_machine_is_replaced_with_a_new_machine(simulate):
     assert "- machine deleted: prod-master-2\n- machine created: prod-master-3\n" in user.output
 
 
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("is_host_known", [False, True])
+def test_last_page_says_to_configure_the_new_host_only_if_it_is_unknown(simulate, is_host_known):
+    _, etcdtui = simulate(planned(OFF, left_after="hash"))
+    if not is_host_known:
+        distort_views(etcdtui, lambda view: replace(view, hosts=view.hosts[:2]))
+    finished = etcdtui.resume(etcdtui.prepared, make_user())
+    assert any("clusters.toml" in step for step in finished.next_steps) is not is_host_known
+
+
 def test_prompts_show_the_quorum_counts_and_the_new_machine(simulate):
     _, user, _ = simulate(replace_lost_machine)[1].prepared
     gates = {question.step: question.gate for question in user.questions}

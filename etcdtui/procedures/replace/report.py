@@ -48,6 +48,12 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
             f"{join_with_and(new_labels) or 'no member yet'}. {_describe_cluster_health(context)}",
             build_open_item_facts(
                 context.view(),
+                *(
+                    f"If clusters.toml lists the hosts, replace the old one with {member.label}. "
+                    "A restore needs it."
+                    for member in new_members
+                    if context.view().find_member_host(member) is None
+                ),
                 f"Older backups have the old member list. Take a new one: {format_key(WriteKey.BACKUP)}",
             ),
         )

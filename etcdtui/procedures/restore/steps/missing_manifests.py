@@ -55,6 +55,7 @@ def make_start_pods_step(decision: RestoreTargets) -> Step:
             decision, read_restore_host_state(decision, recovery, context)
         ),
         prechecks=(make_host_identity_check(recovery),),
+        may_need_no_input=True,
         already_done=check_manifests_present(decision),
         goal=Goal(
             check_manifests_present(decision),
