@@ -144,3 +144,10 @@ def format_shell_command(argv: Sequence[str]) -> str:
             case _:
                 parts.append(shlex.quote(remaining.pop(0)))
     return " ".join(parts)
+
+
+def find_common_prefix(texts: Sequence[str]) -> str:
+    """Return the longest start that all texts share. Python 3.15 deprecates ``os.path.commonprefix``."""
+    first, last = min(texts, default=""), max(texts, default="")
+    length = next((index for index, letter in enumerate(first) if letter != last[index]), len(first))
+    return first[:length]

@@ -9,6 +9,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui import text
+from etcdtui.text import find_common_prefix
 from tests.support.recorded_output import HOSTILE_STRINGS
 
 
@@ -120,3 +121,17 @@ def test_formatted_size_has_at_most_nine_characters(count):
 def test_exception_is_described_in_a_short_phrase(error, expected):
     assert " ".join(text.describe_exception(error, "it hung up").split()) == expected
     assert text.describe_exception(EOFError()) == "EOFError", "the description is never empty"
+
+
+@pytest.mark.parametrize(
+    ("texts", "prefix"),
+    [
+        ([], ""),
+        (["web"], "web"),
+        (["web-1", "web"], "web"),
+        (["web-2", "wet", "web-1"], "we"),
+        (["a", "b"], ""),
+    ],
+)
+def test_common_prefix_is_the_longest_start_of_all_texts(texts, prefix):
+    assert find_common_prefix(texts) == prefix

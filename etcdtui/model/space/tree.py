@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import os.path
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -12,6 +11,7 @@ from typing import Final
 from etcdtui.model.cluster.database_usage import KeyGroup
 from etcdtui.model.space.inventory import GroupKeys, KeyInventory, KeyUsage
 from etcdtui.model.space.nodes import NodeList, NodeType, SpaceNode, make_node_list, make_parent
+from etcdtui.text import find_common_prefix
 
 NO_NAMESPACE_LABEL: Final = "(no namespace)"
 REMAINDER_LABEL: Final = "(objects that are not listed)"
@@ -168,7 +168,7 @@ def _fold_families(objects: Sequence[SpaceNode]) -> NodeList:
     folded: list[SpaceNode] = []
     for stem_text, members in by_stem.items():
         if stem_text and len(members) >= MIN_FAMILY_OBJECTS:
-            common_start = os.path.commonprefix([node.name for node in members])  # noqa: RUF071 (not paths)
+            common_start = find_common_prefix([node.name for node in members])
             name = _LAST_WORD_PATTERN.sub("*", common_start, count=1)
             folded.append(make_parent(NodeType.FAMILY, name, make_node_list(members), members[0].group))
         else:

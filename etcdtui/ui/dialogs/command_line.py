@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from os.path import commonprefix
 from typing import ClassVar
 
 from textual import on
@@ -13,6 +12,7 @@ from textual.containers import Horizontal, Vertical
 from textual.suggester import SuggestFromList
 from textual.widgets import Input, Label
 
+from etcdtui.text import find_common_prefix
 from etcdtui.ui.commands import (
     COMMANDS,
     EXAMPLE_NODE,
@@ -65,7 +65,7 @@ class CommandLineScreen(DialogScreen[tuple[AppCommand, str] | None]):
             return
         if space and command.example_argument == EXAMPLE_NODE:
             matches = [node for node in self._node_names if node.startswith(argument.strip())]
-            argument = commonprefix(matches) or argument  # noqa: RUF071 - these are not paths
+            argument = find_common_prefix(matches) or argument
         self.field.value = f"{command.name} {argument}" if command.example_argument else command.name
         self.field.cursor_position = len(self.field.value)
 
