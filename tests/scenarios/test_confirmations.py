@@ -4,10 +4,12 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.errors import Unreachable
 from etcdtui.procedures.engine.procedure import uncover_gates
 from etcdtui.procedures.replace import replace_plan
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore import plan as restore_plan
+from etcdtui.procedures.restore import questions
 from etcdtui.procedures.states import StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
@@ -57,7 +59,7 @@ def test_replacement_of_a_removed_member_asks_once_before_its_first_change(simul
     cluster.remove_member(NODE_3)
     etcdtui.wait(60)
     plan = etcdtui.plan(ReplaceRequest(node=NODE_3))
-    first, second, *_ = routine = [key for key in list_changing_keys(plan) if key != "machine"]
+    first, second, *_ = routine = [key for key in list_changing_keys(plan) if key != "machine old"]
     if is_first_step_done:
         cluster.set_quorum_guard(off=True)
     etcdtui.complete(plan, User())
@@ -108,6 +110,24 @@ def test_restore_asks_again_if_more_is_lost_than_was_confirmed(simulate, release
     first, second = (question.gate for question in user.questions[-2:])
     assert second.has_changed and second.prompt != first.prompt
     assert not cluster.list_changes("cluster-restore.sh")
+
+
+def test_restore_that_loses_a_host_while_counting_the_loss_fails_and_asks_after_a_retry(
+    simulate, monkeypatch
+):
+    cluster, etcdtui = simulate(lose_quorum, release="4.16")
+    read_database = questions.read_database
+
+    def lose_connection_once(*args):
+        monkeypatch.setattr(questions, "read_database", read_database)
+        raise Unreachable("The connection was lost.")
+
+    monkeypatch.setattr(questions, "read_database", lose_connection_once)
+    user = User().at("begin", StepState.DONE, lambda: raise_revision([cluster.hosts[NODE_2]], 50))
+    etcdtui.run(etcdtui.plan_restore(host=NODE_1), user.answers("restore", UserChoice.RETRY, UserChoice.STOP))
+    failure, question = user.questions[-2:]
+    assert "The connection was lost." in failure.message and UserChoice.SKIP not in failure.choices
+    assert question.gate.refresh().has_changed and not cluster.list_changes("cluster-restore.sh")
 
 
 def test_restore_of_an_earlier_version_keeps_all_its_questions(simulate):

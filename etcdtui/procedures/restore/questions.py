@@ -3,12 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from contextlib import suppress
 from dataclasses import replace
 
-from etcdtui.errors import Unreachable
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import Gate, Step, StepContext, cover_gate
+from etcdtui.procedures.engine.procedure import Gate, Step, StepContext, cover_gate, keep_ages_current
 from etcdtui.procedures.restore.databases import get_database_path, read_database
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
@@ -62,13 +60,17 @@ def _ask_if_loss_grew(context: StepContext, decision: RestoreDecision) -> Gate:
     revision = max([context.get_fact("safe", "revision") or 0, *_iter_other_revisions(context, decision)])
     if revision <= decision.highest_revision:
         return Gate()
-    gate = make_restore_gate(decision, describe_loss(decision, revision), context.now())
-    return replace(gate, has_changed=True, accepts={ACCEPTED_LAST_REVISION: revision})
+
+    def build_gate() -> Gate:
+        gate = make_restore_gate(decision, describe_loss(decision, revision), context.now())
+        return replace(gate, has_changed=True, accepts={ACCEPTED_LAST_REVISION: revision})
+
+    return keep_ages_current(build_gate)
 
 
 def _iter_other_revisions(context: StepContext, decision: RestoreDecision) -> Iterator[int]:
+    """Raises Unreachable, because a host that cannot be read may have the newest data."""
     for node in decision.reachable_others:
         for directory in (decision.get_moved_data_path(node), node.member_directory):
-            with suppress(Unreachable):  # The conditions decide whether to go on without this host.
-                if database := read_database(context, node, get_database_path(directory)):
-                    yield database.position.revision
+            if database := read_database(context, node, get_database_path(directory)):
+                yield database.position.revision
