@@ -8,6 +8,8 @@ from etcdtui.etcd import stderr_causes
 from etcdtui.procedures.engine.procedure import FailureExplainer
 from etcdtui.text import sanitize
 
+_MISSING_POD_FILES = r"error finding static-pod-resources for the (?P<what>[\w-]+) pod"
+
 _KNOWN_ERRORS = (
     (
         r"sudo: .*password is required|sudo: .*not allowed|is not in the sudoers",
@@ -56,7 +58,7 @@ _KNOWN_ERRORS = (
         "{script} cannot be run on {host}: “{line}”.",
     ),
     (
-        r"error finding static-pod-resources for the (?P<what>[\w-]+) pod",
+        _MISSING_POD_FILES,
         "The script cannot find the files of the static pod {what} on {host}. Take the backup on another "
         "host. After a restore, wait until the operator has redeployed that pod.",
     ),
@@ -66,6 +68,10 @@ _KNOWN_ERRORS = (
         "on another host.",
     ),
 )
+
+
+def reports_missing_etcd_pod_files(output: str) -> bool:
+    return "etcd" in re.findall(_MISSING_POD_FILES, output)
 
 
 def make_error_explainer(host: str, directory: str, script: str) -> FailureExplainer:

@@ -14,7 +14,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.surviving_data import find_newest_survivor
 from etcdtui.openshift.restore_scripts import HostReport
-from etcdtui.procedures.backup import verify_on_host
+from etcdtui.procedures.backup import script_errors, verify_on_host
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory
@@ -233,7 +233,7 @@ def _make_failure_explainer(node: ControlPlaneNode) -> Callable[[int, str], str]
         advice = " Nothing has been stopped. Try again, or skip it: the data on every host is kept."
         if exit_code == TIMED_OUT_EXIT_CODE:
             return f"{prefix}it did not finish within {BACKUP_TIMEOUT // 60} min.{advice}"
-        if "error finding static-pod-resources for the etcd pod" in output:
+        if script_errors.reports_missing_etcd_pod_files(output):
             return (
                 f"{prefix}the script cannot find the files of etcd's pod, which is normal while a restore "
                 "pod runs. Nothing has been stopped. If you skip this step, the data on every host is kept."
