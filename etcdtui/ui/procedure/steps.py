@@ -198,12 +198,14 @@ def describe_user_input(steps: tuple[Step, ...]) -> str:
     if phrase_gate is not None:
         return _describe_phrase(phrase_gate)
     confirm_steps = [step for step in steps if step.gate.kind is GateKind.CONFIRM]
-    if confirm_steps:
-        return "confirm" if any(map(_is_input_certain, confirm_steps)) else "confirm if needed"
     manual_steps = [step for step in steps if isinstance(step.action, ManualTask)]
-    if manual_steps:
-        return "manual" if any(map(_is_input_certain, manual_steps)) else "manual if needed"
-    return ""
+    if any(map(_is_input_certain, confirm_steps)):
+        return "confirm"
+    if any(map(_is_input_certain, manual_steps)):
+        return "manual"
+    if confirm_steps:
+        return "confirm if needed"
+    return "manual if needed" if manual_steps else ""
 
 
 def _is_input_certain(step: Step) -> bool:
