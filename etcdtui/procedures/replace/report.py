@@ -49,8 +49,8 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
             build_open_item_facts(
                 context.view(),
                 *(
-                    f"If clusters.toml lists the hosts, replace the old one with {member.label}. "
-                    "A restore needs it."
+                    f"If clusters.toml lists the hosts, add {member.label} and remove the host that it "
+                    "replaced. A restore needs that."
                     for member in new_members
                     if context.view().find_member_host(member) is None
                 ),

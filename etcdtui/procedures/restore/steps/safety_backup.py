@@ -236,7 +236,7 @@ def _make_failure_explainer(node: ControlPlaneNode) -> Callable[[int, str], str]
         if script_errors.reports_missing_etcd_pod_files(output):
             return (
                 f"{prefix}the script cannot find the files of etcd's pod, which is normal while a restore "
-                "pod runs. Nothing has been stopped. If you skip this step, the data on every host is kept."
+                "pod runs. Nothing has been stopped. In that case, skip this step: every host's data is kept."
             )
         reason = sanitize(stderr_causes.find_last_error_line(output), 200) or "the script printed nothing"
         return f"{prefix}{reason} (exit code {exit_code}).{advice}"
