@@ -30,6 +30,10 @@ from tests.support.waiting import WAIT_TIMEOUT, poll_until
 pytestmark = pytest.mark.live
 
 OLD_ETCD = Path("/usr/bin") if Path("/usr/bin/etcdctl").exists() else None
+CHECK_HEALTH = (
+    "sudo -n crictl exec $(sudo -n crictl ps --label io.kubernetes.container.name=etcdctl -q) "
+    "etcdctl endpoint health"
+)
 
 
 class Host:
@@ -132,6 +136,11 @@ def get_availability_message(lab: Lab) -> str:
     return str(conditions["EtcdMembersAvailable"]["message"]) if conditions else ""
 
 
+def wait_until_reported_unhealthy(lab: Lab, name: str) -> None:
+    """Without this, a report from before the member stopped could be taken for its recovery."""
+    poll_until(lambda: f"{name} is unhealthy" in get_availability_message(lab))
+
+
 def test_openssh_session_starts_in_the_home_directory_of_the_host(lab: Lab) -> None:
     host = Host(lab)
     result = host.run_with_openssh("pwd; hostname; command -v etcdctl; exit 7")
@@ -230,6 +239,7 @@ def test_backup_script_fails_on_unmet_preconditions_and_leaves_no_files(labs: La
     status, _, _ = host.run(f"{script} --force {target}")
     manifest.with_suffix(".away").rename(manifest)
     assert status == 1 and list(target.iterdir()) == []
+    wait_until_reported_unhealthy(lab, "masternode2")
     lab.run_action("start", "masternode2")
     poll_until(lambda: get_availability_message(lab) == "3 members are available")
 
@@ -255,11 +265,14 @@ def test_api_serves_the_nodes_pods_and_configuration_of_the_lab(lab: Lab) -> Non
     poll_until(lambda: get_availability_message(lab) == "3 members are available")
 
 
+@pytest.mark.slowness
 def test_slow_member_is_still_reported_as_available(labs: Labs) -> None:
     lab = labs["auto"]
+    poll_until(lambda: get_availability_message(lab) == "3 members are available")
     lab.run_action("slow", "masternode3")
-    time.sleep(1.5)
-    assert get_availability_message(lab) == "3 members are available"
+    for _ in range(5):  # Each check has to wait for the slow member.
+        assert Host(lab).run(CHECK_HEALTH)[0] == 0
+        assert get_availability_message(lab) == "3 members are available"
     lab.run_action("fast", "masternode3")
 
 
@@ -281,6 +294,7 @@ def test_kubelet_runs_etcd_only_while_its_manifest_exists_and_restarts_it_after_
     manifest = Path(host.root) / "etc/kubernetes/manifests/etcd-pod.yaml"
     manifest.rename(Path(host.root) / "tmp/etcd-pod.yaml")
     poll_until(lambda: host.run("sudo crictl ps --name '^etcd$' -q")[1] == "")
+    wait_until_reported_unhealthy(lab, "masternode3")
     (Path(host.root) / "tmp/etcd-pod.yaml").rename(manifest)
     poll_until(lambda: get_availability_message(lab) == "3 members are available")
     before = json.loads(lab.run_action("status"))["nodes"]["masternode3"]["pid"]
