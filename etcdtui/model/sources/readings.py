@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
-from typing import Generic, TypeVar
+from typing import Generic, TypeVar, cast
 
 from etcdtui.model.sources.problems import Problem
+from etcdtui.model.sources.unknown import Unknown, UnknownReason
 
 T = TypeVar("T")
 
@@ -48,3 +49,17 @@ class Reading(Generic[T]):
         if self.problem is not None or age is None or age > max_age:
             return None
         return self.value
+
+    def find_gap(self, subject: str, now: float, max_age: float) -> Unknown | None:
+        """Return why there is no value that is at most ``max_age`` seconds old, or None if there is one."""
+        if self.problem is not None:
+            return Unknown.from_problem(subject, self.problem)
+        age = self.age(now)
+        if age is None:
+            return Unknown(subject, UnknownReason.PENDING)
+        return Unknown(subject, UnknownReason.OUTDATED) if age > max_age else None
+
+    def observe(self, subject: str, now: float, max_age: float) -> T | Unknown:
+        """Return the value if it is current, and otherwise why ``subject`` is unknown."""
+        gap = self.find_gap(subject, now, max_age)
+        return cast(T, self.value) if gap is None else gap

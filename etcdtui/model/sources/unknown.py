@@ -1,0 +1,94 @@
+"""A fact that was not seen, and why.
+
+A fact that a decision rests on is seen (its value), seen to be absent (None, an empty tuple or False), or
+``Unknown``. Only the source's own answer makes something absent.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import TypeVar
+
+from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault, Problem
+from etcdtui.text import join_with_and, sanitize
+
+T = TypeVar("T")
+D = TypeVar("D")
+
+
+class UnknownReason(StrEnum):
+    """Why a fact was not seen. The values appear in JSON output."""
+
+    PENDING = "not-answered-yet"
+    OUTDATED = "outdated"
+    FAILED = "failed"
+    FORBIDDEN = "forbidden"
+    NOT_CONFIGURED = "not-configured"
+
+
+_PHRASE_BY_REASON = {
+    UnknownReason.PENDING: "no answer yet",
+    UnknownReason.OUTDATED: "no recent answer",
+    UnknownReason.FAILED: "the request failed",
+    UnknownReason.FORBIDDEN: "not permitted with this login",
+    UnknownReason.NOT_CONFIGURED: "not configured",
+}
+
+
+@dataclass(frozen=True, slots=True)
+class Unknown:
+    """``subject`` names what was not seen, such as "the nodes". ``problem`` is the error of its source.
+
+    Test for it with ``isinstance``. It has no truth value, so that no rule can take it for a yes or a no.
+    """
+
+    subject: str
+    reason: UnknownReason
+    problem: Problem | None = None
+
+    def __bool__(self) -> bool:
+        raise TypeError(f"An unknown fact was used as true or false: {self.subject}")
+
+    @classmethod
+    def from_problem(cls, subject: str, problem: Problem) -> Unknown:
+        if problem.fault is Fault.NOT_QUERIED:
+            return cls(subject, UnknownReason.PENDING, problem)
+        is_forbidden = problem.fault in ACCESS_FAULTS
+        return cls(subject, UnknownReason.FORBIDDEN if is_forbidden else UnknownReason.FAILED, problem)
+
+    @property
+    def is_late(self) -> bool:
+        """Whether the source has not failed, so that waiting may be all that is needed."""
+        return self.reason in (UnknownReason.PENDING, UnknownReason.OUTDATED)
+
+    @property
+    def explanation(self) -> str:
+        """Why it was not seen, as a phrase without a full stop."""
+        if self.problem is not None and self.reason is UnknownReason.FAILED:
+            return sanitize(self.problem.message, 200).rstrip(".")
+        return _PHRASE_BY_REASON[self.reason]
+
+
+def get_seen(fact: T | Unknown, default: D) -> T | D:
+    """Return the fact, or ``default`` if it is unknown.
+
+    This is for code that reports or shows what it sees, and concludes nothing from what it does not.
+    """
+    return default if isinstance(fact, Unknown) else fact
+
+
+def list_unknown(*facts: object) -> tuple[Unknown, ...]:
+    return tuple(fact for fact in facts if isinstance(fact, Unknown))
+
+
+def describe_unknown(unknowns: Iterable[Unknown]) -> str:
+    """Return a phrase such as "the nodes and the etcd pods (no answer yet)"."""
+    subjects_by_explanation: dict[str, dict[str, None]] = {}
+    for unknown in unknowns:
+        subjects_by_explanation.setdefault(unknown.explanation, {})[unknown.subject] = None
+    return "; ".join(
+        f"{join_with_and(list(subjects))} ({explanation})"
+        for explanation, subjects in subjects_by_explanation.items()
+    )
