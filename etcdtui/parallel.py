@@ -87,6 +87,11 @@ class BackgroundCall(Generic[T]):
             self._finished.wait(max(0.0, self._deadline - self._runtime.monotonic()))
         return self._outcome
 
+    def wait_at_most(self, seconds: float) -> Outcome[T]:
+        """Return the outcome after at most this long, whatever the call's own deadline."""
+        self._finished.wait(max(0.0, seconds))
+        return self._outcome
+
 
 def call_for_each(
     activity: str,

@@ -10,10 +10,11 @@ from typing import TYPE_CHECKING
 from etcdtui.cli.cluster import load_cluster_config, make_cluster, print_probe_error
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import (
-    SOURCES_TIMEOUT,
     find_node,
     list_members,
-    wait_for_sources,
+)
+from etcdtui.model.sources.wait_limits import (
+    SOURCES_TIMEOUT,
 )
 
 if TYPE_CHECKING:
@@ -45,6 +46,7 @@ def _run_diagnose_command(options: argparse.Namespace) -> int:
     """Diagnose the selected members, print the diagnoses with problems first, and return the exit code."""
     from etcdtui.cli.diagnose_output import is_conclusive, list_diagnoses, print_first_result, print_result
     from etcdtui.monitoring.evidence_collection import EvidenceCollection
+    from etcdtui.monitoring.first_view import wait_for_sources
 
     cluster = make_cluster(load_cluster_config(options))
     cluster.start()

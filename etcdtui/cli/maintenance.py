@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Any
 from etcdtui.cli.cluster import load_cluster_config, print_probe_error
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import (
-    DIAGNOSIS_TIMEOUT,
     EXIT_OK,
     EXIT_PARTIAL,
     LIST_LOCATIONS_TIMEOUT,
@@ -17,6 +16,9 @@ from etcdtui.cli.session import (
     open_cluster,
 )
 from etcdtui.errors import NotAllowed
+from etcdtui.model.sources.wait_limits import (
+    DIAGNOSIS_TIMEOUT,
+)
 from etcdtui.terminal_output import ColouredText, Tone, wrap_for_terminal
 from etcdtui.text import sanitize
 

@@ -28,11 +28,6 @@ if TYPE_CHECKING:
 
 EXIT_OK, EXIT_PARTIAL, EXIT_FAILED = 0, 1, 2
 """Exit codes for complete success, partial success and failure."""
-SOURCES_TIMEOUT = 10.0  # seconds for all sources to respond
-ETCD_CONNECT_TIMEOUT = 30.0  # seconds for etcd to respond while a transport is still being tried
-SSH_GRACE_SECONDS = 3.0  # extra wait for SSH if the API was faster, as behind a jump host
-STORES_GRACE_SECONDS = 1.0  # extra wait for stores if the result does not depend on them
-DIAGNOSIS_TIMEOUT = 10.0  # seconds to diagnose members if the result does not depend on it
 LIST_LOCATIONS_TIMEOUT = 60.0  # seconds for all stores to be listed
 # These kinds of procedure take a backup first, unless there is a recent one.
 _KINDS_WITH_OPTIONAL_BACKUP = frozenset({"nospace"})
@@ -43,42 +38,18 @@ _CONNECTION_REFUSALS = frozenset({Refusal.STALE_DATA, Refusal.NO_ACCESS, Refusal
 def open_cluster(config: ClusterConfig) -> Iterator[tuple[Cluster, Operations]]:
     """Open the cluster and wait for its sources."""
     from etcdtui.config.user import get_state_directory
-    from etcdtui.monitoring.readiness import (
-        CONFIRMATION_SECONDS,
-        INVARIANTS_WAIT_TIMEOUT,
-        are_invariants_checked,
-        is_verdict_confirmed,
-    )
+    from etcdtui.monitoring.first_view import wait_before_deciding
     from etcdtui.procedures.service import Operations
 
     cluster = make_cluster(config)
     operations = Operations(cluster, get_state_directory())
     cluster.start()
     try:
-        wait_for_sources(cluster, SOURCES_TIMEOUT, ETCD_CONNECT_TIMEOUT)
-        cluster.wait(are_invariants_checked, INVARIANTS_WAIT_TIMEOUT)
-        cluster.wait(is_verdict_confirmed, CONFIRMATION_SECONDS)
+        wait_before_deciding(cluster)
         yield cluster, operations
     finally:
         operations.close()
         cluster.close()
-
-
-def wait_for_sources(cluster: Cluster, timeout: float, etcd_timeout: float) -> None:
-    """Wait ``timeout`` seconds for all sources, and up to ``etcd_timeout`` for etcd.
-
-    Also wait for SSH where it works, so that the view does not depend on which transport happened to be
-    faster.
-    """
-    from etcdtui.monitoring.readiness import are_hosts_inspected, has_tried_ssh, has_verdict, is_view_complete
-
-    view = cluster.wait(is_view_complete, timeout)
-    if not has_verdict(view):
-        cluster.wait(has_verdict, etcd_timeout - timeout)
-        view = cluster.wait(is_view_complete, min(timeout, etcd_timeout - timeout))
-    if is_view_complete(view):  # otherwise the timeout has already been used up
-        cluster.wait(has_tried_ssh, min(SSH_GRACE_SECONDS, timeout))
-        cluster.wait(are_hosts_inspected, timeout)
 
 
 def list_members(view: ClusterView) -> tuple[Member, ...]:

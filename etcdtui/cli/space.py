@@ -13,9 +13,12 @@ from typing import Any
 from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_path
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
-from etcdtui.cli.session import STORES_GRACE_SECONDS, open_cluster
+from etcdtui.cli.session import open_cluster
 from etcdtui.model.advice.space_report import DELETION_HEADING, SpaceReport
 from etcdtui.model.cluster.database_usage import SpaceUsage
+from etcdtui.model.sources.wait_limits import (
+    STORES_GRACE_SECONDS,
+)
 from etcdtui.monitoring.readiness import are_locations_listed
 from etcdtui.procedures.backup.local_backups import ReadProgress
 from etcdtui.procedures.space import (

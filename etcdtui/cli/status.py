@@ -6,21 +6,16 @@ import argparse
 import json
 import sys
 import time
-from dataclasses import replace
 from functools import partial
 
 from etcdtui.cli.cluster import load_cluster_config, make_cluster, print_probe_error
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, suggest_log_file
-from etcdtui.cli.session import (
-    DIAGNOSIS_TIMEOUT,
+from etcdtui.model.sources.wait_limits import (
     ETCD_CONNECT_TIMEOUT,
-    STORES_GRACE_SECONDS,
-    wait_for_sources,
+    SOURCES_TIMEOUT,
 )
 from etcdtui.terminal_output import wrap_for_terminal
 from etcdtui.text import sanitize
-
-DEFAULT_TIMEOUT = 6.0  # seconds to wait for sources
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -37,7 +32,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         "--timeout",
         type=_parse_timeout,
         metavar="SECONDS",
-        help=f"how long to wait for responses (default: {DEFAULT_TIMEOUT:g}, "
+        help=f"how long to wait for responses (default: {SOURCES_TIMEOUT:g}, "
         f"and up to {ETCD_CONNECT_TIMEOUT:g} for etcd)",
     )
     command.add_argument(
@@ -70,67 +65,22 @@ def _run_status_command(options: argparse.Namespace) -> int:
     """Wait for a confirmed verdict, diagnose the members, print the status, and return the health level."""
     from etcdtui.cli.status_text import choose_exit_code, format_status, status_to_json
     from etcdtui.model.assessment.assessment import assess_cluster
-    from etcdtui.model.cluster.health import HealthLevel
-    from etcdtui.model.cluster.measurements.slowness import has_any_slow_read, needs_profiling
-    from etcdtui.monitoring.diagnoses import diagnose_members
+    from etcdtui.monitoring.first_view import collect_status_view
     from etcdtui.monitoring.logged_delays import has_any_member_logged_delays
-    from etcdtui.monitoring.readiness import (
-        CONFIRMATION_SECONDS,
-        INVARIANTS_WAIT_TIMEOUT,
-        METRICS_WAIT_TIMEOUT,
-        are_invariants_checked,
-        are_locations_listed,
-        has_enough_metrics,
-        is_verdict_confirmed,
-    )
-    from etcdtui.parallel import BackgroundCall, Value
 
     config = load_cluster_config(options)
-    timeout = options.timeout or DEFAULT_TIMEOUT
-    etcd_timeout = options.timeout or ETCD_CONNECT_TIMEOUT
+    limit = options.timeout
     if not (config.hosts or config.kubeconfig is not None or _has_saved_hosts(config.inventory_name)):
         name = sanitize(config.name)
         hint = f"Add one of them under [clusters.{name}] in clusters.toml."
         print(f"{name} has neither hosts nor a kubeconfig. {hint}", file=sys.stderr)
-        timeout = etcd_timeout = 0.0  # nothing can respond, but a verdict is still needed
+        limit = 0.0  # nothing can respond, but a verdict is still needed
     cluster = make_cluster(config)
     cluster.extends_waits = not options.timeout
     cluster.start()
     try:
-        wait_for_sources(cluster, timeout, etcd_timeout)
-        # A fault that comes and goes may be absent during these few seconds, but the logs remember it.
-        log_check = None
-        if not options.timeout:
-            log_check = BackgroundCall(
-                "reading the logs", partial(has_any_member_logged_delays, cluster, time.time)
-            )
-        stores_timeout = min(STORES_GRACE_SECONDS, options.timeout or STORES_GRACE_SECONDS)
-        cluster.wait(are_locations_listed, stores_timeout)
-        cluster.wait(has_enough_metrics, min(METRICS_WAIT_TIMEOUT, timeout))
-        cluster.wait(are_invariants_checked, min(INVARIANTS_WAIT_TIMEOUT, etcd_timeout))
-        wait_for_verdict = partial(
-            cluster.wait,
-            lambda latest_view: (
-                is_verdict_confirmed(latest_view)
-                and not assess_cluster(latest_view).health.needs_second_opinion
-            ),
-            CONFIRMATION_SECONDS,
-        )
-        view = wait_for_verdict()
-        # For an unhealthy cluster, the probes take the profile.
-        if (
-            log_check is not None
-            and assess_cluster(view).health.level is HealthLevel.HEALTHY
-            and (needs_profiling(view) or has_any_slow_read(view) or log_check.wait() == Value(True))
-        ):
-            cluster.collect_profile()
-            # The reads that were made meanwhile show whether the slowness lasts.
-            view = wait_for_verdict()
-        latest_view = diagnose_members(
-            cluster, options.timeout or DIAGNOSIS_TIMEOUT, on_error=print_probe_error
-        )
-        # Take only the diagnoses from the newer view, so that the verdict stays the confirmed one.
-        view = replace(view, probes=latest_view.probes, profile=latest_view.profile)
+        check_logs = None if options.timeout else partial(has_any_member_logged_delays, cluster, time.time)
+        view = collect_status_view(cluster, limit, check_logs, print_probe_error)
     finally:
         cluster.close()
     assessment = assess_cluster(view)

@@ -54,7 +54,7 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
     """
     view, health, findings = assessment.view, assessment.health, assessment.findings
     leader = health.leader
-    api = view.api.value
+    api = view.last_api_facts
     last_verified = find_latest_verified_backup(view)
     return {
         "schema": SCHEMA_VERSION,

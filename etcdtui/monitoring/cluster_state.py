@@ -20,7 +20,7 @@ from etcdtui.model.cluster.invariants.observations import NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
-from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.view import DEFAULT_MAX_BACKUP_AGE_SECONDS, ClusterView, EndpointView, HostView
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList
@@ -81,6 +81,10 @@ def _summarize_host(host: HostView) -> tuple[object, ...]:
     )
 
 
+def _list_faults(facts: PlatformFacts) -> list[Fault | None]:
+    return [reading.problem.fault if reading.problem else None for reading in facts.readings.values()]
+
+
 def _is_responding_promptly(endpoint: EndpointView) -> bool:
     has_problem = endpoint.status.problem or endpoint.reads.problem
     return not has_problem and (endpoint.linearizable.last or 0.0) <= SLOW_READ_SECONDS
@@ -101,7 +105,7 @@ class ClusterState:
         self._has_live_member_list = False
         self._endpoints: dict[str, EndpointView] = {}
         self._hosts: dict[str, HostView] = {}
-        self._api: Reading[ApiFacts] = Reading()
+        self._api: Reading[PlatformFacts] = Reading()
         self._stored_openshift = ClusterVersion()
         self._locations: dict[Location, LocationView] = {}
         self._probes: Mapping[int, MemberProbeResult] = {}
@@ -314,10 +318,12 @@ class ClusterState:
                 self._has_live_member_list = False
             return is_expired
 
-    def set_api_facts(self, facts: ApiFacts) -> None:
+    def set_api_facts(self, facts: PlatformFacts) -> None:
         log.info("the API is responding", extra={"about": "api"})
         with self._lock:
-            is_significant = self._api.problem is not None or facts != self._api.value
+            last = self._api.value
+            is_unchanged = facts == last and last is not None and _list_faults(facts) == _list_faults(last)
+            is_significant = self._api.problem is not None or not is_unchanged
             self._api = self._api.with_value(facts, self.clock())
         self._notify(is_significant)
 

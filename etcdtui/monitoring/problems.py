@@ -34,4 +34,5 @@ def make_problem(error: errors.EtcdTuiError) -> Problem:
         error.hint,
         caused_by_query_host=isinstance(error, errors.ClientCertificateInvalid),
         host_key=error.fingerprint if isinstance(error, errors.HostKeyUnknown) else "",
+        permission=error.permission if isinstance(error, errors.Forbidden) else "",
     )

@@ -28,7 +28,7 @@ def is_view_complete(view: ClusterView) -> bool:
         return False
     if view.api_configured and not _has_result(view.api):
         return False
-    if not view.hosts and view.api.value is not None and view.api.value.nodes:
+    if not view.hosts and view.last_api_facts is not None and view.last_api_facts.nodes:
         return False  # its hosts are about to be added
     if not all(_has_result(host.link) for host in view.hosts):
         return False

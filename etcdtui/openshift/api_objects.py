@@ -4,22 +4,15 @@ missing and invalid values are skipped."""
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import replace
-from typing import Any, TypeVar
+from typing import Any
 
 from etcdtui.errors import (
-    AuthFailed,
-    EtcdTuiError,
-    Forbidden,
-    NotFound,
-    TlsFailed,
     UnexpectedOutput,
-    Unreachable,
 )
 from etcdtui.etcd import cluster_version
 from etcdtui.model.cluster.platform import (
-    ApiFacts,
     MachineFacts,
     NodeFacts,
     NodeUpdate,
@@ -29,10 +22,10 @@ from etcdtui.model.cluster.platform import (
     PodFacts,
     PoolFacts,
 )
+from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts, VersionFacts
 from etcdtui.model.cluster.restore_pod import recognize_restore_pod
-from etcdtui.openshift import machine_api, operator_activity, quorum_guard
+from etcdtui.openshift import machine_api, quorum_guard
 from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, parse_timestamp, text_at
-from etcdtui.text import sanitize
 
 NAMESPACE = "openshift-etcd"
 NODES_PATH = "/api/v1/nodes"
@@ -43,9 +36,6 @@ OPERATORS_PATH = "/apis/config.openshift.io/v1/clusteroperators"
 POOLS_PATH = "/apis/machineconfiguration.openshift.io/v1/machineconfigpools"
 INFRASTRUCTURE_PATH = "/apis/config.openshift.io/v1/infrastructures/cluster"
 
-GetList = Callable[..., Iterable[Any]]
-Get = Callable[[str], Any]
-T = TypeVar("T")
 
 _CONTROL_PLANE_LABELS = tuple(
     f"node-role.kubernetes.io/{role}" for role in ("master", "control-plane", "arbiter")
@@ -57,110 +47,25 @@ _SOME_AVAILABLE_PATTERN = re.compile(r"\A\s*(\d{1,3}) of (\d{1,3}) members are a
 _ALL_AVAILABLE_PATTERN = re.compile(r"\A\s*(\d{1,3}) members are available")
 
 
-def collect_api_facts(get_list: GetList, get: Get) -> ApiFacts:
-    """Read the platform's state from the API.
-
-    ``get_list`` returns the items of a list for a path and an optional query, ``get`` one
-    object. Parts that fail are listed in ``unreadable_parts``. Raises if the API does not respond to
-    the first part, or if all parts fail.
-    """
-    failures: list[EtcdTuiError] = []
-    missing: list[str] = []
-    part_count = 0
-
-    def read_part(label: str, read: Callable[[], T]) -> T | None:
-        nonlocal part_count
-        part_count += 1
-        try:
-            return read()
-        except EtcdTuiError as exc:
-            all_earlier_parts_failed = len(failures) == part_count - 1
-            if all_earlier_parts_failed and isinstance(exc, Unreachable | TlsFailed | AuthFailed):
-                raise  # the other parts would only run into the same timeout
-            failures.append(exc)
-            missing.append(f"{label}: {_describe_read_error(exc)}.")
-            return None
-
-    etcd = read_part("The etcd operator's conditions", lambda: dict_at(get(ETCD_PATH))) or {}
-    etcd_error = failures[0] if failures else None
+def parse_etcd_operator(etcd: Any) -> EtcdOperatorFacts:
     conditions = parse_conditions(etcd)
-    nodes_by_role = read_part("The nodes", lambda: _split_nodes_by_role(get_list(NODES_PATH)))
-    nodes, other_nodes = nodes_by_role or ((), ())
-    pods = read_part("The etcd pods", lambda: parse_pods(get_list(PODS_PATH))) or ()
-    cluster_version = read_part(
-        "The cluster version", lambda: _parse_cluster_version(get(CLUSTER_VERSION_PATH))
-    )
-    version, cluster_id, updating, installed = cluster_version or ("", "", False, None)
-    operators = read_part("The cluster operators", lambda: parse_operators(get_list(OPERATORS_PATH))) or ()
-    pools = read_part(
-        "The machine config pools", lambda: parse_pools(_list_if_supported(get_list, POOLS_PATH))
-    )
-    machine_objects = read_part("The machines", lambda: _list_control_plane_machines(get_list)) or []
-    if len(failures) == part_count:
-        raise failures[0]
     latest = count_at(etcd, "status", "latestAvailableRevision")
     behind, installing = _parse_node_statuses(etcd, latest)
-    voters, voters_error = _read_revision_voters(get, latest) if latest else (None, "")
-    if etcd_error is not None and not isinstance(etcd_error, NotFound):
-        voters_error = f"The etcd operator's status could not be read ({_describe_read_error(etcd_error)})"
-    lease_renewed = None
-    if latest:
-        lease = _get_optional(get, operator_activity.LEASE_PATH)
-        lease_renewed = operator_activity.parse_lease_renewal_time(lease)
-    return ApiFacts(
-        version=version,
-        cluster_id=cluster_id,
-        updating=updating,
-        installed=installed,
+    return EtcdOperatorFacts(
         conditions=conditions,
-        nodes=_mark_deleted_nodes(nodes, machine_objects),
-        machines=tuple(_parse_machines(machine_objects, nodes)),
-        other_nodes=other_nodes,
-        pods=pods,
-        operators=operators,
-        pools=pools,
         member_report=parse_member_availability(conditions),
         quorum_guard_off=quorum_guard.is_disabled(etcd),
+        latest_revision=latest,
         nodes_behind=behind,
         installing_node=installing,
-        revision_voters=voters,
-        revision_voters_error=voters_error,
-        lease_renewed=lease_renewed,
         replicas=parse_replicas(etcd),
-        topology=parse_topology(_get_optional(get, INFRASTRUCTURE_PATH)),
-        unreadable_parts=tuple(missing),
     )
 
 
-def _list_control_plane_machines(get_list: GetList) -> list[Any]:
-    return list(_list_if_supported(get_list, machine_api.MACHINES_PATH, machine_api.CONTROL_PLANE_QUERY))
-
-
-def _describe_read_error(error: EtcdTuiError) -> str:
-    """Return why a request failed, without a full stop."""
-    if not isinstance(error, Forbidden):
-        return sanitize(error.message, 200).rstrip(".")
-    permission = f", which lacks the permission “{sanitize(error.permission)}”" if error.permission else ""
-    return f"not readable with this login{permission}"
-
-
-def _read_revision_voters(get: Get, revision: int) -> tuple[frozenset[int] | None, str]:
-    """Return the voters of a revision, and why they could not be read.
-
-    A missing ConfigMap is not an error, because older releases do not have one.
-    """
-    try:
-        endpoints = dict_at(get(operator_activity.build_endpoints_path(revision)))
-    except NotFound:
-        return None, ""
-    except EtcdTuiError as exc:
-        return None, f"ConfigMap etcd-endpoints-{revision} could not be read ({_describe_read_error(exc)})"
-    return operator_activity.parse_voters(endpoints), ""
-
-
-def _mark_deleted_nodes(nodes: Iterable[NodeFacts], machine_objects: Sequence[Any]) -> tuple[NodeFacts, ...]:
+def mark_deleted_nodes(
+    nodes: Iterable[NodeFacts], machines: Iterable[machine_api.Machine]
+) -> tuple[NodeFacts, ...]:
     """A deleted Machine takes the Node that it refers to with it, even a new one of the same name."""
-    machines = filter(None, map(machine_api.parse_machine, machine_objects))
     deleted_at = {m.node: _parse_lifecycle_time(m.document) for m in machines if m.deleting}
     return tuple(
         replace(node, deleting=True, changed_at=deleted_at[node.name]) if node.name in deleted_at else node
@@ -168,18 +73,23 @@ def _mark_deleted_nodes(nodes: Iterable[NodeFacts], machine_objects: Sequence[An
     )
 
 
-def _parse_machines(documents: Iterable[Any], nodes: Sequence[NodeFacts]) -> Iterator[MachineFacts]:
-    for machine in filter(None, map(machine_api.parse_machine, documents)):
-        known_names = [node.name for node in nodes if node.name in machine.node_names]
-        yield MachineFacts(
-            machine.name,
-            next(iter(known_names or machine.node_names), ""),
-            machine.is_starting,
-            machine.deleting,
-            _parse_lifecycle_time(machine.document),
-            failed=machine.phase is machine_api.MachinePhase.FAILED,
-            is_bare_metal=machine_api.is_bare_metal(machine.document),
-        )
+def describe_machines(
+    machines: Iterable[machine_api.Machine], nodes: Sequence[NodeFacts]
+) -> tuple[MachineFacts, ...]:
+    return tuple(_describe_machine(machine, nodes) for machine in machines)
+
+
+def _describe_machine(machine: machine_api.Machine, nodes: Sequence[NodeFacts]) -> MachineFacts:
+    known_names = [node.name for node in nodes if node.name in machine.node_names]
+    return MachineFacts(
+        machine.name,
+        next(iter(known_names or machine.node_names), ""),
+        machine.is_starting,
+        machine.deleting,
+        _parse_lifecycle_time(machine.document),
+        failed=machine.phase is machine_api.MachinePhase.FAILED,
+        is_bare_metal=machine_api.is_bare_metal(machine.document),
+    )
 
 
 def _parse_lifecycle_time(document: Any) -> float | None:
@@ -193,14 +103,6 @@ def _parse_node_statuses(etcd: Any, latest: int) -> tuple[tuple[str, ...], str]:
     behind = [status for status in statuses if count_at(status, "currentRevision") != latest]
     installing = next((status for status in behind if count_at(status, "targetRevision")), {})
     return tuple(text_at(status, "nodeName") for status in behind), text_at(installing, "nodeName")
-
-
-def _list_if_supported(get_list: GetList, path: str, query: Sequence[tuple[str, str]] = ()) -> Iterable[Any]:
-    """Return the items of a list, or nothing if the cluster does not have this resource type."""
-    try:
-        return get_list(path, query)
-    except NotFound:
-        return ()
 
 
 def parse_conditions(resource: Any) -> tuple[OperatorCondition, ...]:
@@ -248,7 +150,7 @@ def parse_nodes(items: Iterable[Any]) -> tuple[NodeFacts, ...]:
     return tuple(sorted(nodes, key=lambda facts: facts.name))
 
 
-def _split_nodes_by_role(items: Iterable[Any]) -> tuple[tuple[NodeFacts, ...], tuple[NodeFacts, ...]]:
+def split_nodes_by_role(items: Iterable[Any]) -> tuple[tuple[NodeFacts, ...], tuple[NodeFacts, ...]]:
     """Return the control plane nodes, and all other nodes."""
     items = list(_get_items(items))
     nodes = parse_nodes(items)
@@ -277,9 +179,8 @@ def parse_version(resource: Any) -> tuple[str, str]:
     return parsed.version, parsed.cluster_id
 
 
-def _parse_cluster_version(resource: Any) -> tuple[str, str, bool, float | None]:
-    """Return the version, the cluster ID, whether an update is in progress, and the installation time."""
-    return *parse_version(resource), parse_updating(resource), parse_installed(resource)
+def parse_version_facts(resource: Any) -> VersionFacts:
+    return VersionFacts(*parse_version(resource), parse_updating(resource), parse_installed(resource))
 
 
 def parse_updating(resource: Any) -> bool:
@@ -306,14 +207,6 @@ def parse_replicas(etcd: Any) -> int:
 def parse_topology(infrastructure: Any) -> str:
     """Return HighlyAvailable, SingleReplica, DualReplica, HighlyAvailableArbiter or External."""
     return text_at(_get_status(infrastructure), "controlPlaneTopology")
-
-
-def _get_optional(get: Get, path: str) -> Mapping[str, Any]:
-    """Return the object, or an empty one if the platform lacks it or it cannot be read."""
-    try:
-        return dict_at(get(path))
-    except EtcdTuiError:
-        return {}
 
 
 def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:

@@ -11,14 +11,16 @@ import binascii
 import copy
 import warnings
 from collections.abc import Callable, Collection, Iterable, Mapping
+from contextlib import suppress
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from enum import StrEnum
 from typing import Any
 
-from etcdtui.errors import EtcdTuiError, NotFound
+from etcdtui.errors import NotFound
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.platform_facts import PlatformFacts
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift.json_values import dict_at, dicts_at, parse_timestamp, text_at
 from etcdtui.text import format_duration, join_with_and, sanitize
 
@@ -143,40 +145,41 @@ def parse_csrs(items: Iterable[Any]) -> tuple[CertificateRequest, ...]:
     )
 
 
-def list_pending_csr_nodes(
-    get_list: Callable[[str], Iterable[Any]], facts: ApiFacts, now: float
+def list_pending_kubelet_requests(get_list: Callable[[str], Iterable[Any]]) -> tuple[Mapping[str, Any], ...]:
+    """Return the requests of kubelets that await approval. Raises the API's errors, except for NotFound."""
+    for path in (V1_PATH, V1BETA1_PATH):
+        with suppress(NotFound):
+            return tuple(
+                item
+                for item in map(dict_at, get_list(path))
+                if text_at(item, "spec", "signerName") in _USAGE_BY_SIGNER
+                and _parse_state(dict_at(item, "status")) == CsrState.PENDING
+            )
+    return ()
+
+
+def select_csr_nodes(
+    pending: Iterable[Mapping[str, Any]], facts: PlatformFacts, now: float
 ) -> tuple[str, ...]:
-    """Return the node of each pending kubelet request, as far as the API and the permissions show them.
+    """Return the node of each pending request that needs attention.
 
     A recent request counts only if it may come from a control plane node, because those of new workers are
     approved within minutes.
     """
-    control_plane_users = {f"{_NODE_USER_PREFIX}{node.name}" for node in facts.nodes}
-    control_plane_complete = sum(node.ready for node in facts.nodes) >= max(facts.replicas, len(facts.nodes))
+    nodes = get_seen(facts.nodes, ())
+    control_plane_users = {f"{_NODE_USER_PREFIX}{node.name}" for node in nodes}
+    lacks_node = sum(node.ready for node in nodes) < max(facts.seen_etcd_operator.replicas, len(nodes))
 
     def needs_attention(item: Mapping[str, Any]) -> bool:
-        spec = dict_at(item, "spec")
         created = parse_timestamp(text_at(item, "metadata", "creationTimestamp"))
-        if (
-            text_at(spec, "signerName") not in _USAGE_BY_SIGNER
-            or _parse_state(dict_at(item, "status")) != CsrState.PENDING
-        ):
-            return False
         return (
-            not control_plane_complete
-            or text_at(spec, "username") in control_plane_users
+            lacks_node
+            or text_at(item, "spec", "username") in control_plane_users
             or now - (created or 0) > AUTO_APPROVAL_SECONDS
         )
 
-    for path in (V1_PATH, V1BETA1_PATH):
-        try:
-            requests = (parse_csr(item) for item in map(dict_at, get_list(path)) if needs_attention(item))
-            return tuple(request.node if request else "" for request in requests)
-        except NotFound:
-            continue
-        except EtcdTuiError:
-            break
-    return ()
+    requests = map(parse_csr, filter(needs_attention, pending))
+    return tuple(request.node if request else "" for request in requests)
 
 
 def check_approvable(

@@ -22,6 +22,9 @@ from etcdtui.model.sources.readings import Reading
 from tests.bench import scaled_input
 from tests.bench.report import Result, describe_load
 from tests.bench.scaled_input import COUNT_FILE, USUAL_COUNTS
+from tests.support.clusters.api_facts import (
+    read_platform_facts,
+)
 
 SCALE_FACTOR = 10
 MAX_GROWTH = 1.2 * SCALE_FACTOR  # linear, and some noise
@@ -79,16 +82,13 @@ def _list_backups(path: Path) -> None:
 
 
 def _list_api_objects(path: Path) -> None:
-    from etcdtui.openshift.api_objects import collect_api_facts
-    from etcdtui.openshift.csrs import list_pending_csr_nodes
+
     from etcdtui.remote.kubernetes.api_client import ApiClient
 
     with closing(ApiClient(str(path / "kubeconfig"))) as api:
         api.load()
-        facts = collect_api_facts(api.get_list, api.get)
-        _check_count(
-            path, {len(facts.other_nodes), len(list_pending_csr_nodes(api.get_list, facts, float("inf")))}
-        )
+        facts = read_platform_facts(api.get_list, api.get, now=float("inf"))
+        _check_count(path, {len(facts.other_nodes), len(facts.csr_nodes)})
 
 
 def _read_host_keys(path: Path) -> None:

@@ -7,7 +7,6 @@ import pytest
 
 from etcdtui.errors import Conflict, DatabaseFull, Forbidden, KubeletUnreachable, PodMissing, Unreachable
 from etcdtui.lab.paths import LOOPBACK, find_free_ports
-from etcdtui.openshift.api_objects import collect_api_facts
 from etcdtui.openshift.operators import SECRETS_PATH, build_secret_path
 from etcdtui.remote.kubernetes.api_client import ApiClient
 from etcdtui.remote.kubernetes.debug_pod import DebugPod
@@ -18,6 +17,7 @@ from tests.rig.api_server import start_api_server
 from tests.rig.control_plane import run_command
 from tests.rig.layout import ETCD, PLAN
 from tests.rig.openshift import make_object
+from tests.support.clusters.api_facts import read_platform_facts
 from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = pytest.mark.rig
@@ -50,8 +50,8 @@ def server(tmp_path_factory):
 
 
 def test_cluster_information_is_read_completely_from_a_real_api_server(server):
-    facts = collect_api_facts(server.api.get_list, server.api.get)
-    assert (facts.version, facts.unreadable_parts) == (PLAN.release.openshift_version, ())
+    facts = read_platform_facts(server.api.get_list, server.api.get)
+    assert facts.version.version == PLAN.release.openshift_version and not dict(facts.iter_unknown_parts())
 
 
 def test_list_of_several_pages_is_complete(server, monkeypatch):

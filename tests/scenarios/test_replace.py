@@ -20,6 +20,7 @@ from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.sweeps import SEEDED_RELEASES
 from tests.sim.user import User
+from tests.support.clusters.api_facts import with_facts
 from tests.support.procedures.replacements import (
     CRASHING,
     GONE,
@@ -33,7 +34,6 @@ from tests.support.procedures.replacements import (
     list_written,
     make_user,
     planned,
-    with_facts,
 )
 from tests.support.records import record_plan
 

@@ -21,6 +21,7 @@ from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.nodes import find_not_ready_time
 from tests.sim.program import INTERVALS
 from tests.sim.user import User
+from tests.support.clusters.api_facts import with_facts
 from tests.support.clusters.views import make_member
 from tests.support.procedures.replacements import (
     CRASHING,
@@ -33,7 +34,6 @@ from tests.support.procedures.replacements import (
     list_written,
     make_user,
     planned,
-    with_facts,
 )
 from tests.support.procedures.step_checks import find_step_refusals
 from tests.support.records import record_plan

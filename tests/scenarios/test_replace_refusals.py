@@ -27,6 +27,7 @@ from tests.sim.faults import inject
 from tests.sim.files import Manifest
 from tests.sim.hosts import Pod
 from tests.sim.jobs import HostLock
+from tests.support.clusters.api_facts import with_facts
 from tests.support.clusters.views import make_down_endpoint, make_member
 from tests.support.procedures.fakes import FakeContext, FakeRunner
 from tests.support.procedures.replacements import (
@@ -41,7 +42,6 @@ from tests.support.procedures.replacements import (
     list_written,
     make_user,
     planned,
-    with_facts,
 )
 from tests.support.procedures.step_checks import find_step_refusals
 from tests.support.records import record_plan

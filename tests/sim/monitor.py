@@ -19,19 +19,22 @@ from etcdtui.model.cluster.database_usage import KeyGroup, SpaceUsage
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PeerPortCheck, UnlistedEndpoint
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.nodes import find_member_node
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import EndpointTransport
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import get_seen
+from etcdtui.monitoring.api_reader import ApiReadings
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.quorum_recheck import OBSERVATION_SECONDS
 from etcdtui.monitoring.watchers.api_watcher import FACTS_INTERVAL
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
-from etcdtui.openshift import api_objects, csrs, etcd_pod
+from etcdtui.openshift import etcd_pod
 from tests.sim import observations
 from tests.sim.api import ApiClient, ApiReader
 from tests.sim.cluster import OPENSHIFT_ID
@@ -56,6 +59,7 @@ class Monitor:
         self._transports, self._link_problems, self._ping_requests = {}, {}, {}
         self.api_connections = []
         self._due_at = {}  # by the method that reads a source
+        self._api_readings = ApiReadings(self.now)
         self._api_source = self._api_facts = self._view = None
         self._start_from_saved_inventory()
 
@@ -196,11 +200,20 @@ class Monitor:
         )
         if source != self._api_source:
             reader = ApiReader(cluster)
-            facts = api_objects.collect_api_facts(reader.get_list, reader.get)
-            csr_nodes = csrs.list_pending_csr_nodes(reader.get_list, facts, self.now())
-            self._api_source, self._api_facts = source, replace(facts, csr_nodes=csr_nodes)
-        self._state.set_api_facts(self._api_facts)
-        for node in self._api_facts.nodes:
+            failures = [self._api_readings.read(part, reader.get_list, reader.get) for part in ApiPart]
+            if all(
+                error or part is ApiPart.REVISION_VOTERS
+                for part, error in zip(ApiPart, failures, strict=True)
+            ):
+                self._state.record_api_failure(make_problem(failures[0]))
+                return
+            self._api_source, self._api_facts = source, self._api_readings.combine()
+        readings = {
+            part: reading if reading.problem else replace(reading, read_at=self.now())
+            for part, reading in self._api_facts.readings.items()
+        }
+        self._state.set_api_facts(replace(self._api_facts, readings=readings))
+        for node in get_seen(self._api_facts.nodes, ()):
             if node.name not in self._transports:
                 self._add_host(node.name)
 
@@ -328,6 +341,9 @@ class Monitor:
         is_silent = any(attempt.problem and attempt.problem.fault is Fault.SILENT for attempt in attempts)
         self.runtime.sleep(CONNECT_TIMEOUT if is_silent else PROBE_SECONDS)
         return replace(result, duration=self.now() - started_at)
+
+    def collect_profile(self):
+        """The simulation has no load to measure."""
 
     def measure_space(self, progress, cancelled):
         self.runtime.sleep(PROBE_SECONDS)

@@ -22,6 +22,9 @@ from etcdtui.procedures.backup.download_plan import DownloadRequest
 from etcdtui.procedures.backup.fetch_plan import FetchRequest
 from etcdtui.procedures.planning import PlanRequest
 from etcdtui.ui.commands import describe_unknown_command, parse_command_line
+from tests.support.clusters.api_facts import (
+    change_facts,
+)
 from tests.support.ui import fake_backups, fakes
 from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier
 from tests.support.ui.fake_backups import NEW_STAMP, OLD_STAMP, FakeClusterWithKeys, FakeLiveKeys
@@ -123,7 +126,7 @@ async def test_backup_with_another_openshift_id_is_flagged_as_another_cluster(vi
     )
     clone_location = LocationView(LOCAL_MACHINE, Reading(clones, view.now))
     clone_view = replace(
-        view, locations=(clone_location,), api=Reading(replace(facts, cluster_id="8c1f"), view.now)
+        view, locations=(clone_location,), api=Reading(change_facts(facts, cluster_id="8c1f"), view.now)
     )
     async with drive_app(clone_view, (120, 36)) as driver:
         await open_backup(driver, NEW_STAMP)

@@ -33,6 +33,9 @@ from etcdtui.ui.dashboard.latency import render_latency_table
 from etcdtui.ui.graphs.plot import get_member_style
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.screen_state import ScreenState
+from tests.support.clusters.api_facts import (
+    change_facts,
+)
 from tests.support.ui import dashboard_views, fake_backups, fake_probes, fakes
 from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier
 from tests.support.ui.frames import assert_frame
@@ -319,7 +322,7 @@ async def test_warning_that_moves_under_its_cause_is_cleared_only_when_it_ends()
         api = view.api.value
         nodes = (*api.nodes[:2], replace(api.nodes[2], ready=is_node_ready))
         operators = (OperatorFacts("kube-scheduler", True, False, True, "1 node is not ready"),)
-        return replace(view, now=now, api=Reading(replace(api, nodes=nodes, operators=operators), now))
+        return replace(view, now=now, api=Reading(change_facts(api, nodes=nodes, operators=operators), now))
 
     async with drive_app(make_view(is_node_ready=True, now=fakes.NOW), LARGE) as driver:
         await driver.show_view(make_view(is_node_ready=False, now=fakes.NOW + 1))
@@ -403,7 +406,7 @@ async def test_footer_does_not_recommend_a_conditional_replacement_of_a_marked_m
     report = OperatorMemberReport(
         2, 3, "2 of 3 members are available, masternode3 is unhealthy", view.now - 1000
     )
-    api = replace(api, nodes=(*api.nodes[:2], replace(api.nodes[2], ready=False)), member_report=report)
+    api = change_facts(api, nodes=(*api.nodes[:2], replace(api.nodes[2], ready=False)), member_report=report)
     attempts = fake_probes.make_attempts(fake_probes.HOSTS[:2], problem)
     probe = MemberProbeResult(started_at=view.now, attempts=attempts, own_host_problem=problem, duration=0.4)
     view = replace(view, hosts=(*view.hosts[:2], host), api=Reading(api, view.now - 1), probes={0xA3: probe})

@@ -17,6 +17,10 @@ from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.ui.members.marks import Mark, MarkedMembers, render_mark_verdicts
 from etcdtui.ui.rendering.styled_text import to_plain_text
+from tests.support.clusters.api_facts import (
+    change_facts,
+    with_facts,
+)
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import NOW, make_down_endpoint, make_endpoint, make_member
 from tests.support.ui import fakes
@@ -70,7 +74,7 @@ def make_reported_down_view() -> ClusterView:
     report = OperatorMemberReport(
         2, 3, "2 of 3 members are available, masternode3 is unhealthy", view.now - 20
     )
-    return replace(view, api=replace(view.api, value=replace(view.api.value, member_report=report)))
+    return with_facts(view, member_report=report)
 
 
 def mark_members(view: ClusterView, *ids: int) -> MarkedMembers:
@@ -125,9 +129,7 @@ async def test_restart_is_recommended_over_replacement_for_a_stopped_member(
     down = make_reported_down_view()
     assert down.api.value is not None
     pods = tuple(replace(pod, waiting="", restarts=0) for pod in down.api.value.pods)
-    async with drive_app(
-        replace(down, api=replace(down.api, value=replace(down.api.value, pods=pods)))
-    ) as driver:
+    async with drive_app(with_facts(down, pods=pods)) as driver:
         await mark_third_member(driver)
         await driver.wait_for_text("▲ Not recommended: etcd on masternode3 stopped")
         text = driver.words
@@ -340,7 +342,7 @@ def test_removal_verdict_does_not_ask_to_mark_a_member_that_is_already_marked() 
     view = replace(
         down,
         now=NOW,
-        api=Reading(replace(down.api.value, member_report=None), NOW - 3),
+        api=Reading(change_facts(down.api.value, member_report=None), NOW - 3),
         members=Reading(MemberList(0xC1, tuple(five), 0xA1), NOW - 1),
         endpoints=(*map(make_endpoint, (1, 2, 3)), *map(make_down_endpoint, (4, 5))),
     )

@@ -7,6 +7,9 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from tests.support.clusters.api_facts import (
+    change_facts,
+)
 from tests.support.ui import fakes
 from tests.support.ui.driver import drive_app
 from tests.support.ui.frames import assert_frame
@@ -19,7 +22,7 @@ def make_view_without_member(name="masternode3"):
     view = fakes.make_healthy_view(["masternode1", "masternode2"])
     facts = view.api.value
     dead_nodes = [replace(facts.nodes[0], name=name, address="10.0.0.3", ready=False)] if name else []
-    facts = replace(facts, nodes=(*facts.nodes, *dead_nodes), replicas=3)
+    facts = change_facts(facts, nodes=(*facts.nodes, *dead_nodes), replicas=3)
     return replace(view, api=replace(view.api, value=facts))
 
 

@@ -15,6 +15,9 @@ from etcdtui.ui.members.details import make_member_document
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.rendering.symbols import describe_query_host
 from etcdtui.ui.screen_state import ScreenState
+from tests.support.clusters.api_facts import (
+    change_facts,
+)
 from tests.support.ui import fakes
 from tests.support.ui.driver import Size, drive_app, in_tier
 
@@ -79,9 +82,9 @@ def test_details_say_that_the_time_measured_with_etcdctl_includes_connection_set
 
 
 def _with_operator_report(view: ClusterView, available: int) -> ClusterView:
-    assert view.api.value is not None and view.api.value.member_report is not None
-    report = replace(view.api.value.member_report, available=available)
-    return replace(view, api=Reading(replace(view.api.value, member_report=report), view.now - 3))
+    assert view.api.value is not None and view.api.value.etcd_operator.member_report is not None
+    report = change_facts(view.api.value.etcd_operator.member_report, available=available)
+    return replace(view, api=Reading(change_facts(view.api.value, member_report=report), view.now - 3))
 
 
 @pytest.mark.parametrize(

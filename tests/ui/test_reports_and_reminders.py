@@ -22,6 +22,9 @@ from etcdtui.procedures.journal.reader import RunRecord, read_record
 from etcdtui.procedures.journal.writer import JournalError
 from etcdtui.procedures.replace.guard_reminder import GuardReminder, GuardRequest
 from etcdtui.procedures.states import Ending
+from tests.support.clusters.api_facts import (
+    with_facts,
+)
 from tests.support.ui import fakes
 from tests.support.ui.driver import drive_app, in_tier
 from tests.support.ui.frames import assert_frame
@@ -285,7 +288,7 @@ async def test_quorum_guard_left_off_by_a_restore_is_prompted_once_when_all_memb
 async def test_quorum_guard_turned_off_by_someone_else_can_be_turned_on_by_command() -> None:
     view = fakes.make_healthy_view()
     assert view.api.value is not None
-    off = replace(view, api=replace(view.api, value=replace(view.api.value, quorum_guard_off=True)))
+    off = with_facts(view, quorum_guard_off=True)
     async with drive_app(cluster=fakes.FakeCluster(off)) as driver:
         await driver.show_view(off)
         assert driver.screen_name == "DashboardScreen", "no automatic prompt: somebody else may be at work"
@@ -302,7 +305,7 @@ async def test_no_reminder_is_shown_when_the_quorum_guard_was_turned_on_by_hand(
     view = fakes.make_healthy_view()
     assert view.api.value is not None
     conditions = (OperatorCondition("EtcdMembersAvailable", "True"),)
-    view = replace(view, api=replace(view.api, value=replace(view.api.value, conditions=conditions)))
+    view = with_facts(view, conditions=conditions)
     async with drive_app(view, procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])) as driver:
         await driver.run_command("debts")
         await driver.wait_for_text("The quorum guard is on")

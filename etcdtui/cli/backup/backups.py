@@ -16,7 +16,6 @@ from etcdtui.cli.session import (
     EXIT_OK,
     EXIT_PARTIAL,
     LIST_LOCATIONS_TIMEOUT,
-    STORES_GRACE_SECONDS,
     check_names,
     open_cluster,
     print_refusal,
@@ -24,6 +23,9 @@ from etcdtui.cli.session import (
 )
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.model.sources.wait_limits import (
+    STORES_GRACE_SECONDS,
+)
 from etcdtui.terminal_output import print_warning, print_wrapped, wrap_for_terminal
 
 if TYPE_CHECKING:

@@ -218,7 +218,7 @@ def find_addition_blocker(view: ClusterView, *, operator: bool | None = None) ->
 
     ``operator`` says whether the cluster has an etcd operator. By default this is taken from the view.
     """
-    facts = view.api.value
+    facts = view.last_api_facts
     if operator is None:
         operator = facts is not None and facts.has_etcd_operator
     if operator:
@@ -285,7 +285,7 @@ def _describe_removal_order(view: ClusterView, row: MemberHealth, earlier: tuple
                 f"{name} is removed right after {failed_names} in the same procedure, "
                 f"because {blocker} adds no member while a failed one is listed"
             )
-        if view.api_configured and view.api.value is None:
+        if view.api_configured and view.last_api_facts is None:
             return (
                 f"one at a time. {name} follows {first}. Whether both are removed first depends on the API, "
                 "which has not responded yet"

@@ -19,7 +19,7 @@ from etcdtui.model.cluster.member_state import (
 )
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.quorum import Quorum
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView, HostView
+from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import ACCESS_FAULTS
 
 __all__ = [
@@ -130,7 +130,7 @@ class ClusterHealth:
 
 def is_host_outside_cluster(view: ClusterView, health: ClusterHealth, host: HostView) -> bool:
     """Return whether the host has neither a member nor a node, so it was replaced or is misconfigured."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None or not facts.nodes or not health.members:
         return False
     known_names = {node.name for node in facts.nodes}
@@ -161,7 +161,7 @@ def advise_on_api_access(view: ClusterView) -> str:
     for problem in (view.api.problem, *(host.link.problem for host in view.hosts)):
         if problem is not None and problem.fault in ACCESS_FAULTS:
             return problem.hint
-    if view.api.value and view.api.value.unreadable_parts and not view.hosts:
+    if view.last_api_facts and view.last_api_facts.unreadable_parts and not view.hosts:
         return "Log in with the cluster-reader role, or specify a node: --ssh core@HOST"
     return ""
 
@@ -187,6 +187,8 @@ def list_blocking_nospace_members(
     During the alarm the API rejects writes. A procedure needs them if it relies on the etcd operator
     (``needs_operator``), or if it reaches a host through a debug pod.
     """
-    uses_operator = needs_operator and view.api.value is not None and view.api.value.has_etcd_operator
+    uses_operator = (
+        needs_operator and view.last_api_facts is not None and view.last_api_facts.has_etcd_operator
+    )
     needs_api_writes = uses_operator or any(host.access_method is not AccessMethod.SSH for host in view.hosts)
     return [row for row in health.members if needs_api_writes and row.has_only_nospace_alarm]

@@ -18,7 +18,7 @@ from etcdtui.model.cluster.invariants.checks import check_invariants
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberHealth, MemberState, build_member_rows
 from etcdtui.model.cluster.quorum import Quorum, compute_quorum
 from etcdtui.model.cluster.topology import find_external_manager
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Fault
 
 
@@ -98,7 +98,7 @@ def _count_nodes_if_more_than_voters(view: ClusterView, quorum: Quorum) -> int:
     configured hosts are counted, but only if the cluster cannot afford to lose a voter, because one of those
     hosts may have been removed permanently.
     """
-    facts = view.api.value
+    facts = view.last_api_facts
     if facts is not None and (facts.nodes or facts.replicas):
         count = max(len(facts.nodes), facts.replicas)  # a Node is deleted before its host is rebuilt
     else:
@@ -144,7 +144,7 @@ def _assess_from_operator_report(
     """Return the health that the etcd operator reports through the API, or None if there is no current
     report.
     """
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None or facts.member_report is None:
         return None
     report = facts.member_report
@@ -189,6 +189,6 @@ def _explain_unknown_health(view: ClusterView) -> str:
             return f"{transport_status}, but etcd cannot be queried from {host.name}: {host.missing_tools[0]}"
     if view.api_configured and view.api.problem and not view.hosts:
         return f"The API is not responding: {view.api.problem.message}"
-    if view.api.value and view.api.value.unreadable_parts and not view.hosts:
+    if view.last_api_facts and view.last_api_facts.unreadable_parts and not view.hosts:
         return "This login cannot see any control plane nodes."
     return "No response yet."

@@ -138,7 +138,7 @@ def _backdate_failure_from_operator(view: ClusterView, rows: list[MemberHealth])
     This applies only if exactly one member has failed, and not if the operator noticed the failure later than
     we did.
     """
-    degraded = view.api.value.find_condition("EtcdMembersDegraded") if view.api.value else None
+    degraded = view.last_api_facts.find_condition("EtcdMembersDegraded") if view.last_api_facts else None
     failed = [row for row in rows if not row.is_voting and not row.member.learner]
     if degraded is None or degraded.status != "True" or not degraded.changed_at or len(failed) != 1:
         return rows
@@ -198,7 +198,7 @@ def _find_leader_endpoint(view: ClusterView) -> EndpointView | None:
 def _build_member_row(view: ClusterView, member: Member, leader: EndpointView | None) -> MemberHealth:
     endpoint = view.find_endpoint(member)
     host = view.find_member_host(member)
-    api = view.api.value
+    api = view.last_api_facts
     pod = api.find_pod_on_node(member.name) if api and member.name and view.is_name_owner(member) else None
     if endpoint is None:
         state = MemberState.UNKNOWN if member.started else MemberState.UNSTARTED

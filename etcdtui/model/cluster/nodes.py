@@ -79,7 +79,7 @@ def _match_unstarted_member(
 
 
 def _collect_parts(view: ClusterView, name: str) -> ClusterNode:
-    facts = view.api.value or ApiFacts()  # however old, because nodes rarely change
+    facts = view.last_api_facts or ApiFacts()  # however old, because nodes rarely change
     return ClusterNode(
         name,
         host=view.find_host(name),
@@ -93,7 +93,7 @@ def _list_nodes_without_started_member(view: ClusterView, rows: Sequence[MemberH
     if not rows or not all(row.member.listed for row in rows):
         return []
     member_names = {row.member.name for row in rows} - {"", BOOTSTRAP_MEMBER_NAME}
-    facts = view.api.value or ApiFacts()
+    facts = view.last_api_facts or ApiFacts()
     voters = [row.member for row in rows if row.is_voting]
     renamed_addresses = {voter.host_address for voter in voters if facts.find_node(voter.name) is None}
     api_names = [n.name for n in facts.nodes if n.name in member_names or n.address not in renamed_addresses]

@@ -17,7 +17,6 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE, ApiFacts
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import (
-    API_MAX_AGE_SECONDS,
     ETCDCTL_MAX_AGE_SECONDS,
     HOST_MAX_AGE_SECONDS,
     ClusterView,
@@ -49,7 +48,7 @@ def find_restore_pods(view: ClusterView) -> dict[str, RestorePod]:
 
     A host's manifest takes precedence over the API, whose pods may still be those from the backup.
     """
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     kinds = {pod.node: pod.restore_pod for pod in facts.pods} if facts else {}
     for host in view.hosts:
         host_facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
@@ -128,7 +127,7 @@ def describe_blocked_rollout(view: ClusterView, facts: ApiFacts) -> OpenItem | N
 def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:
     """Return everything that is known to be unsettled, in the order in which to deal with it."""
     items = [describe_restore_pod(node, kind) for node, kind in find_restore_pods(view).items()]
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts:
         items += _list_operator_items(view, facts)
     return tuple(items)

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member
 
 
@@ -19,7 +19,7 @@ def is_surplus_member(view: ClusterView, member: Member) -> bool:
         return False
     other_names = [row.member.name for row in rows if row.member.id != member.id]
     voter_names = {row.member.name for row in rows if row.is_voting}
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     node_names = {node.name for node in facts.nodes} if facts else set()
     if not view.api_configured:
         node_names = {host.node or host.name for host in view.hosts}

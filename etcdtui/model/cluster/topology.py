@@ -48,7 +48,7 @@ def find_external_manager(view: ClusterView) -> ExternalManager | None:
     """
     if any(host.facts.value and host.facts.value.has_pacemaker for host in view.hosts):
         return PACEMAKER
-    return _MANAGER_BY_TOPOLOGY.get(view.api.value.topology) if view.api.value else None
+    return _MANAGER_BY_TOPOLOGY.get(view.last_api_facts.topology) if view.last_api_facts else None
 
 
 def describe_fault_tolerance(view: ClusterView, quorum: Quorum) -> str:

@@ -18,14 +18,17 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.identity_key import IdentityKey, cache_per_view
 from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
 from etcdtui.model.cluster.invariants.observations import MemberProgress, NetworkSurvey
+from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.latency import SLOW_FSYNC_SECONDS, LatencySeries, ReadTimes
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.platform import ApiFacts, HostFacts
+from etcdtui.model.cluster.platform_facts import ApiPart, PlatformFacts, VersionFacts
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList
 from etcdtui.model.sources.logins import PendingLogin
 from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, get_seen, list_unknown
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
@@ -34,6 +37,7 @@ if TYPE_CHECKING:
 READING_MAX_AGE_SECONDS = 3.5  # how long a reading from a 1 Hz source stays current
 ETCDCTL_MAX_AGE_SECONDS = 16.0  # the same for endpoints that etcdctl queries every 5 s
 API_MAX_AGE_SECONDS = 35.0
+API_SUBJECT = "the API"
 METRICS_MAX_AGE_SECONDS = 35.0
 HOST_MAX_AGE_SECONDS = 50.0
 DEFAULT_MAX_BACKUP_AGE_SECONDS = 24 * 3600.0  # After this long, the latest verified backup is too old.
@@ -116,7 +120,8 @@ class ClusterView:
     members: Reading[MemberList] = field(default_factory=Reading)
     endpoints: tuple[EndpointView, ...] = ()
     hosts: tuple[HostView, ...] = ()
-    api: Reading[ApiFacts] = field(default_factory=Reading)
+    # Whether the API responds. Rules read its facts from ``platform`` or ``last_platform``.
+    api: Reading[PlatformFacts] = field(default_factory=Reading)
     api_configured: bool = False
     query_host: str = ""
     query_host_count: int = 0  # number of usable query hosts
@@ -145,7 +150,7 @@ class ClusterView:
         """The cluster ID and release from the API, or else from etcd. The ID may also come from an earlier
         run.
         """
-        facts, stored = self.api.value, self.stored_openshift
+        facts, stored = get_seen(self.last_platform.version, None), self.stored_openshift
         if facts is None:
             return stored
         return ClusterVersion(facts.cluster_id or stored.cluster_id, facts.version or stored.version)
@@ -160,8 +165,93 @@ class ClusterView:
         return bool(self.openshift.cluster_id) and not self.openshift.version
 
     @property
+    def api_gap(self) -> Unknown | None:
+        """Why the API as a whole has no current answer, or None if it has one."""
+        if not self.api_configured and self.api.read_at is None:
+            return Unknown(API_SUBJECT, UnknownReason.NOT_CONFIGURED)
+        return self.api.find_gap(API_SUBJECT, self.now, API_MAX_AGE_SECONDS)
+
+    @property
+    @cache_per_view
+    def platform(self) -> PlatformFacts:
+        """The parts of the API. One that is not current is unknown."""
+        facts = self.last_platform
+        if (gap := self.api_gap) is not None:
+            return facts.without_parts({part: replace(gap, subject=part.subject) for part in ApiPart})
+        gaps = {
+            part: reading.find_gap(part.subject, self.now, API_MAX_AGE_SECONDS)
+            for part, reading in facts.readings.items()
+        }
+        return facts.without_parts({part: gap for part, gap in gaps.items() if gap is not None})
+
+    @property
+    @cache_per_view
+    def last_platform(self) -> PlatformFacts:
+        """The parts of the API, however old. This is for display, and for what rarely changes."""
+        if self.api.value is not None:
+            return self.api.value
+        gap = self.api_gap
+        gap = Unknown(API_SUBJECT, UnknownReason.PENDING) if gap is None else gap
+        return PlatformFacts.from_parts({part: replace(gap, subject=part.subject) for part in ApiPart})
+
+    def observe_host(self, host: HostView) -> HostFacts | Unknown:
+        """Return the current facts of the host, or of its etcd pod if only that can be read."""
+        if host.link.problem is not None:
+            return Unknown.from_problem(host.name, host.link.problem)
+        return host.facts.observe(host.name, self.now, HOST_MAX_AGE_SECONDS)
+
+    def observe_host_files(self, host: HostView) -> HostFacts | Unknown:
+        """Return the host's current facts if they include its manifests, lock, jobs and backups."""
+        facts = self.observe_host(host)
+        if isinstance(facts, Unknown) or facts.has_host_access:
+            return facts
+        is_ssh_due = host.awaits_ssh or host.access_method.has_host_access
+        return Unknown(host.name, UnknownReason.PENDING if is_ssh_due else UnknownReason.NOT_CONFIGURED)
+
+    def observe_lock(self, host: HostView) -> Lock | Unknown | None:
+        """Return the lock on the host as it is now, or None if the host has none."""
+        facts = self.observe_host_files(host)
+        if isinstance(facts, Unknown):
+            return facts
+        return facts.lock and facts.lock.advance_by(host.facts.age(self.now) or 0.0)
+
+    @property
     def current_api_facts(self) -> ApiFacts | None:
-        return self.api.get_if_fresh(self.now, API_MAX_AGE_SECONDS)
+        return self.last_api_facts if self.api.get_if_fresh(self.now, API_MAX_AGE_SECONDS) else None
+
+    @property
+    @cache_per_view
+    def last_api_facts(self) -> ApiFacts | None:
+        """Superseded by ``last_platform``, like ``current_api_facts`` by ``platform``."""
+        facts = self.api.value
+        if facts is None:
+            return None
+        operator, version = facts.seen_etcd_operator, get_seen(facts.version, None) or VersionFacts()
+        return ApiFacts(
+            version.version,
+            version.cluster_id,
+            version.updating,
+            version.installed,
+            operator.conditions,
+            get_seen(facts.nodes, ()),
+            get_seen(facts.other_nodes, ()),
+            get_seen(facts.pods, ()),
+            get_seen(facts.operators, ()),
+            get_seen(facts.pools, None),
+            operator.member_report,
+            operator.quorum_guard_off,
+            operator.nodes_behind,
+            operator.installing_node,
+            get_seen(facts.revision_voters, None),
+            describe_unknown(list_unknown(facts.revision_voters)),
+            get_seen(facts.lease_renewed, None),
+            operator.replicas,
+            get_seen(facts.topology, None) or "",
+            get_seen(facts.machines, ()),
+            get_seen(facts.csr_nodes, ()),
+            facts.authenticated,
+            tuple(describe_unknown([unknown]) for _, unknown in facts.iter_unknown_parts()),
+        )
 
     def add_probe(self, member_id: int, probe: MemberProbeResult) -> ClusterView:
         return replace(self, probes={**self.probes, member_id: probe})
@@ -223,7 +313,7 @@ class ClusterView:
         namesakes = [candidate for candidate in members if candidate.name and candidate.name == member.name]
         if len(namesakes) < 2:
             return member
-        nodes = self.api.value.nodes if self.api.value else ()
+        nodes = get_seen(self.last_platform.nodes, ())
         host = self.find_host(member.name)
         node_addresses = [node.address for node in nodes if node.name == member.name]
         if not node_addresses:

@@ -237,7 +237,11 @@ def _diagnose_invalid_certificate(evidence: Evidence) -> Diagnosis | None:
         expired_for = format_duration(evidence.view.now - max(signer_expiries))
         summary = f"the signer of {evidence.name}'s certificates expired {expired_for} ago"
         return Diagnosis(
-            Cause.TLS, summary, tuple(reasons), confidence, advise_signer_rotation(evidence.view.api.value)
+            Cause.TLS,
+            summary,
+            tuple(reasons),
+            confidence,
+            advise_signer_rotation(evidence.view.last_api_facts),
         )
     error = _describe_certificate_error(cause, first_rejected, evidence)
     return Diagnosis(cause, f"{evidence.name}'s {kind} certificate {error}", tuple(reasons), confidence)

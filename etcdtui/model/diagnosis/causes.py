@@ -116,6 +116,7 @@ class Cause(StrEnum):
     MACHINE_MISSING = "machine-missing"
     CSR_PENDING = "csr-pending"
     POD_MISSING = "pod-missing"
+    NOT_READ = "not-read"
 
     @property
     def label(self) -> str:
@@ -159,6 +160,7 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.CANNOT_PROBE: Remedy(
         RecommendedAction.LEAVE, "First restore access to a host, over SSH or the API"
     ),
+    Cause.NOT_READ: Remedy(RecommendedAction.WAIT, "Wait a minute for the answer, then check again"),
     Cause.NOT_LISTED: Remedy(RecommendedAction.LEAVE, "Compare the member list with what you expect"),
     Cause.UNSTARTED: Remedy(
         RecommendedAction.WAIT, "Wait up to 10 minutes for it to start, or else remove it"
@@ -400,6 +402,7 @@ REPAIR_GOALS = {
 
 WAIT_SECONDS = {
     **dict.fromkeys((Cause.STILL_PROBING, Cause.STOPPING), 180.0),
+    Cause.NOT_READ: 120.0,  # by then, a source has answered or failed
     Cause.STARTING: 360.0,  # the kubelet's back-off lasts up to 5 minutes
     **dict.fromkeys((Cause.UNSTARTED, Cause.CATCHING_UP, Cause.DEFRAGMENTING, Cause.COMPACTING), 600.0),
     Cause.ROLLOUT: 300.0,

@@ -20,7 +20,7 @@ from etcdtui.model.cluster.probe import (
 )
 from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
 from etcdtui.model.cluster.restore_pod import RestorePod
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Diagnosis
 from etcdtui.model.diagnosis.host_conditions import diagnose_host_conditions
 from etcdtui.model.membership.members import parse_url_host
@@ -248,12 +248,12 @@ class Evidence:
 
     @property
     def is_api_available(self) -> bool:
-        return self.view.api.get_if_fresh(self.view.now, API_MAX_AGE_SECONDS) is not None
+        return self.view.current_api_facts is not None
 
     @property
     def node(self) -> NodeFacts | None:
         """The member's node according to a recent API response, or None."""
-        facts = self.view.api.get_if_fresh(self.view.now, API_MAX_AGE_SECONDS)
+        facts = self.view.current_api_facts
         if facts is None or not self.view.is_name_owner(self.row.member):
             return None
         host_node_name = self.row.host.node if self.row.host else ""
@@ -265,7 +265,7 @@ class Evidence:
     @property
     def is_node_deleted(self) -> bool:
         """Whether the API has no node for this member, although it has nodes named after other members."""
-        facts = self.view.api.get_if_fresh(self.view.now, API_MAX_AGE_SECONDS)
+        facts = self.view.current_api_facts
         if facts is None or self.node is not None or not self.row.member.name:
             return False
         if not self.view.is_name_owner(self.row.member):

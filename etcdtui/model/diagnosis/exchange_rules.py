@@ -14,7 +14,7 @@ MACHINE_API_SECONDS = 120.0  # for a machine set to create a successor, or a Mac
 
 def count_extra_voters(view: ClusterView, health: ClusterHealth) -> int:
     """The result is negative while voters are missing."""
-    facts = view.api.value or ApiFacts()
+    facts = view.last_api_facts or ApiFacts()
     odd_node_count = len(facts.nodes) - 1 + len(facts.nodes) % 2
     bootstrap_count = sum(row.member.name == BOOTSTRAP_MEMBER_NAME for row in health.members)
     return health.quorum.voters - bootstrap_count - (facts.replicas or max(USUAL_NODE_COUNT, odd_node_count))

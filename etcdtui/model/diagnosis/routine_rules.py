@@ -70,7 +70,7 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
     away = [other for other in evidence.health.members if not other.is_voting and not other.member.learner]
     if row.problem is None or [other.member for other in away] != [row.member]:
         return None
-    facts = evidence.view.api.value  # a request may fail while one API server restarts
+    facts = evidence.view.last_api_facts  # a request may fail while one API server restarts
     if facts is None or (evidence.view.api.age(evidence.view.now) or 0.0) > BOOT_SECONDS:
         return None
     node = facts.find_node(row.member.name)

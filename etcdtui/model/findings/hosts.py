@@ -288,7 +288,7 @@ def check_signers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             f"The CA {name} {when}.",
             f"From {datetime.fromtimestamp(expires_at, UTC):%Y-%m-%d} on, {impact}. "
             "No certificate is valid for longer than its CA.",
-            advise_signer_rotation(view.api.value),
+            advise_signer_rotation(view.last_api_facts),
             alert=Alert.SIGNER_CRITICAL if critical else Alert.SIGNER_WARNING,
         )
 

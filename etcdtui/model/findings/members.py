@@ -231,7 +231,7 @@ def check_version_skew(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         yield Finding(
             FindingCode.VERSIONS_DIFFER,
             "versions",
-            Severity.ADVICE if view.api.value and view.api.value.nodes_behind else Severity.WARNING,
+            Severity.ADVICE if view.last_api_facts and view.last_api_facts.nodes_behind else Severity.WARNING,
             "Members run different versions of etcd.",
             members_by_version,
             "Wait: this is normal during an update. Make no other changes meanwhile.",
@@ -241,7 +241,7 @@ def check_version_skew(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 def check_known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report the most serious known defect of each running version."""
     running_versions = {row.status.version for row in health.members if row.status and row.is_current}
-    has_operator = view.api.value is not None and view.api.value.has_etcd_operator
+    has_operator = view.last_api_facts is not None and view.last_api_facts.has_etcd_operator
     for version in sorted(running_versions):
         version_defects = list_known_defects(version)
         if not version_defects:

@@ -33,7 +33,7 @@ _NO_RESPONSE_FAULTS = frozenset({Fault.REFUSED, Fault.SILENT, Fault.UNREACHABLE,
 def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report an API that does not respond, rejects the login, or is not authenticated."""
     problem = view.api.problem if view.api_configured else None
-    facts = view.api.value
+    facts = view.last_api_facts
     if problem is not None:
         duration_note = ""
         if view.api.failing_since is not None:

@@ -147,7 +147,7 @@ def make_operator_wait(step: NextStep, purpose: str) -> NextStep:
 
 def make_approval_step(view: ClusterView) -> NextStep:
     """etcdtui approves only what it can compare with a Node, and a new host has none yet."""
-    facts, key = view.api.value, WriteKey.CERTIFICATE_REQUESTS
+    facts, key = view.last_api_facts, WriteKey.CERTIFICATE_REQUESTS
     if facts is not None and any(map(facts.find_node, facts.csr_nodes)):
         message = f"Review and approve the CSRs: {view.hints.format_write_key(key, view.read_only)}"
         return NextStep(NextStepKind.APPROVE, message, command=key.command, problem=Cause.CSR_PENDING)

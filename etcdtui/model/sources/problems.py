@@ -44,6 +44,7 @@ class Problem:
     hint: str = ""
     caused_by_query_host: bool = False
     host_key: str = ""
+    permission: str = ""  # the one that the login lacks, if the API named it
 
     def __str__(self) -> str:
         return self.message

@@ -68,6 +68,8 @@ class Unknown:
         """Why it was not seen, as a phrase without a full stop."""
         if self.problem is not None and self.reason is UnknownReason.FAILED:
             return sanitize(self.problem.message, 200).rstrip(".")
+        if self.problem is not None and self.problem.permission:
+            return f"this login lacks the permission “{sanitize(self.problem.permission)}”"
         return _PHRASE_BY_REASON[self.reason]
 
 

@@ -135,7 +135,7 @@ def get_node_name(host: ConfiguredHost, view: ClusterView) -> str:
     host_view = next((candidate for candidate in view.hosts if candidate.name == host.name), None)
     if host_view is not None and host_view.node:
         return host_view.node
-    nodes = view.api.value.nodes if view.api.value else ()
+    nodes = view.last_api_facts.nodes if view.last_api_facts else ()
     for node in nodes:
         if node.name == host.name:
             return node.name

@@ -2,24 +2,34 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
-from dataclasses import replace
+from functools import partial
 from typing import TYPE_CHECKING
 
-from etcdtui.errors import AuthFailed, EtcdTuiError, Forbidden, NotFound
+from etcdtui.errors import AuthFailed, EtcdTuiError, Forbidden, NotFound, TimedOut
 from etcdtui.model.cluster.platform import NodeFacts
+from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.sources.unknown import Unknown
+from etcdtui.monitoring.api_reader import ApiReadings
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.watchers.watcher import Watcher
-from etcdtui.openshift.api_objects import NODES_PATH, collect_api_facts, parse_nodes
+from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
+from etcdtui.openshift.api_parts import READ_SEQUENCES
+from etcdtui.parallel import BackgroundCall, Failure, Timeout
 
 if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api_client import ApiClient
 
 FACTS_INTERVAL = 10.0  # seconds
-PROBE_TIMEOUT = 3.0  # seconds; a busy server takes longer than one
+PROBE_TIMEOUT = 3.0  # seconds, unless the API is known to be slow; a busy server takes longer than one
+# For this long, the parts wait for each other, so that a prompt API changes the view only once.
+PROMPT_ANSWER_SECONDS = 0.5
+# A poll waits this long for a part. One that takes longer must not let the others become outdated.
+PARTS_TIMEOUT = 25.0
 # Served from the API server's cache, so it does not depend on etcd.
 FROM_CACHE_QUERY = (("resourceVersion", "0"),)
 # The delay between two logins doubles after each failure.
@@ -30,7 +40,7 @@ class ApiWatcher(Watcher):
     """Polls the Kubernetes API.
 
     ``on_nodes`` receives the control plane nodes. At startup they are fetched before anything else, because
-    they may be the only route to etcd. ``on_response`` is called after every complete result.
+    they may be the only route to etcd. ``on_response`` is called after every reading of the parts.
     """
 
     period = 1.5
@@ -52,6 +62,12 @@ class ApiWatcher(Watcher):
         self._login_backoff, self._next_login_at = INITIAL_LOGIN_BACKOFF_SECONDS, 0.0
         self._is_healthy = self._has_listed_nodes = False
         self._next_facts_at = 0.0
+        self._readings = ApiReadings(state.clock)
+        self._calls: dict[tuple[ApiPart, ...], BackgroundCall[None]] = {}
+        self._publish_lock = threading.Lock()
+        self._is_collecting = False  # answers are held back for the prompt ones among the others
+        self._has_answer = False  # to a request of the latest poll
+        self._answer_seconds = 0.0  # how long the last answer took
 
     def poll(self) -> None:
         if self._api is None:
@@ -95,25 +111,70 @@ class ApiWatcher(Watcher):
 
     def _query_api(self, api: ApiClient) -> None:
         """Read the API's facts if they are due, and otherwise only check that it responds."""
-        if time.monotonic() < self._next_facts_at and self._is_healthy and not self.poll_was_requested:
+        is_due = time.monotonic() >= self._next_facts_at or self.poll_was_requested
+        if self._is_healthy and not is_due:
             # The cheapest request is enough to see that the API responds.
-            api.get("/version", timeout=(PROBE_TIMEOUT, PROBE_TIMEOUT))
+            seconds = max(PROBE_TIMEOUT, 2 * self._answer_seconds)
+            api.get("/version", timeout=(PROBE_TIMEOUT, seconds))
             return
         self._is_healthy = False
         if not self._has_listed_nodes:
-            with suppress(Forbidden, NotFound):
-                self._on_nodes(parse_nodes(api.get_list(NODES_PATH, FROM_CACHE_QUERY)))
-            self._has_listed_nodes = True
-        from etcdtui.openshift.csrs import list_pending_csr_nodes  # imported late to speed up startup
-
-        facts = collect_api_facts(api.get_list, api.get)
-        pending = list_pending_csr_nodes(api.get_list, facts, self.state.clock())
-        facts = replace(facts, csr_nodes=pending, authenticated=api.is_server_verified)
+            listing = BackgroundCall("listing nodes", partial(self._list_nodes, api), PROMPT_ANSWER_SECONDS)
+            if isinstance(outcome := listing.wait(), Failure):
+                raise outcome.error
+        self._read_parts(api)
         self._is_healthy = True
         self._next_facts_at = time.monotonic() + FACTS_INTERVAL
-        self.state.set_api_facts(facts)
-        self._on_nodes(facts.nodes)
         self._on_response()
+
+    def _list_nodes(self, api: ApiClient) -> None:
+        with suppress(Forbidden, NotFound):
+            nodes = parse_nodes(api.get_list(NODES_PATH, FROM_CACHE_QUERY))
+            with self._publish_lock:
+                self._on_nodes(nodes)
+        self._has_listed_nodes = True
+
+    def _read_parts(self, api: ApiClient) -> None:
+        """Read all parts side by side. Raises an error if none of them could be read."""
+        started_at = time.monotonic()
+        self._is_collecting, self._has_answer = True, False
+        for sequence in READ_SEQUENCES:
+            if sequence not in self._calls or not self._calls[sequence].is_running:
+                read = partial(self._read_sequence, api, sequence)
+                self._calls[sequence] = BackgroundCall(f"reading {sequence[0].subject}", read)
+        for seconds in (PROMPT_ANSWER_SECONDS, PARTS_TIMEOUT):
+            outcomes = [
+                call.wait_at_most(started_at + seconds - time.monotonic()) for call in self._calls.values()
+            ]
+            self._is_collecting = False
+            self._publish(api)
+            if Timeout() not in outcomes:
+                break
+        errors = [outcome.error for outcome in outcomes if isinstance(outcome, Failure)]
+        is_login_lost = bool(errors) and isinstance(errors[0], AuthFailed)
+        if not self._has_answer or is_login_lost:
+            raise errors[0] if errors else TimedOut(f"The API {api.server} has not responded.")
+
+    def _read_sequence(self, api: ApiClient, sequence: tuple[ApiPart, ...]) -> None:
+        for part in sequence:
+            started_at = time.monotonic()
+            error = self._readings.read(part, api.get_list, api.get)
+            if error is None:
+                self._has_answer, self._answer_seconds = True, time.monotonic() - started_at
+            if not self._is_collecting:
+                self._publish(api)
+            if error is not None:
+                raise error
+
+    def _publish(self, api: ApiClient) -> None:
+        """Put the readings into the view, once the API has shown that it responds."""
+        with self._publish_lock:
+            if not self._has_answer or self.closed.is_set():
+                return
+            facts = self._readings.combine(authenticated=api.is_server_verified)
+            self.state.set_api_facts(facts)
+            if not isinstance(facts.nodes, Unknown):
+                self._on_nodes(facts.nodes)
 
     def record_error(self, error: EtcdTuiError) -> None:
         self._is_healthy = False

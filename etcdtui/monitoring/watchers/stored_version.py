@@ -35,7 +35,7 @@ class StoredVersionWatcher(Watcher):
     def poll(self) -> None:
         """Read the version from etcd if the API cannot provide it, and stop polling once it is known."""
         view = self.read_view()
-        api = view.api.value
+        api = view.last_api_facts
         if api is not None and api.cluster_id:
             self.closed.set()
             return

@@ -8,7 +8,6 @@ from etcdtui.etcd.stderr_causes import find_last_error_line
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.host_files import BackupSet
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS
 from etcdtui.procedures.backup import host_selection, verify_on_host
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -162,7 +161,7 @@ def check_no_leftover_files(context: StepContext, decision: BackupDecision) -> C
 @deferred
 def make_new_cluster_gate(context: StepContext, cluster: str) -> Gate:
     """Ask for confirmation if the cluster is so new that its first certificates have not been renewed yet."""
-    facts = context.view().api.get_if_fresh(context.now(), API_MAX_AGE_SECONDS)
+    facts = context.view().current_api_facts
     if (
         facts is None
         or facts.installed is None

@@ -24,7 +24,7 @@ from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.open_items import format_redeployment_command
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, DiskSpace, HostFacts
 from etcdtui.model.cluster.topology import find_external_manager
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, HOST_MAX_AGE_SECONDS, ClusterView, HostView
+from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView, HostView
 from etcdtui.model.diagnosis.next_leader import is_slow_or_overloaded
 from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault
 from etcdtui.openshift.host.job_directory import JOB_DIRECTORY_REMEDY
@@ -125,13 +125,13 @@ def require_backup_possible(view: ClusterView) -> None:
 
 
 def is_rollout_known(view: ClusterView) -> bool:
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     return facts is not None and not _list_unreported_operators(facts)
 
 
 def describe_rollout_check(view: ClusterView) -> str:
     """Describe the operators' rollout state in full sentences. Assumes that nothing prevents the backup."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     of_operators = reason = ""
     if facts is not None:
         unreported = _list_unreported_operators(facts)
@@ -150,7 +150,7 @@ def describe_rollout_check(view: ClusterView) -> str:
 
 def summarise_rollout_state(view: ClusterView) -> str:
     """Describe the operators' rollout state in a few words."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         if view.api_configured:
             return "not checked: the API does not answer"
@@ -167,7 +167,7 @@ def list_unhealthy_members(view: ClusterView) -> list[str]:
 
 def describe_skipped_checks(view: ClusterView, host: HostView) -> str:
     """Say if the cluster's age or the host's clock could not be checked. Neither prevents a backup."""
-    api_facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    api_facts = view.current_api_facts
     host_facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
     messages = []
     if api_facts is None or api_facts.installed is None:
@@ -321,7 +321,7 @@ def _describe_instability(view: ClusterView, health: MemberHealth, offset: float
     ``offset`` is the clock of its host minus the local clock, in seconds.
     """
     name = health.member.name
-    api = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    api = view.current_api_facts
     if api is not None and any(departure.node == name for departure in find_departures(api)):
         return "its node is about to go down"
     if api is not None and api.find_pod_on_node(name) is not None and not is_pod_ready(api, name):
@@ -433,7 +433,7 @@ def _list_hosts_taking_backup(view: ClusterView) -> list[str]:
 
 
 def _list_progressing_operators(view: ClusterView) -> tuple[str, ...]:
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     return facts.progressing_operators if facts else ()
 
 

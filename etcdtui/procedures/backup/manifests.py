@@ -31,7 +31,7 @@ from etcdtui.model.backups.manifest import (
 from etcdtui.model.backups.manifest_check import correct_cluster_identity
 from etcdtui.model.backups.origin import Origin, RunningCluster, identify_origin
 from etcdtui.model.backups.verification import Check, ResourcesVerification, SnapshotVerification
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.remote.host_download import compute_digest_on_host
 from etcdtui.remote.runner import Runner
@@ -70,7 +70,7 @@ def build_manifest(
             f"No manifest can be written for {verification.name}: its contents are unknown.",
             code=Refusal.BAD_BACKUP,
         )
-    api = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    api = view.current_api_facts
     member_list = view.members.value
     host = next((host_view for host_view in view.hosts if host_view.name == backup.host), None)
     host_names = {backup.host}

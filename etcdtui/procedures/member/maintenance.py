@@ -22,7 +22,7 @@ from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take
 from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.next_leader import choose_next_leader
 from etcdtui.procedures.cluster_checks import distinguish_unknown_members
 from etcdtui.procedures.engine.deferred import precheck
@@ -93,7 +93,7 @@ def plan_maintenance(
         )
     move, transfer_obstacles = _prepare_leadership_transfer(view, member_health, etcdctl)
     verdict = check_take_down(view, member_id, leadership_moves=move is not None)
-    api_facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    api_facts = view.current_api_facts
     member_name = member_health.member.name
     is_api_node = api_facts and any(api_node.name == member_name for api_node in api_facts.nodes)
     node = member_name if is_api_node else ""

@@ -8,7 +8,7 @@ from typing import Any
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.advice.member_return import is_pod_ready
 from etcdtui.model.cluster.open_items import find_restore_pods, is_revision_pending, list_open_items
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift import operator_activity
 from etcdtui.openshift.operators import (
     OperatorRollout,
@@ -30,7 +30,7 @@ def check_control_plane_settled(
     """
     result = check_etcd_settled(context, resource, deleted_secrets)
     view = context.view()
-    progressing = view.api.value.progressing_operators if view.api.value else ()
+    progressing = view.last_api_facts.progressing_operators if view.last_api_facts else ()
     if result.allowed and progressing:
         return CheckResult(False, f"Still rolling out: {join_with_and(progressing)}.")
     return result
@@ -81,7 +81,7 @@ def _describe_pending_certificates(
 
 def _describe_unready_pods(view: ClusterView, rollout: OperatorRollout) -> str:
     """Say where etcd's usual pod is not ready yet, or that this is unknown. Return "" if all are ready."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         return "The API is not responding, so the state of the pods is unknown."
     if restoring := find_restore_pods(view):

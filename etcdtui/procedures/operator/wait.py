@@ -15,7 +15,7 @@ from etcdtui.errors import EtcdTuiError, Forbidden, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.open_items import GUARD_OFF_COMMAND, describe_blocked_rollout, is_guard_blocking
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.api_objects import ETCD_PATH, parse_conditions
 from etcdtui.openshift.operator_activity import LEASE_PATH, LOG_COMMAND, parse_lease_renewal_time
 from etcdtui.procedures.engine.procedure import Check, Goal, KubernetesApi, StepContext
@@ -170,7 +170,7 @@ def _suggest_next_step(view: ClusterView) -> str:
 
     Neither of these clears by itself.
     """
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         return ""
     if stuck_target := describe_blocked_rollout(view, facts):

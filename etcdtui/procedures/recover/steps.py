@@ -11,7 +11,6 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import LocalFileError, compute_sha256
 from etcdtui.model.backups.contents import parse_object_name
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS
 from etcdtui.model.sources.problems import Fault
 from etcdtui.openshift.objects.backup_objects import read_objects
 from etcdtui.procedures.engine.changes import StepChange
@@ -158,7 +157,7 @@ def _check_same_cluster(context: StepContext, source: RecoverySource) -> CheckRe
     can_read_id = view.api_configured and not (
         view.api.problem and view.api.problem.fault is Fault.PERMISSION
     )
-    if source.cluster_id and can_read_id and view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) is None:
+    if source.cluster_id and can_read_id and view.current_api_facts is None:
         message = "The API has not confirmed which cluster this is. Try again when it answers."
         return refuse_as_unknown(message, Refusal.NO_API)
     current_id = view.openshift.cluster_id

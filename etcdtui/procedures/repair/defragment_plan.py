@@ -20,7 +20,7 @@ from etcdtui.model.advice.defragmentation import (
 from etcdtui.model.advice.risks import AcceptableRisk, list_restart_risks, make_version_defect_risk
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import advise_on_api_access
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import ACCESS_FAULTS
 from etcdtui.openshift.operators import DISABLE_DEFRAG_PATH
 from etcdtui.procedures.accept_steps import check_no_new_disturbance, make_accept_risk_step, summarise_risks
@@ -133,13 +133,13 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
         f"Databases: {sizes}.",
         *_describe_automatic_defragmentation(view, cluster),
     )
-    has_api = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) is not None
+    has_api = view.current_api_facts is not None
     return build(procedure_id, view.name, DefragmentDecision(targets, risks, has_api), reasons)
 
 
 def _describe_automatic_defragmentation(view: ClusterView, cluster: ClusterAccess) -> tuple[str, ...]:
     """Return a note on the etcd operator's automatic defragmentation, if the operator has that feature."""
-    facts = view.api.value
+    facts = view.last_api_facts
     if facts is None or not facts.has_auto_defrag:
         return ()
     try:
@@ -225,7 +225,7 @@ def _make_conditions(decision: DefragmentDecision, steps: tuple[Step, ...]) -> t
 @deferred
 def _check_undisturbed(context: StepContext, decision: DefragmentDecision) -> CheckResult:
     view = context.view()
-    if decision.has_api and view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) is None:
+    if decision.has_api and view.current_api_facts is None:
         return refuse_as_unknown(
             "The API does not answer, so it is unknown whether a rollout is about to restart a member. "
             "Try again when it is back. A plan that is made without the API does without this check.",

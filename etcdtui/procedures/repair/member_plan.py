@@ -12,7 +12,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import list_restart_risks
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import describe_member_state
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.monitoring.diagnoses import diagnose_members
@@ -148,7 +148,7 @@ def _format_as_clause(verdict: CheckResult) -> str:
 
 def _plan_csr_approval(context: PlanContext, node_name: str) -> Procedure | None:
     """Plan the approval of certificate requests, if the member is healthy but its node is not Ready."""
-    api_facts = context.view.api.get_if_fresh(context.view.now, API_MAX_AGE_SECONDS)
+    api_facts = context.view.current_api_facts
     node = api_facts.find_node(node_name) if api_facts else None
     if node is None or node.ready:
         return None

@@ -150,7 +150,7 @@ def _is_rolling_out_after_removal(view: ClusterView, decision: ReplaceDecision) 
 
     Uses the API's last response, however old, because with two members each restart takes the API down.
     """
-    facts = view.api.value
+    facts = view.last_api_facts
     rollout = facts.find_condition("NodeInstallerProgressing") if facts else None
     first_removed = (*decision.together, decision.target)[0]
     return (

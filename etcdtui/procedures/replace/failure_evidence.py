@@ -15,7 +15,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
 from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.probe import ConnectionAttempt, MemberProbeResult, Port
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -190,7 +190,7 @@ def _collect_ssh_evidence(view: ClusterView, row: MemberHealth) -> list[FailureE
 
 
 def _collect_api_evidence(view: ClusterView, target: Member) -> list[FailureEvidence]:
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         return []
     # If another member now has this name, its node and pod say nothing about this one.

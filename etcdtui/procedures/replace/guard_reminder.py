@@ -132,7 +132,7 @@ def _count_awaited_voters(decision: object) -> int:
 
 def is_guard_back_on(reminder: GuardReminder, view: ClusterView) -> bool:
     """Return whether the API has since shown the quorum guard on, because somebody turned it on by hand."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     # If there are no conditions, the operator's resource could not be read.
     if not facts or not facts.conditions or facts.quorum_guard_off:
         return False
@@ -143,7 +143,7 @@ def is_guard_back_on(reminder: GuardReminder, view: ClusterView) -> bool:
 
 def find_external_reminders(view: ClusterView) -> tuple[GuardReminder, ...]:
     """Return a reminder that belongs to no run if the API says that the quorum guard is off."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None or not facts.quorum_guard_off:
         return ()
     return (GuardReminder(run="", cluster=view.name, title="", who="", since=view.now),)

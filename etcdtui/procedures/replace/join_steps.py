@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Check, Goal, LocalWork, Step, StepContext
 from etcdtui.procedures.replace import csr_steps, machine_checks, node_steps
@@ -109,7 +109,7 @@ def _check_node_ready(context: StepContext, decision: ReplaceDecision) -> CheckR
     """Check that the new node is Ready, and that no NotReady node with the old name holds up the rollout."""
     view = context.view()
     state = check_new_node(decision, view)
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if not state.allowed or facts is None or decision.platform.node_uid is None:
         return state
     # The old host may have registered its node again before it was powered off.
@@ -125,7 +125,7 @@ def check_new_node(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
         if host is not None and host.link.problem is None and host.link.read_at is not None:
             return CheckResult(True, f"{decision.host} answers {host.access_method.via_phrase}.")
         return CheckResult(False, f"{decision.host or decision.name} does not answer yet.")
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         return CheckResult(False, "The API does not answer; waiting for it.")
     new_nodes = [

@@ -132,7 +132,7 @@ def check_machine_count(context: StepContext, decision: ReplaceDecision) -> Chec
 
 
 def _count_planned_machines(decision: ReplaceDecision, context: StepContext) -> int:
-    facts = context.view().api.value  # another member may have been missing when the plan was made
+    facts = context.view().last_api_facts  # another member may have been missing when the plan was made
     return max(decision.final_voter_count, decision.platform.size, facts.replicas if facts else 0)
 
 

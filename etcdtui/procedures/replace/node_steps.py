@@ -14,7 +14,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.open_items import advise_on_unready_node
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFacts
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.procedures.cluster_checks import advise_new_plan
@@ -159,7 +159,7 @@ def describe_unready_nodes(view: ClusterView, ignored: Collection[str] = ()) -> 
 
     Returns "" if there are none.
     """
-    nodes = view.api.value.nodes if view.api.value else ()
+    nodes = view.last_api_facts.nodes if view.last_api_facts else ()
     names = [node.name for node in nodes if not node.ready and node.name not in ignored]
     if not names:
         return ""
@@ -197,7 +197,7 @@ def _check_static_pods(context: StepContext, kept_names: Collection[str]) -> Che
     ``kept_names`` are the nodes that were not replaced.
     """
     view = context.view()
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         return CheckResult(False, "The API does not answer; waiting for it.")
     new_names = [node.name for node in facts.nodes if node.name not in kept_names]

@@ -18,7 +18,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
 from etcdtui.model.cluster.key_hashes import HashVerdict
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
@@ -255,7 +255,7 @@ def _format_lag(row: MemberHealth) -> str:
 
 def _describe_api_progress(decision: ReplaceDecision, view: ClusterView) -> str:
     """Describe the new member's progress according to the API: its pod and the rollout."""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         expects_api = decision.platform.operator and view.api_configured
         return "The API does not answer; waiting for it." if expects_api else ""
@@ -409,7 +409,7 @@ def _describe_unready_pods(decision: ReplaceDecision, view: ClusterView, names: 
     """
     if not decision.platform.operator:
         return ""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         return "The members are healthy; the API does not answer, so the pods are unknown."
     pods = {name: facts.find_pod_on_node(name) for name in names}

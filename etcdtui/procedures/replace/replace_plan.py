@@ -19,7 +19,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.surplus_member import is_surplus_member
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView, HostView
+from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.openshift.bare_metal.fields import is_same_bmc
@@ -147,7 +147,7 @@ def _combine_warnings(names: Sequence[str], judgements: Sequence[RemovalJudgemen
 
 def _describe_other_unready_nodes(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> str:
     """Describe the NotReady nodes that this plan leaves in place and the operator would wait for."""
-    facts, first = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS), decisions[0]
+    facts, first = view.current_api_facts, decisions[0]
     if facts is None or first.is_removal_only or not first.platform.operator:
         return ""
     joining = (
@@ -293,7 +293,7 @@ def _build_decision(
     target = node.row.member if node.row else Member(NO_MEMBER_ID, node.name)
     case = _choose_case(request, view, node, judgement)
     if case in (ReplacementCase.SURPLUS, ReplacementCase.SUPERSEDED, ReplacementCase.UNSTARTED):
-        facts = view.api.value
+        facts = view.last_api_facts
         platform = PlatformDecision(operator=facts is not None and facts.has_etcd_operator)
         if (
             platform.operator
@@ -374,8 +374,8 @@ def _choose_case(
     if (
         member.started
         and (node.machine or node.api_node)
-        and view.api.value
-        and view.api.value.has_etcd_operator
+        and view.last_api_facts
+        and view.last_api_facts.has_etcd_operator
     ):
         return determine_case(view, member)  # its objects have to go, too
     if is_surplus_member(view, member):

@@ -13,7 +13,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, READING_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift import machine_api, quorum_guard
 from etcdtui.openshift.api_objects import (
@@ -58,7 +58,7 @@ def determine_case(view: ClusterView, target: Member) -> ReplacementCase:
     """Return the case of the official documentation that applies. Raises NotAllowed if none does."""
     row = assess_cluster(view).health.find_member(target.id)
     host = row.host if row else None
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     nodes = facts.nodes if facts else ()
     node = next((candidate for candidate in nodes if candidate.name == target.name), None)
     hostname = host.facts.value.hostname if host is not None and host.facts.value is not None else ""
@@ -155,7 +155,7 @@ def _read_control_plane(api: KubernetesApi, view: ClusterView, case: Replacement
     node_count = len(assessment.nodes)
     # With an even number of nodes, one is the successor of another.
     usual_size = max(USUAL_NODE_COUNT, node_count if node_count % 2 else node_count - 1)
-    size = (view.api.value.replicas if view.api.value else 0) or usual_size
+    size = (view.last_api_facts.replicas if view.last_api_facts else 0) or usual_size
     members = [row.member for row in assessment.health.members]
     return ControlPlane(members, parse_nodes(api.get_list(NODES_PATH)), machines, size, view.now)
 

@@ -155,7 +155,7 @@ def judge_exchange(view: ClusterView, node: ClusterNode) -> RemovalJudgement:
     """Judge the exchange of a healthy member for one on a new host."""
     if refusal := _refuse_unless_operator_can_add(view, node.name):
         return refusal
-    assessment, facts = assess_cluster(view), view.api.value or ApiFacts()
+    assessment, facts = assess_cluster(view), view.last_api_facts or ApiFacts()
     leaving = [other.name for other in assessment.nodes if other.row and other.is_being_deleted]
     voters, size = assessment.health.quorum.voters, facts.replicas or USUAL_NODE_COUNT
     if leaving and node.name not in leaving:

@@ -131,7 +131,7 @@ def _format_current_state(incident: Incident) -> Iterator[str]:
         "|---|---|---|---|---|---|---|",
     )
     yield from (_format_member_row(row, view.now) for row in health.members)
-    api = view.api.value
+    api = view.last_api_facts
     if api is not None and api.version:
         problem = view.api.problem
         api_error = f", but the API is failing: {_escape_markdown(problem.message)}" if problem else ""

@@ -13,6 +13,7 @@ import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import replace
 from functools import partial
+from itertools import accumulate
 from typing import Any, Protocol
 from urllib.parse import urlsplit
 
@@ -53,6 +54,8 @@ READ_TIMEOUTS, WRITE_TIMEOUTS = (3.0, 10.0), (3.0, 20.0)
 
 SHORT_READ_ATTEMPTS = 3  # with a short timeout, before one attempt with the full timeout
 BUSY_RETRY_DELAY = 0.7  # seconds
+
+MAX_IDLE_CONNECTIONS = 12  # monitoring reads the API's parts side by side
 
 MERGE_PATCH_TYPE = "application/merge-patch+json"
 
@@ -155,6 +158,7 @@ class ApiClient:
             ) from exc
         # urllib3 would retry three times, each with the full time limit.
         settings.retries = False
+        settings.connection_pool_maxsize = MAX_IDLE_CONNECTIONS
         # The user turned verification off, and a warning about it would garble the screen.
         if not settings.verify_ssl:
             disable_warnings(urllib3.exceptions.InsecureRequestWarning)
@@ -383,12 +387,13 @@ class ApiClient:
             self._read_times.record(time.monotonic() - started_at)
             return response
 
-        short_timeout = self._read_times.short_timeout
-        # Together, the short attempts take no longer than the full timeout.
-        short_attempts = min(SHORT_READ_ATTEMPTS, int(full_timeout / short_timeout))
-        for _ in range(short_attempts):
+        # Each attempt waits longer than the last, because the server may only be slow.
+        timeouts = [self._read_times.short_timeout * attempt for attempt in range(1, SHORT_READ_ATTEMPTS + 1)]
+        for seconds, total_seconds in zip(timeouts, accumulate(timeouts), strict=True):
+            if total_seconds > full_timeout:  # together, they take no longer than the full timeout
+                break
             with contextlib.suppress(RequestTimedOut):
-                status, body = send_timed(short_timeout)
+                status, body = send_timed(seconds)
                 if status != 429:
                     return status, body
                 time.sleep(BUSY_RETRY_DELAY)

@@ -54,7 +54,7 @@ def render_identity(state: ScreenState) -> Line:
     if state.read_only or view.read_only:
         spans += READ_ONLY_BADGE
     spans += state.paused_badge
-    api = view.api.value
+    api = view.last_api_facts
     if api is not None and api.version:
         stale_age = format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
         spans.append((f" · OpenShift {sanitize(api.version, 20)}", Role.MUTED if stale_age else Role.PLAIN))
@@ -104,7 +104,7 @@ def render_health(state: ScreenState) -> Line:
 def render_operator_count(state: ScreenState) -> Line:
     """Render the operator's count of available members if etcd's own count differs or is unknown."""
     view, health = state.view, state.health
-    operator_status = view.api.value.member_report if view.api.value else None
+    operator_status = view.last_api_facts.member_report if view.last_api_facts else None
     if operator_status is None or health.source == "operator":
         return ()
     text = f"operator says {operator_status.available}/{operator_status.members}"

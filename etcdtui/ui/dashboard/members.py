@@ -117,7 +117,7 @@ class MembersPane(SortableTable[ClusterNode]):
         """Update the table. Until the user chooses a row, the cursor follows the most urgent member."""
         self._now = view.now
         self._api_age = format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
-        api_nodes = view.api.value.nodes if view.api.value else ()
+        api_nodes = view.last_api_facts.nodes if view.last_api_facts else ()
         self._unready_nodes = {node.name for node in api_nodes if not node.ready}
         nodes = list({self.row_key(node): node for node in nodes}.values())  # unnamed nodes share a row
         self._short_names = shorten_node_labels(nodes)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.readiness import is_startup_finished
 from etcdtui.ui import requests
 from etcdtui.ui.background import run_in_background
@@ -82,7 +82,7 @@ class QuorumGuardPrompts:
             reminders = find_external_reminders(view)
         if not reminders:
             if user_requested:
-                api_is_current = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS) is not None
+                api_is_current = view.current_api_facts is not None
                 state = "is on" if api_is_current else "cannot be checked: the API is not responding"
                 self.app.notify(f"The quorum guard {state}.", timeout=4, markup=False)
             return

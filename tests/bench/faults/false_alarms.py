@@ -11,13 +11,13 @@ import time
 from pathlib import Path
 
 from etcdtui.cli.cluster import make_cluster
-from etcdtui.cli.session import ETCD_CONNECT_TIMEOUT, SOURCES_TIMEOUT, wait_for_sources
 from etcdtui.config.clusters import load_config
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.monitoring.first_view import wait_for_sources
 
 
 def _is_about_slowness(finding: Finding) -> bool:
@@ -33,7 +33,7 @@ def watch_for_warnings(config: Path, minutes: float) -> int:
     started, count, previous = time.monotonic(), 0, dict[str, str]()
     previous_advice: dict[str, str] = {}
     try:
-        wait_for_sources(cluster, SOURCES_TIMEOUT, ETCD_CONNECT_TIMEOUT)
+        wait_for_sources(cluster)
         while (seconds := time.monotonic() - started) < minutes * 60:
             view = cluster.view()
             health = assess_cluster_health(view)

@@ -16,7 +16,6 @@ from etcdtui.model.cluster.invariants.observations import (
 )
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import (
-    ApiFacts,
     DiskSpace,
     HostFacts,
     NodeFacts,
@@ -24,10 +23,15 @@ from etcdtui.model.cluster.platform import (
     OperatorMemberReport,
     PodFacts,
 )
+from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport, EndpointView, HostView
 from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList, Timing
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
+from tests.support.clusters.api_facts import (
+    change_facts,
+    make_platform_facts,
+)
 
 NOW = 1_790_000_000.0
 NODE_NAMES = ("masternode1", "masternode2", "masternode3")
@@ -114,15 +118,15 @@ def make_host_backup_files(number: int, stamp: str = "2026-09-21_020000") -> lis
     ]
 
 
-def make_api_reading(**changes: object) -> Reading[ApiFacts]:
-    base = ApiFacts(
+def make_api_reading(**changes: object) -> Reading[PlatformFacts]:
+    base = make_platform_facts(
         version="4.16.3",
         nodes=tuple(NodeFacts(name, "192.168.50.1", True) for name in NODE_NAMES),
         pods=tuple(PodFacts(f"etcd-{name}", name, 4, 4, "Running") for name in NODE_NAMES),
         operators=(OperatorFacts("etcd", True, False, False),),
         member_report=OperatorMemberReport(3, 3, "3 members are available", NOW - 9000),
     )
-    return Reading(replace(base, **changes), NOW - 4)  # type: ignore[arg-type]
+    return Reading(change_facts(base, **changes), NOW - 4)
 
 
 def make_open_network() -> NetworkSurvey:

@@ -15,6 +15,7 @@ from etcdtui.procedures.member.maintenance import MaintenanceRequest
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.files import LAYOUT, File
+from tests.support.clusters.api_facts import change_facts
 from tests.support.clusters.views import NOW, make_host_backup_files, make_member
 from tests.support.prechecks.tables import (
     Scenario,
@@ -33,7 +34,7 @@ def elect_third_member(situation):
 def replace_target_member(situation):
     """The view has not yet noticed the rollout that follows."""
     api = situation.monitor.view().api
-    situation.alter_view(api=replace(api, value=replace(api.value, revision_voters=None)))
+    situation.alter_view(api=replace(api, value=change_facts(api.value, revision_voters=None)))
     quorum, target_id = situation.cluster.etcd.quorum, int(situation.step.argv[-1], 16)
     quorum.update_member(target_id, id=0xB2)
     next(host.data for host in quorum.hosts if host.data.member_id == target_id).member_id = 0xB2

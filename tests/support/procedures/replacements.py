@@ -1,7 +1,6 @@
 """The replacement of masternode3 on the simulated cluster: states to start from, and what to check."""
 
 import functools
-from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.lab.object_store import MACHINES
@@ -74,10 +73,6 @@ def distort_views(etcdtui, change):
     """Pass all further views through ``change``, for readings that the simulation does not produce."""
     read_view = etcdtui.monitor.view
     etcdtui.monitor.view = lambda: change(read_view())
-
-
-def with_facts(view, **changes):
-    return replace(view, api=replace(view.api, value=replace(view.api.value, **changes)))
 
 
 def list_changing_keys(plan):

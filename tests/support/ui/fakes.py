@@ -15,7 +15,6 @@ from etcdtui.model.cluster.invariants.observations import MemberProgress, RaftPo
 from etcdtui.model.cluster.key_hashes import HashComparison, compare_key_hashes
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import (
-    ApiFacts,
     Certificate,
     DiskSpace,
     HostFacts,
@@ -23,6 +22,7 @@ from etcdtui.model.cluster.platform import (
     OperatorMemberReport,
     PodFacts,
 )
+from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport, EndpointView, HostView
 from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList, Timing
@@ -47,6 +47,11 @@ from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.restore.survey_data import SurveyProgress, SurveyProgressCallback
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from tests.support.clusters.api_facts import (
+    change_facts,
+    make_platform_facts,
+    with_facts,
+)
 from tests.support.logs.fake_reader import FakeLogReader
 from tests.support.procedures.fakes import FakeDecision
 from tests.support.waiting import HANG_SECONDS
@@ -159,8 +164,8 @@ def make_healthy_view(
     )
 
 
-def make_api_facts(names: Sequence[str]) -> ApiFacts:
-    return ApiFacts(
+def make_api_facts(names: Sequence[str]) -> PlatformFacts:
+    return make_platform_facts(
         version="4.16.3",
         cluster_id="8f1c",
         nodes=tuple(NodeFacts(name, f"10.0.0.{n + 1}", True) for n, name in enumerate(names)),
@@ -208,14 +213,14 @@ def make_member_down_view() -> ClusterView:
         *api.pods[:2],
         PodFacts("etcd-masternode3", "masternode3", 2, 4, "Running", 5, "CrashLoopBackOff"),
     )
-    return replace(view, api=Reading(replace(api, pods=pods), view.now - 3))
+    return replace(view, api=Reading(change_facts(api, pods=pods), view.now - 3))
 
 
 def make_reported_member_down_view() -> ClusterView:
     """The operator has noticed the failure too, so the member can be replaced."""
     view = make_member_down_view()
     report = OperatorMemberReport(2, 3, "2 of 3 members are available, masternode3 is unhealthy", NOW - 5)
-    return replace(view, api=replace(view.api, value=replace(view.api.value, member_report=report)))
+    return with_facts(view, member_report=report)
 
 
 def make_slow_disk_view() -> ClusterView:
@@ -376,7 +381,7 @@ def make_hostile_view() -> ClusterView:
         name=HOSTILE_TEXTS[0],
         endpoints=tuple(endpoints),
         hosts=hosts,
-        api=Reading(replace(api, version=HOSTILE_TEXTS[2], pods=pods), view.now - 3),
+        api=Reading(change_facts(api, version=HOSTILE_TEXTS[2], pods=pods), view.now - 3),
     )
 
 

@@ -4,13 +4,12 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Iterator
 from typing import Any
 
 import pytest
 
 from etcdtui.errors import AuthFailed, EtcdTuiError, Unreachable
-from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.watchers import api_watcher
@@ -51,7 +50,8 @@ class FakeApi:
             raise AuthFailed("The API does not accept the login.")
         return {}
 
-    get_list = get
+    def get_list(self, *_: Any) -> list[Any]:
+        return list(self.get())
 
     def close(self) -> None:
         pass
@@ -75,12 +75,6 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
 @pytest.fixture
 def watcher(monkeypatch: pytest.MonkeyPatch, clock: FakeClock) -> Iterator[ApiWatcher]:
     monkeypatch.setattr(api_client, "ApiClient", FakeApi)
-
-    def collect(_: object, get: Callable[[str], object]) -> ApiFacts:
-        get("/version")
-        return ApiFacts()
-
-    monkeypatch.setattr(api_watcher, "collect_api_facts", collect)
     state = ClusterState(ClusterSettings("prod", False, True), time.time)
     watcher = ApiWatcher(None, None, state, lambda nodes: None, lambda: None)
     yield watcher

@@ -10,7 +10,6 @@ from typing import cast
 
 import pytest
 
-from etcdtui.cli.session import wait_for_sources
 from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.model.backups.locations import LOCAL_MACHINE, LocationView
@@ -21,6 +20,7 @@ from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
+from etcdtui.monitoring.first_view import wait_for_sources
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.quorum_recheck import QuorumRecheck
 from etcdtui.monitoring.readiness import are_locations_listed, is_view_complete

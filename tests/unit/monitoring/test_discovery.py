@@ -13,7 +13,7 @@ import pytest
 from etcdtui.config import clusters
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost, SshOptions
 from etcdtui.errors import ConfigError, ConnectionRefused
-from etcdtui.model.cluster.platform import ApiFacts, NodeFacts
+from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.membership.members import MemberList
 from etcdtui.monitoring import Cluster, saved_inventory
 from etcdtui.monitoring.hosts.discovery import (
@@ -26,11 +26,14 @@ from etcdtui.monitoring.hosts.discovery import (
 from etcdtui.monitoring.saved_inventory import Inventory, get_inventory_path, load_inventory
 from etcdtui.openshift.host.host_output import HostAccess, parse_access
 from etcdtui.remote.runner import CommandResult, Runner, Stream
+from tests.support.clusters.api_facts import (
+    make_platform_facts,
+)
 from tests.support.clusters.views import make_healthy_view, make_host_view, make_member
 from tests.support.waiting import WAIT_TIMEOUT
 
 MEMBERS = MemberList(0xC1, (make_member(1), make_member(2), make_member(3)))
-API_FACTS = ApiFacts(
+API_FACTS = make_platform_facts(
     nodes=(NodeFacts("masternode1", "192.168.50.10", True), NodeFacts("m2", "fd00::2", True))
 )
 
@@ -162,7 +165,7 @@ def start_with_duplicate_host(start: StartCluster) -> Cluster:
     """Start a cluster that knows masternode1 twice: by its short name (--ssh) and its full name (API)."""
     cluster, _ = start(clusters.make_config_from_ssh("core@masternode1").get_cluster(None))
     wait_for_hosts(cluster, 1)
-    facts = ApiFacts(
+    facts = make_platform_facts(
         nodes=(
             NodeFacts("masternode1.example.com", "192.168.50.10", True),
             NodeFacts("masternode2.example.com", "192.168.50.11", True),

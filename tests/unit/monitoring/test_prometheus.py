@@ -17,7 +17,6 @@ from etcdtui.model.cluster.measurements.prometheus_data import (
     FiringAlert,
     PrometheusData,
 )
-from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.watchers.prometheus_watcher import (
@@ -28,6 +27,9 @@ from etcdtui.monitoring.watchers.prometheus_watcher import (
 from etcdtui.openshift.prometheus import MAX_SERIES, PODS, parse_alerts, parse_elections, parse_metric
 from etcdtui.remote.kubernetes.pod_runner import PodRunner
 from etcdtui.remote.runner import CommandResult
+from tests.support.clusters.api_facts import (
+    make_platform_facts,
+)
 
 NOW = 1_800_000_000.0
 CONFIG = ClusterConfig("prod", kubeconfig="kubeconfig")
@@ -120,7 +122,7 @@ class WatcherHarness:
         self.metrics_response = make_response(make_series({30: 1}, pod="etcd-a"))
         self.queried_pods: list[str] = []
         self.state = ClusterState(ClusterSettings("prod", False, True), lambda: self.now)
-        self.state.set_api_facts(ApiFacts())
+        self.state.set_api_facts(make_platform_facts())
         self.watcher = PrometheusWatcher(config, self.state, lambda: pytest.fail("no API is needed"))
         monkeypatch.setattr(PodRunner, "run", lambda runner, argv, **_: self.answer(runner.host, argv))
 

@@ -35,6 +35,8 @@ from etcdtui.errors import (
 )
 from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.cluster.platform import NodeUpdate, PoolFacts
+from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.sources.unknown import Unknown, UnknownReason
 from etcdtui.openshift import api_objects, etcd_pod, machine_api
 from etcdtui.openshift.host import host_output, host_scripts, quick_probe
 from etcdtui.openshift.host.host_clock import RequestTimes
@@ -43,6 +45,9 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.remote.background_jobs import Job, cancel_job, poll_job, start_job
 from etcdtui.remote.command_wrapping import split_sudo_prefix
 from etcdtui.remote.local import LocalRunner
+from tests.support.clusters.api_facts import (
+    read_platform_facts,
+)
 from tests.support.recorded_output import HOSTILE_STRINGS
 from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
@@ -865,50 +870,46 @@ class FakeApi:
             raise error
 
 
-def test_collect_api_facts_reads_members_version_and_nodes():
+def list_gaps(facts):
+    return {part: unknown.reason for part, unknown in facts.iter_unknown_parts()}
+
+
+def test_api_that_answers_in_full_shows_members_version_and_nodes():
     api = FakeApi()
-    facts = api_objects.collect_api_facts(api.get_list, api.get)
-    assert facts.member_report is not None and facts.member_report.members == 3
-    assert facts.version == "4.16.3" and facts.nodes[0].name == "m1" and facts.unreadable_parts == ()
+    facts = read_platform_facts(api.get_list, api.get)
+    assert facts.etcd_operator.member_report.members == 3
+    assert facts.version.version == "4.16.3" and facts.nodes[0].name == "m1" and not list_gaps(facts)
 
 
-def test_unreadable_resources_are_reported_and_the_rest_is_collected():
+def test_unreadable_resources_are_unknown_and_the_rest_is_collected():
     api = FakeApi(nodes=Forbidden("no"), clusteroperators=TimedOut("It gave no answer."))
-    facts = api_objects.collect_api_facts(api.get_list, api.get)
-    assert facts.member_report is not None and facts.nodes == ()
-    assert facts.unreadable_parts == (
-        "The nodes: not readable with this login.",
-        "The cluster operators: It gave no answer.",
-    )
+    facts = read_platform_facts(api.get_list, api.get)
+    assert facts.etcd_operator.member_report is not None
+    assert list_gaps(facts) == {
+        ApiPart.NODES: UnknownReason.FORBIDDEN,
+        ApiPart.OPERATORS: UnknownReason.FAILED,
+    }
+    assert facts.operators.explanation == "It gave no answer"
 
 
 def test_node_counts_as_deleting_when_its_machine_is_being_deleted():
     api = FakeApi()
-    assert [n.deleting for n in api_objects.collect_api_facts(api.get_list, api.get).nodes] == [True, False]
+    assert [n.deleting for n in read_platform_facts(api.get_list, api.get).nodes] == [True, False]
 
 
-def test_forbidden_pools_are_reported_but_a_missing_pool_api_is_not():
+def test_forbidden_pools_are_unknown_but_a_missing_pool_api_has_none():
     api = FakeApi(machineconfigpools=Forbidden("no"))
-    facts = api_objects.collect_api_facts(api.get_list, api.get)
-    assert facts.pools is None and facts.nodes
-    assert facts.unreadable_parts == ("The machine config pools: not readable with this login.",)
+    assert list_gaps(read_platform_facts(api.get_list, api.get)) == {ApiPart.POOLS: UnknownReason.FORBIDDEN}
     api = FakeApi(machineconfigpools=NotFound("no such kind"), machines=NotFound("no such kind"))
-    facts = api_objects.collect_api_facts(api.get_list, api.get)
-    assert facts.pools == () and facts.unreadable_parts == () and not facts.nodes[0].deleting
+    facts = read_platform_facts(api.get_list, api.get)
+    assert facts.pools == () and not list_gaps(facts) and not facts.nodes[0].deleting
 
 
-def test_collection_stops_after_the_first_request_to_an_unreachable_api():
-    api = FakeApi(all=Unreachable("gone"))
-    with pytest.raises(Unreachable):
-        api_objects.collect_api_facts(api.get_list, api.get)
-    assert len(api.requested_paths) == 1
-
-
-def test_collection_raises_forbidden_when_no_resource_is_readable():
-    api = FakeApi(all=Forbidden("no"))
-    with pytest.raises(Forbidden):
-        api_objects.collect_api_facts(api.get_list, api.get)
-    assert len(api.requested_paths) == 7
+@pytest.mark.parametrize("error", [Unreachable("gone"), Forbidden("no")])
+def test_api_that_answers_no_request_shows_nothing_to_be_absent(error):
+    api = FakeApi(all=error)
+    facts = read_platform_facts(api.get_list, api.get)
+    assert set(list_gaps(facts)) == set(ApiPart) and isinstance(facts.has_etcd_operator, Unknown)
 
 
 KEYS = st.sampled_from(

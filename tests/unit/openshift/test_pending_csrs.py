@@ -6,7 +6,12 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdtui.openshift.csrs import BOOTSTRAPPER, CLIENT_SIGNER, list_pending_csr_nodes
+from etcdtui.openshift.csrs import (
+    BOOTSTRAPPER,
+    CLIENT_SIGNER,
+    list_pending_kubelet_requests,
+    select_csr_nodes,
+)
 from tests.support.clusters.views import NOW, make_api_reading
 
 
@@ -28,7 +33,5 @@ def test_recent_pending_csr_is_counted_only_if_it_may_be_from_a_control_plane_no
         "metadata": {"creationTimestamp": created},
         "spec": {"signerName": CLIENT_SIGNER, "username": requestor},
     }
-    assert (
-        len(list_pending_csr_nodes(lambda path: [request], make_api_reading(replicas=replicas).value, NOW))
-        == count
-    )
+    pending = list_pending_kubelet_requests(lambda path: [request])
+    assert len(select_csr_nodes(pending, make_api_reading(replicas=replicas).value, NOW)) == count

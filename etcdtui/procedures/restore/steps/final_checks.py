@@ -19,7 +19,7 @@ from etcdtui.model.cluster.open_items import (
     list_open_items,
 )
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
     NEXT_STEPS_FACT,
@@ -188,7 +188,7 @@ def describe_unready_pods_and_operators(decision: RestoreTargets, view: ClusterV
     """
     if not decision.api:
         return ""
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         return "The API is not responding, so pods and operators cannot be checked."
     unready_pods = []

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.platform import PodFacts
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.api_objects import NAMESPACE
 from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, Goal, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
@@ -39,7 +39,7 @@ def watch_joining_pods(decision: RestoreTargets, goal: Goal) -> Goal:
 
 
 def _list_unready_pods(decision: RestoreTargets, view: ClusterView) -> list[PodFacts]:
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None:
         return []
     pods = (facts.find_pod_on_node(node.node) for node in (decision.recovery, *decision.reachable_others))

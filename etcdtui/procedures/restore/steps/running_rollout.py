@@ -12,7 +12,7 @@ from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Goal, Step, StepContext, refuse_during_rollout
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
@@ -85,7 +85,7 @@ def _describe_rollout(view: ClusterView, hosts: Sequence[ControlPlaneNode]) -> s
 
     No installer starts without quorum, or while the operator is waiting for another node.
     """
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     if facts is None or not assess_cluster(view).health.quorum.has_majority:
         return ""
     next_nodes = (facts.installing_node,) if facts.installing_node else facts.nodes_behind

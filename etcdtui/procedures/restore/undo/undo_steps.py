@@ -19,7 +19,6 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.open_items import describe_blocked_rollout
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS
 from etcdtui.openshift.containers import ETCD_POD_FILTER
 from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.deferred import precheck
@@ -192,7 +191,7 @@ def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> C
     An old cluster that had a failed member or node still has it and cannot settle, so it passes.
     """
     view = context.view()
-    facts = view.api.get_if_fresh(view.now, API_MAX_AGE_SECONDS)
+    facts = view.current_api_facts
     is_unhealthy = assess_cluster(view).health.level is not HealthLevel.HEALTHY
     cannot_settle = is_unhealthy or (facts and describe_blocked_rollout(view, facts))
     if cannot_settle:

@@ -24,7 +24,8 @@ from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location,
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.measurements.latency import LatencySeries
-from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, NodeUpdate, PodFacts, PoolFacts
+from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate, PodFacts, PoolFacts
+from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.diagnosis.next_leader import choose_next_leader
@@ -81,7 +82,7 @@ def make_pod(number: int, ready: int = 4) -> PodFacts:
     return PodFacts(f"etcd-masternode{number}", f"masternode{number}", ready, 4, "Running")
 
 
-def make_api_with_operators(**changes: object) -> Reading[ApiFacts]:
+def make_api_with_operators(**changes: object) -> Reading[PlatformFacts]:
     return make_api_reading(**({"operators": make_operators()} | changes))
 
 

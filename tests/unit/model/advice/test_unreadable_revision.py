@@ -10,8 +10,11 @@ from etcdtui.errors import EtcdTuiError, Forbidden, NotFound, TimedOut
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down
 from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.sources.readings import Reading
-from etcdtui.openshift.api_objects import ETCD_PATH, collect_api_facts
+from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.operator_activity import build_endpoints_path
+from tests.support.clusters.api_facts import (
+    read_platform_facts,
+)
 from tests.support.clusters.maintenance_views import make_maintenance_ready_view, make_operators
 from tests.support.clusters.views import make_api_reading
 
@@ -37,11 +40,10 @@ def check_maintenance(
             raise config_map
         return config_map
 
-    facts = collect_api_facts(lambda *_: (), get)
+    facts = read_platform_facts(lambda *_: (), get)
     reading = make_api_reading(
         operators=make_operators(*progressing),
         revision_voters=facts.revision_voters,
-        revision_voters_error=facts.revision_voters_error,
     )
     return check_take_down(make_maintenance_ready_view(api=reading), FOLLOWER_ID)
 
@@ -51,7 +53,7 @@ def check_maintenance(
     [
         (Forbidden("Forbidden.", permission="get configmaps"), "lacks the permission “get configmaps”"),
         (TimedOut("The API did not respond."), "The API did not respond"),
-        (EtcdTuiError(""), "etcd-endpoints-7"),
+        (EtcdTuiError(""), "latest revision"),
     ],
 )
 def test_unreadable_config_map_warns_that_a_rollout_may_be_pending(error, cause):

@@ -12,7 +12,8 @@ from etcdtui.model.cluster.health import HealthLevel, MemberState, is_latency_sl
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.member_state import MEDIAN_WINDOW_SAMPLES
-from etcdtui.model.cluster.platform import ApiFacts, NodeFacts, OperatorCondition, OperatorMemberReport
+from etcdtui.model.cluster.platform import NodeFacts, OperatorCondition, OperatorMemberReport
+from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.view import ClusterView, EndpointView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
@@ -71,7 +72,7 @@ def test_cluster_is_degraded_when_a_member_of_three_is_down():
     assert row.status is not None and row.age == 14 and row.role == "" and row.lag is None
 
 
-def make_api_with_nodes(count: int) -> Reading[ApiFacts]:
+def make_api_with_nodes(count: int) -> Reading[PlatformFacts]:
     names = tuple(NodeFacts(f"masternode{n}", f"192.168.50.1{n}", n == 1) for n in range(1, count + 1))
     return make_api_reading(nodes=names)
 

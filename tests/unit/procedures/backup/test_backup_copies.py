@@ -67,6 +67,9 @@ from tests.support.backups.listed_copies import (
 )
 from tests.support.backups.sample_archive import VALID_ARCHIVE, make_resources_archive
 from tests.support.backups.snapshot_files import OPENSHIFT_SNAPSHOT, SNAPSHOT_OPENSHIFT_ID, damage_randomly
+from tests.support.clusters.api_facts import (
+    change_facts,
+)
 from tests.support.procedures.fakes import FakeContext, FakeDecision, make_plan_without_history, run_procedure
 from tests.support.records import rebuild_from_record
 from tests.support.tiers import parametrize_by_tier
@@ -399,7 +402,7 @@ def test_download_of_a_previous_installations_backup_fails_but_records_its_clust
     assert facts is not None
     sandbox.context.current_view = replace(
         sandbox.context.current_view,
-        api=Reading(replace(facts, cluster_id="8c1f"), sandbox.context.current_view.api.read_at),
+        api=Reading(change_facts(facts, cluster_id="8c1f"), sandbox.context.current_view.api.read_at),
     )
     finished = download_again(sandbox, UserAnswer(UserChoice.STOP))
     assert (

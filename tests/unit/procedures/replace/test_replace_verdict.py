@@ -26,6 +26,9 @@ from etcdtui.procedures.replace.failure_evidence import (
 )
 from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.procedures.replace.verdict import judge_removal
+from tests.support.clusters.api_facts import (
+    with_facts,
+)
 from tests.support.clusters.views import (
     NODE_NAMES,
     NOW,
@@ -83,7 +86,7 @@ def test_surplus_member_must_be_removed_before_another_is_replaced() -> None:
 def test_former_member_with_a_reused_name_is_removable_only_after_a_probe() -> None:
     view = make_view_with_surplus(FORMER)
     assert view.api.value is not None
-    view = replace(view, api=replace(view.api, value=replace(view.api.value, replicas=5)))
+    view = with_facts(view, replicas=5)
     assert judge_removal(view, SURPLUS_ID, (SURPLUS_ID,)).status is RemovalStatus.DIAGNOSING
     probe_result = probe_from("masternode1", "masternode2")
     judged = judge_removal(view, SURPLUS_ID, (SURPLUS_ID,), probe=probe_result)

@@ -16,6 +16,9 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.restore.selection import estimate_required_bytes
 from etcdtui.procedures.states import GateKind
+from tests.support.clusters.api_facts import (
+    change_facts,
+)
 from tests.support.clusters.views import (
     NOW,
     make_api_reading,
@@ -348,7 +351,7 @@ def test_quorum_guard_is_turned_off_unless_the_release_is_known_to_predate_it(
 ) -> None:
     base = make_view_without_quorum()
     assert base.api.value is not None
-    view = replace(base, api=Reading(replace(base.api.value, version=api), NOW - 900))
+    view = replace(base, api=Reading(change_facts(base.api.value, version=api), NOW - 900))
     surviving = make_survivors(700, 700, 700, running=frozenset())
     assert (
         make_restore_decision(

@@ -12,12 +12,16 @@ from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.advice.restore_advice import advise_restore
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.platform import ApiFacts, HostFacts
+from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup.host_selection import require_backup_possible
 from etcdtui.procedures.restore.plan import refuse_if_managed_elsewhere
+from tests.support.clusters.api_facts import (
+    make_platform_facts,
+    with_facts,
+)
 from tests.support.clusters.views import NOW, make_down_endpoint, make_healthy_view, make_leaderless_endpoint
 from tests.support.restore.builders import (
     make_backup_copy,
@@ -30,11 +34,11 @@ from tests.support.restore.builders import (
 def make_view_with_topology(topology: str) -> ClusterView:
     view = make_healthy_view()
     assert view.api.value is not None
-    return replace(view, api=replace(view.api, value=replace(view.api.value, topology=topology)))
+    return with_facts(view, topology=topology)
 
 
 def test_hosted_control_plane_is_reported_and_all_operations_are_refused() -> None:
-    api = Reading(ApiFacts(version="4.18.1", topology="External"), NOW)
+    api = Reading(make_platform_facts(version="4.18.1", topology="External"), NOW)
     view = ClusterView("prod", NOW, api=api, api_configured=True)
     health = assess_cluster_health(view)
     assert (health.level, "control plane is hosted" in health.summary) == (HealthLevel.UNKNOWN, True)

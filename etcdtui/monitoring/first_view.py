@@ -1,0 +1,107 @@
+"""How long a command waits for the sources of a cluster that it has just opened.
+
+A source that is merely late is waited for within a limit. After that, the view says that it was not read.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from dataclasses import replace
+from functools import partial
+from typing import Protocol
+
+from etcdtui.errors import EtcdTuiError
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.measurements.slowness import has_any_slow_read, needs_profiling
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.wait_limits import (
+    DIAGNOSIS_TIMEOUT,
+    ETCD_CONNECT_TIMEOUT,
+    SOURCES_TIMEOUT,
+    SSH_GRACE_SECONDS,
+    STORES_GRACE_SECONDS,
+)
+from etcdtui.monitoring.diagnoses import ProbeProvider, diagnose_members
+from etcdtui.monitoring.readiness import (
+    CONFIRMATION_SECONDS,
+    INVARIANTS_WAIT_TIMEOUT,
+    METRICS_WAIT_TIMEOUT,
+    are_hosts_inspected,
+    are_invariants_checked,
+    are_locations_listed,
+    has_enough_metrics,
+    has_tried_ssh,
+    has_verdict,
+    is_verdict_confirmed,
+    is_view_complete,
+)
+from etcdtui.parallel import BackgroundCall, Value
+
+
+class WatchedCluster(ProbeProvider, Protocol):
+    def wait(self, condition: Callable[[ClusterView], bool], timeout: float) -> ClusterView: ...
+    def collect_profile(self) -> None: ...
+
+
+def wait_for_sources(
+    cluster: WatchedCluster, timeout: float = SOURCES_TIMEOUT, etcd_timeout: float = ETCD_CONNECT_TIMEOUT
+) -> None:
+    """Wait ``timeout`` seconds for all sources, and up to ``etcd_timeout`` for etcd.
+
+    Also wait for SSH where it works, so that the view does not depend on which transport happened to be
+    faster.
+    """
+    view = cluster.wait(is_view_complete, timeout)
+    if not has_verdict(view):
+        cluster.wait(has_verdict, etcd_timeout - timeout)
+        view = cluster.wait(is_view_complete, min(timeout, etcd_timeout - timeout))
+    if is_view_complete(view):  # otherwise the timeout has already been used up
+        cluster.wait(has_tried_ssh, min(SSH_GRACE_SECONDS, timeout))
+        cluster.wait(are_hosts_inspected, timeout)
+
+
+def wait_before_deciding(cluster: WatchedCluster) -> ClusterView:
+    """Wait for what a plan or the maintenance check rests on."""
+    wait_for_sources(cluster)
+    cluster.wait(are_invariants_checked, INVARIANTS_WAIT_TIMEOUT)
+    return cluster.wait(is_verdict_confirmed, CONFIRMATION_SECONDS)
+
+
+def collect_status_view(
+    cluster: WatchedCluster,
+    limit: float | None = None,
+    has_logged_delays: Callable[[], bool] | None = None,
+    on_probe_error: Callable[[EtcdTuiError], None] = lambda error: None,
+) -> ClusterView:
+    """Return a view with a confirmed verdict and the diagnoses of unhealthy members.
+
+    ``limit`` replaces the default time of each wait. ``has_logged_delays`` reads the members' logs, which
+    remember a fault that comes and goes.
+    """
+    timeout, etcd_timeout = (SOURCES_TIMEOUT, ETCD_CONNECT_TIMEOUT) if limit is None else (limit, limit)
+    wait_for_sources(cluster, timeout, etcd_timeout)
+    log_check = None
+    if has_logged_delays is not None:
+        log_check = BackgroundCall("reading the logs", has_logged_delays, runtime=cluster.runtime)
+    cluster.wait(are_locations_listed, min(STORES_GRACE_SECONDS, limit or STORES_GRACE_SECONDS))
+    cluster.wait(has_enough_metrics, min(METRICS_WAIT_TIMEOUT, timeout))
+    cluster.wait(are_invariants_checked, min(INVARIANTS_WAIT_TIMEOUT, etcd_timeout))
+    wait_for_verdict = partial(cluster.wait, _is_verdict_final, CONFIRMATION_SECONDS)
+    view = wait_for_verdict()
+    # For an unhealthy cluster, the probes take the profile.
+    if (
+        log_check is not None
+        and assess_cluster(view).health.level is HealthLevel.HEALTHY
+        and (needs_profiling(view) or has_any_slow_read(view) or log_check.wait() == Value(True))
+    ):
+        cluster.collect_profile()
+        view = wait_for_verdict()  # the reads that were made meanwhile show whether the slowness lasts
+    latest = diagnose_members(cluster, limit or DIAGNOSIS_TIMEOUT, on_error=on_probe_error)
+    # The members' readings stay those of the confirmed verdict. A late API may have answered meanwhile.
+    api = latest.api if any(fact.is_late for _, fact in view.platform.iter_unknown_parts()) else view.api
+    return replace(view, api=api, probes=latest.probes, profile=latest.profile)
+
+
+def _is_verdict_final(view: ClusterView) -> bool:
+    return is_verdict_confirmed(view) and not assess_cluster(view).health.needs_second_opinion

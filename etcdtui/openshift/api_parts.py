@@ -1,0 +1,124 @@
+"""Reads each part of the Kubernetes API on its own, and combines the readings into the platform's facts."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any
+
+from etcdtui.errors import NotFound
+from etcdtui.model.cluster.platform_facts import ApiPart, EtcdOperatorFacts, PlatformFacts
+from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.openshift import api_objects, machine_api, operator_activity
+from etcdtui.openshift.json_values import dict_at
+
+GetList = Callable[..., Iterable[Any]]
+Get = Callable[[str], Any]
+PartReadings = Mapping[ApiPart, Reading[Any]]
+
+# The voters are those of the revision that the operator names, so they are read after its status.
+READ_SEQUENCES: tuple[tuple[ApiPart, ...], ...] = tuple(
+    (part, ApiPart.REVISION_VOTERS) if part is ApiPart.ETCD_OPERATOR else (part,)
+    for part in ApiPart
+    if part is not ApiPart.REVISION_VOTERS
+)
+"""The parts of one sequence are read in order. The sequences do not depend on each other."""
+
+
+def can_read_part(part: ApiPart, readings: PartReadings) -> bool:
+    operator = readings.get(ApiPart.ETCD_OPERATOR, Reading())
+    return part is not ApiPart.REVISION_VOTERS or (operator.read_at is not None and operator.problem is None)
+
+
+def read_part(part: ApiPart, get_list: GetList, get: Get, readings: PartReadings) -> Any:
+    """Return the value for the part's reading. Raises the error of its request, except for NotFound."""
+    match part:
+        case ApiPart.NODES:
+            return api_objects.split_nodes_by_role(get_list(api_objects.NODES_PATH))
+        case ApiPart.ETCD_OPERATOR:
+            return _get_if_present(get, api_objects.ETCD_PATH, api_objects.parse_etcd_operator)
+        case ApiPart.PODS:
+            return api_objects.parse_pods(get_list(api_objects.PODS_PATH))
+        case ApiPart.VERSION:
+            return _get_if_present(get, api_objects.CLUSTER_VERSION_PATH, api_objects.parse_version_facts)
+        case ApiPart.OPERATORS:
+            return api_objects.parse_operators(_list_if_supported(get_list, api_objects.OPERATORS_PATH))
+        case ApiPart.POOLS:
+            return api_objects.parse_pools(_list_if_supported(get_list, api_objects.POOLS_PATH))
+        case ApiPart.MACHINES:
+            items = _list_if_supported(get_list, machine_api.MACHINES_PATH, machine_api.CONTROL_PLANE_QUERY)
+            return tuple(filter(None, map(machine_api.parse_machine, items)))
+        case ApiPart.CSR_NODES:
+            from etcdtui.openshift.csrs import list_pending_kubelet_requests  # slow to import
+
+            return list_pending_kubelet_requests(get_list)
+        case ApiPart.REVISION_VOTERS:
+            return _read_revision_voters(get, readings[ApiPart.ETCD_OPERATOR].value)
+        case ApiPart.LEASE_RENEWED:
+            path = operator_activity.LEASE_PATH
+            return _get_if_present(get, path, operator_activity.parse_lease_renewal_time)
+        case ApiPart.TOPOLOGY:
+            return _get_if_present(get, api_objects.INFRASTRUCTURE_PATH, api_objects.parse_topology) or None
+
+
+def _get_if_present(get: Get, path: str, parse: Callable[[Any], Any]) -> Any:
+    try:
+        return parse(dict_at(get(path)))
+    except NotFound:
+        return None
+
+
+def _list_if_supported(get_list: GetList, path: str, query: Sequence[tuple[str, str]] = ()) -> Iterable[Any]:
+    """Return the items of a list, or nothing if the cluster does not have this resource type."""
+    try:
+        return get_list(path, query)
+    except NotFound:
+        return ()
+
+
+def _read_revision_voters(get: Get, operator: EtcdOperatorFacts | None) -> tuple[int, frozenset[int] | None]:
+    """Return the operator's latest revision and its voters, which older releases do not record."""
+    revision = operator.latest_revision if operator else 0
+    if not revision:
+        return 0, None
+    path = operator_activity.build_endpoints_path(revision)
+    return revision, _get_if_present(get, path, operator_activity.parse_voters)
+
+
+def combine_parts(readings: PartReadings, now: float, *, authenticated: bool = True) -> PlatformFacts:
+    """Return the last value of each part. A view decides from the readings which of them are current."""
+    readings = {part: readings.get(part, Reading()) for part in ApiPart}
+    readings[ApiPart.REVISION_VOTERS] = _get_latest_voters(readings)
+    parts = {part: _get_last_value(part, reading, now) for part, reading in readings.items()}
+    machines = get_seen(parts[ApiPart.MACHINES], ())
+    nodes, other_nodes = get_seen(parts[ApiPart.NODES], (parts[ApiPart.NODES],) * 2)
+    if not isinstance(nodes, Unknown):
+        parts[ApiPart.NODES] = api_objects.mark_deleted_nodes(nodes, machines)
+    if machines:
+        parts[ApiPart.MACHINES] = api_objects.describe_machines(machines, get_seen(nodes, ()))
+    if not isinstance(parts[ApiPart.REVISION_VOTERS], Unknown):
+        _, parts[ApiPart.REVISION_VOTERS] = parts[ApiPart.REVISION_VOTERS]
+    requests = get_seen(parts[ApiPart.CSR_NODES], ())
+    facts = PlatformFacts.from_parts(
+        parts, other_nodes=other_nodes, authenticated=authenticated, readings=readings
+    )
+    if not requests:
+        return facts
+    from etcdtui.openshift.csrs import select_csr_nodes  # slow to import
+
+    return replace(facts, csr_nodes=select_csr_nodes(requests, facts, now))
+
+
+def _get_latest_voters(readings: PartReadings) -> Reading[Any]:
+    """The voters of an earlier revision say nothing about the latest one."""
+    operator, voters = readings[ApiPart.ETCD_OPERATOR], readings[ApiPart.REVISION_VOTERS]
+    latest_revision = operator.value.latest_revision if operator.value else 0
+    if voters.value is not None and voters.value[0] != latest_revision:
+        voters = Reading(problem=voters.problem, failing_since=voters.failing_since)
+    return replace(voters, problem=operator.problem or voters.problem)
+
+
+def _get_last_value(part: ApiPart, reading: Reading[Any], now: float) -> Any:
+    return reading.value if reading.read_at is not None else reading.find_gap(part.subject, now, math.inf)
