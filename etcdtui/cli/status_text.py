@@ -15,10 +15,12 @@ from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, 
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.invariants.checks import InvariantState
 from etcdtui.model.cluster.topology import describe_fault_tolerance
+from etcdtui.model.cluster.unread_sources import list_unread_sources
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_cause
 from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import describe_unknown, get_seen
 from etcdtui.terminal_output import ColouredText, Tone
 
 SCHEMA_VERSION = 1
@@ -54,7 +56,8 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
     """
     view, health, findings = assessment.view, assessment.health, assessment.findings
     leader = health.leader
-    api = view.last_api_facts
+    version = get_seen(view.last_platform.version, None)
+    platform_version = None if view.api.read_at is None else ""
     last_verified = find_latest_verified_backup(view)
     return {
         "schema": SCHEMA_VERSION,
@@ -72,7 +75,7 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
         "can_lose": assessment.dependable_quorum.fault_tolerance,
         "leader": leader.member.name if leader else None,
         "asked_through": view.query_host or None,
-        "platform_version": api.version if api else None,
+        "platform_version": version.version if version else platform_version,
         "rejecting_writes": bool(health.write_outage) or health.level is HealthLevel.NO_QUORUM,
         "invariants": [
             {
@@ -86,6 +89,7 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
         "members": [_member_to_json(view, row) for row in health.members],
         "hosts": [_host_to_json(host, view.now) for host in view.hosts],
         "api": _reading_to_json(view.api, view.now) if view.api_configured else None,
+        "not_read": unread_to_json(view),
         "backups": [
             {
                 "taken": backup.stamp,
@@ -122,6 +126,18 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
     }
 
 
+def unread_to_json(view: ClusterView) -> list[dict[str, Any]]:
+    return [
+        {
+            "source": source.kind.value,
+            "name": source.name or None,
+            "reason": source.unknown.reason.value,
+            "sentence": describe_unknown([source.unknown]),
+        }
+        for source in list_unread_sources(view)
+    ]
+
+
 def format_status(assessment: Assessment) -> Iterator[str]:
     """Yield the verdict, the members and the findings as lines, with untrusted text sanitized."""
     view, health, quorum = assessment.view, assessment.health, assessment.health.quorum
@@ -141,9 +157,6 @@ def format_status(assessment: Assessment) -> Iterator[str]:
     is_confirmed_healthy = health.level is HealthLevel.HEALTHY and health.source == "etcd"
     if not is_confirmed_healthy:  # otherwise the summary only repeats the first line
         yield f"  {text.sanitize(health.summary)}"
-    api_only_hosts = [text.sanitize(host.name, 60) for host in view.hosts if _is_reached_via_api(host)]
-    if api_only_hosts:
-        yield f"  Reachable only through the API: {text.join_with_and(api_only_hosts)}."
     yield from _format_member_table(health)
     # A single step is shown with its finding.
     steps = assessment.next_steps if len(assessment.next_steps) > 1 else ()
@@ -237,12 +250,6 @@ def _host_to_json(host: HostView, now: float) -> dict[str, Any]:
     reach = "local" if host.address == "local" else host.access_method.value
     fields = {"name": host.name, "address": host.address, "reach": reach if host.link.read_at else None}
     return {**fields, **_reading_to_json(host.link, now)}
-
-
-def _is_reached_via_api(host: HostView) -> bool:
-    return (
-        host.link.read_at is not None and host.link.problem is None and not host.access_method.has_host_access
-    )
 
 
 def _location_to_json(location_view: LocationView, now: float) -> dict[str, Any]:

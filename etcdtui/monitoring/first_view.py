@@ -14,7 +14,9 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.measurements.slowness import has_any_slow_read, needs_profiling
+from etcdtui.model.cluster.unread_sources import list_late_locks
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.sources.wait_limits import (
     DIAGNOSIS_TIMEOUT,
     ETCD_CONNECT_TIMEOUT,
@@ -25,6 +27,7 @@ from etcdtui.model.sources.wait_limits import (
 from etcdtui.monitoring.diagnoses import ProbeProvider, diagnose_members
 from etcdtui.monitoring.readiness import (
     CONFIRMATION_SECONDS,
+    ELECTION_WAIT_TIMEOUT,
     INVARIANTS_WAIT_TIMEOUT,
     METRICS_WAIT_TIMEOUT,
     are_hosts_inspected,
@@ -65,7 +68,7 @@ def wait_before_deciding(cluster: WatchedCluster) -> ClusterView:
     """Wait for what a plan or the maintenance check rests on."""
     wait_for_sources(cluster)
     cluster.wait(are_invariants_checked, INVARIANTS_WAIT_TIMEOUT)
-    return cluster.wait(is_verdict_confirmed, CONFIRMATION_SECONDS)
+    return _wait_for_verdict(cluster, is_verdict_confirmed)
 
 
 def collect_status_view(
@@ -87,7 +90,7 @@ def collect_status_view(
     cluster.wait(are_locations_listed, min(STORES_GRACE_SECONDS, limit or STORES_GRACE_SECONDS))
     cluster.wait(has_enough_metrics, min(METRICS_WAIT_TIMEOUT, timeout))
     cluster.wait(are_invariants_checked, min(INVARIANTS_WAIT_TIMEOUT, etcd_timeout))
-    wait_for_verdict = partial(cluster.wait, _is_verdict_final, CONFIRMATION_SECONDS)
+    wait_for_verdict = partial(_wait_for_verdict, cluster, _is_verdict_final)
     view = wait_for_verdict()
     # For an unhealthy cluster, the probes take the profile.
     if (
@@ -98,9 +101,25 @@ def collect_status_view(
         cluster.collect_profile()
         view = wait_for_verdict()  # the reads that were made meanwhile show whether the slowness lasts
     latest = diagnose_members(cluster, limit or DIAGNOSIS_TIMEOUT, on_error=on_probe_error)
-    # The members' readings stay those of the confirmed verdict. A late API may have answered meanwhile.
-    api = latest.api if any(fact.is_late for _, fact in view.platform.iter_unknown_parts()) else view.api
-    return replace(view, api=api, probes=latest.probes, profile=latest.profile)
+    view = _add_late_answers(replace(view, probes=latest.probes, profile=latest.profile), latest)
+    if limit is None and any(
+        problem.step.problem == Cause.NOT_READ for problem in assess_cluster(view).problems
+    ):
+        # SSH was only given a short time beside the API, but now a step depends on the hosts' locks.
+        view = _add_late_answers(view, cluster.wait(lambda later: not list_late_locks(later), timeout))
+    return view
+
+
+def _add_late_answers(view: ClusterView, later: ClusterView) -> ClusterView:
+    """Add what a late API or host has answered since. The members' readings stay those of the verdict."""
+    if any(unknown.is_late for _, unknown in view.platform.iter_unknown_parts()):
+        view = replace(view, api=later.api)
+    return replace(view, hosts=later.hosts) if list_late_locks(view) else view
+
+
+def _wait_for_verdict(cluster: WatchedCluster, is_final: Callable[[ClusterView], bool]) -> ClusterView:
+    view = cluster.wait(is_final, CONFIRMATION_SECONDS)
+    return cluster.wait(is_final, ELECTION_WAIT_TIMEOUT) if assess_cluster(view).health.is_electing else view
 
 
 def _is_verdict_final(view: ClusterView) -> bool:

@@ -7,14 +7,17 @@ from typing import Any
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import ELECTION_SECONDS
 from etcdtui.model.cluster.measurements.slowness import MIN_WINDOW_SECONDS, has_signs_of_slowness
 from etcdtui.model.cluster.member_state import MemberState, build_member_rows
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import get_seen
 
 # A timeout or a lost quorum is rechecked for this long, because load peaks and elections pass.
 CONFIRMATION_SECONDS = 3.0
+ELECTION_WAIT_TIMEOUT = ELECTION_SECONDS + 2.0  # a read has to fail first
 INVARIANTS_WAIT_TIMEOUT = 8.0  # seconds; enough for two connection attempts that time out
 METRICS_WAIT_TIMEOUT = 6.0  # seconds
 
@@ -26,9 +29,9 @@ def is_view_complete(view: ClusterView) -> bool:
     """
     if not view.hosts and not view.api_configured:
         return False
-    if view.api_configured and not _has_result(view.api):
+    if _is_api_awaited(view):
         return False
-    if not view.hosts and view.last_api_facts is not None and view.last_api_facts.nodes:
+    if not view.hosts and get_seen(view.last_platform.nodes, ()):
         return False  # its hosts are about to be added
     if not all(_has_result(host.link) for host in view.hosts):
         return False
@@ -40,6 +43,14 @@ def is_view_complete(view: ClusterView) -> bool:
     if not view.query_host:  # Unless every host is unusable, a query host is about to be chosen.
         return all(host.facts.problem or host.missing_tools for host in reachable_hosts)
     return are_members_queried(view)
+
+
+def _is_api_awaited(view: ClusterView) -> bool:
+    """Return whether a part of the API is late. Without quorum, there is no answer to wait for."""
+    if not any(unknown.is_late for _, unknown in view.platform.iter_unknown_parts()):
+        return False
+    health = assess_cluster(view).health
+    return health.level is not HealthLevel.NO_QUORUM or health.is_stalled_with_leader
 
 
 def has_verdict(view: ClusterView) -> bool:
@@ -61,7 +72,7 @@ def is_verdict_confirmed(view: ClusterView) -> bool:
     network's fault.
     """
     timeout_states = (MemberState.UNRESPONSIVE, MemberState.ISOLATED, MemberState.UNKNOWN)
-    return not any(
+    return not assess_cluster(view).health.is_electing and not any(
         row.state in timeout_states and view.now - (row.since or view.now) < CONFIRMATION_SECONDS
         for row in build_member_rows(view)
     )

@@ -20,7 +20,7 @@ def check_departing_nodes(facts: ApiFacts, name: str) -> Iterator[WeightedReason
     target_node = next((node for node in facts.nodes if node.name == name), None)
     other_departures = [
         f"{departure.reason} {departure.next_step}"
-        for departure in find_departures(facts)
+        for departure in find_departures(facts.nodes)
         if departure.node != name
     ]
     rollouts: list[str] = []

@@ -27,6 +27,8 @@ def choose_status_label(health: ClusterHealth, findings: Sequence[Finding]) -> t
 
     HEALTHY requires that etcd itself was queried, and that no finding is a warning or worse.
     """
+    if health.is_electing:
+        return "ELECTION", health.level
     if health.write_outage:
         return "NO WRITES", HealthLevel.NO_QUORUM
     if health.level is HealthLevel.HEALTHY and health.source == "operator":

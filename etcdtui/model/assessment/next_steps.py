@@ -30,6 +30,13 @@ _FIRST_CODES = (
     FindingCode.LOCK_LEFT,
     FindingCode.QUORUM_LOST,
 )
+_CLUSTER_WIDE_PROBLEMS = (
+    Cause.QUOTA,
+    Cause.CSR_PENDING,
+    Cause.POD_MISSING,
+    Cause.NOT_READ,
+    FindingCode.LOCK_HELD,
+)
 _WAIT_SECONDS_BY_CODE = {
     **dict.fromkeys((FindingCode.OPERATOR_PROGRESSING, FindingCode.ROLLOUT_DUE), ROLLOUT_OVERDUE_SECONDS),
     **dict.fromkeys((FindingCode.LOCK_HELD, FindingCode.NODE_LEAVING, FindingCode.VERSIONS_DIFFER), 3600.0),
@@ -48,6 +55,8 @@ def list_next_steps(
     view: ClusterView, health: ClusterHealth, findings: Sequence[Finding]
 ) -> tuple[NextStep, ...]:
     """Return the steps that are possible now. Taking the first may make further ones possible."""
+    if health.is_electing:  # its result decides what is wrong
+        return tuple(f.action for f in findings if f.code is FindingCode.ELECTION and f.action)
     first = [finding for code in _FIRST_CODES for finding in findings if finding.code is code]
     ready = [problem for problem in list_problems(view) if not problem.must_wait]
     # A procedure that holds the lock may be waiting for a new member that its host keeps from starting.
@@ -70,7 +79,7 @@ def list_next_steps(
         steps += [_derive_step(view, f) for code in _LAST_COMMANDS for f in findings if f.code is code]
     unique_steps: dict[tuple[str, str], NextStep] = {}
     for step in filter(None, steps):
-        is_cluster_wide = step.problem in (Cause.QUOTA, Cause.CSR_PENDING, Cause.POD_MISSING)
+        is_cluster_wide = step.problem in _CLUSTER_WIDE_PROBLEMS
         unique_steps.setdefault((step.problem, "" if is_cluster_wide else step.node), step)
     return tuple(unique_steps.values())
 
@@ -118,9 +127,9 @@ def _derive_step(view: ClusterView, finding: Finding) -> NextStep | None:
 
 
 def _may_be_outdated(view: ClusterView, operator: str) -> bool:
-    facts = view.current_api_facts
-    if facts is None or operator not in CONTROL_PLANE_OPERATORS:
+    facts = view.platform
+    if operator not in CONTROL_PLANE_OPERATORS:
         return False
-    report = facts.member_report if operator == "etcd" else None
+    report = facts.seen_etcd_operator.member_report if operator == "etcd" else None
     counts_too_few = report is not None and report.available < assess_cluster_health(view).quorum.healthy
     return counts_too_few or facts.may_operators_lag(view.now)

@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import posixpath
 
-from etcdtui.model.cluster.platform import ApiFacts, Certificate, HostFacts
+from etcdtui.model.cluster.platform import Certificate, HostFacts
+from etcdtui.model.cluster.platform_facts import PlatformFacts
+from etcdtui.model.sources.unknown import get_seen
 
 # The operator renews a member's certificate at least 7 months before it expires.
 CERTIFICATE_WARNING_DAYS = 180
@@ -53,9 +55,10 @@ def find_expiring_certificates(facts: HostFacts, node: str, now: float) -> dict[
     return by_secret_name
 
 
-def advise_signer_rotation(api: ApiFacts | None) -> str:
+def advise_signer_rotation(platform: PlatformFacts) -> str:
     """Return the advice for a signer certificate that is about to expire."""
-    release = api.release if api else ()
+    version = get_seen(platform.version, None)
+    release = version.release if version else ()
     if release >= (4, 17):
         return "The operator has not rotated it yet. See: oc describe clusteroperator etcd"
     if release and release < (4, 16):

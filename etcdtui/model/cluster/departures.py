@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS, ApiFacts, NodeFacts, NodeUpdate
+from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS, NodeFacts, NodeUpdate
 from etcdtui.text import sanitize
 
 
@@ -19,9 +20,9 @@ class Departure:
     is_overdue: bool = False
 
 
-def find_departures(facts: ApiFacts, now: float = 0.0) -> tuple[Departure, ...]:
+def find_departures(nodes: Iterable[NodeFacts], now: float = 0.0) -> tuple[Departure, ...]:
     """Return the nodes that are going down."""
-    departures = (_find_departure(node, now) for node in facts.nodes)
+    departures = (_find_departure(node, now) for node in nodes)
     return tuple(departure for departure in departures if departure is not None)
 
 

@@ -21,6 +21,7 @@ from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import ACCESS_FAULTS
+from etcdtui.model.sources.unknown import Unknown, UnknownReason
 
 __all__ = [
     "ClusterHealth",
@@ -68,6 +69,8 @@ class ClusterHealth:
     members: tuple[MemberHealth, ...] = field(default=())
     expected_members: int = 0
     invariants: tuple[InvariantCheck, ...] = ()
+    # Enough members run, and have been without quorum for no longer than an election takes.
+    is_electing: bool = False
 
     @property
     def violations(self) -> tuple[InvariantCheck, ...]:
@@ -130,10 +133,10 @@ class ClusterHealth:
 
 def is_host_outside_cluster(view: ClusterView, health: ClusterHealth, host: HostView) -> bool:
     """Return whether the host has neither a member nor a node, so it was replaced or is misconfigured."""
-    facts = view.current_api_facts
-    if facts is None or not facts.nodes or not health.members:
+    nodes = view.platform.nodes
+    if isinstance(nodes, Unknown) or not nodes or not health.members:
         return False
-    known_names = {node.name for node in facts.nodes}
+    known_names = {node.name for node in nodes}
     known_names |= {row.member.name for row in health.members}
     known_names |= {row.host.name for row in health.members if row.host is not None}
     return host.name not in known_names and host.node not in known_names
@@ -161,9 +164,14 @@ def advise_on_api_access(view: ClusterView) -> str:
     for problem in (view.api.problem, *(host.link.problem for host in view.hosts)):
         if problem is not None and problem.fault in ACCESS_FAULTS:
             return problem.hint
-    if view.last_api_facts and view.last_api_facts.unreadable_parts and not view.hosts:
+    if are_nodes_forbidden(view) and not view.hosts:
         return "Log in with the cluster-reader role, or specify a node: --ssh core@HOST"
     return ""
+
+
+def are_nodes_forbidden(view: ClusterView) -> bool:
+    nodes = view.platform.nodes
+    return isinstance(nodes, Unknown) and nodes.reason is UnknownReason.FORBIDDEN
 
 
 def is_local_clock_wrong(view: ClusterView, facts: HostFacts) -> bool:
@@ -187,8 +195,7 @@ def list_blocking_nospace_members(
     During the alarm the API rejects writes. A procedure needs them if it relies on the etcd operator
     (``needs_operator``), or if it reaches a host through a debug pod.
     """
-    uses_operator = (
-        needs_operator and view.last_api_facts is not None and view.last_api_facts.has_etcd_operator
-    )
+    has_operator = view.last_platform.has_etcd_operator
+    uses_operator = needs_operator and view.api_configured and has_operator is not False
     needs_api_writes = uses_operator or any(host.access_method is not AccessMethod.SSH for host in view.hosts)
     return [row for row in health.members if needs_api_writes and row.has_only_nospace_alarm]

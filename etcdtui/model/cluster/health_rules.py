@@ -12,7 +12,12 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, describe_member_state
+from etcdtui.model.cluster.health import (
+    ClusterHealth,
+    HealthLevel,
+    are_nodes_forbidden,
+    describe_member_state,
+)
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.invariants.checks import check_invariants
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberHealth, MemberState, build_member_rows
@@ -20,6 +25,9 @@ from etcdtui.model.cluster.quorum import Quorum, compute_quorum
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.unknown import get_seen
+
+ELECTION_SECONDS = 5.0  # twice the longest election timeout that OpenShift sets
 
 
 @cache_per_view
@@ -71,6 +79,9 @@ def _assess_members(view: ClusterView, rows: tuple[MemberHealth, ...]) -> Cluste
             row.problem is None or row.problem.fault is Fault.NOT_QUERIED for row in unhealthy
         )
         return make_health(HealthLevel.UNKNOWN if awaiting_replies else HealthLevel.DEGRADED, read_summary)
+    if _may_be_electing(view, voters, quorum):
+        summary = f"The members may be electing a leader: {_describe_members(unhealthy)}."
+        return replace(make_health(HealthLevel.DEGRADED, summary), is_electing=True)
     non_voting_count = sum(1 for row in voters if _is_known_not_voting(view, row))
     if voters and quorum.voters - non_voting_count < quorum.needed:
         return make_health(
@@ -91,6 +102,14 @@ def _assess_members(view: ClusterView, rows: tuple[MemberHealth, ...]) -> Cluste
     )
 
 
+def _may_be_electing(view: ClusterView, voters: list[MemberHealth], quorum: Quorum) -> bool:
+    leaderless = [row for row in voters if row.state in NO_QUORUM_STATES]
+    # A member reports that it has no leader before its next read fails.
+    return len(leaderless) >= quorum.needed and any(
+        view.now - (row.since or view.now) < ELECTION_SECONDS for row in leaderless
+    )
+
+
 def _count_nodes_if_more_than_voters(view: ClusterView, quorum: Quorum) -> int:
     """Return the number of control plane nodes if it exceeds the number of voters, and 0 otherwise.
 
@@ -98,9 +117,9 @@ def _count_nodes_if_more_than_voters(view: ClusterView, quorum: Quorum) -> int:
     configured hosts are counted, but only if the cluster cannot afford to lose a voter, because one of those
     hosts may have been removed permanently.
     """
-    facts = view.last_api_facts
-    if facts is not None and (facts.nodes or facts.replicas):
-        count = max(len(facts.nodes), facts.replicas)  # a Node is deleted before its host is rebuilt
+    nodes, replicas = get_seen(view.last_platform.nodes, ()), view.last_platform.seen_etcd_operator.replicas
+    if nodes or replicas:
+        count = max(len(nodes), replicas)  # a Node is deleted before its host is rebuilt
     else:
         count = 0 if quorum.fault_tolerance else len(view.hosts)
     return count if count > quorum.voters else 0
@@ -144,10 +163,9 @@ def _assess_from_operator_report(
     """Return the health that the etcd operator reports through the API, or None if there is no current
     report.
     """
-    facts = view.current_api_facts
-    if facts is None or facts.member_report is None:
+    report = view.platform.seen_etcd_operator.member_report
+    if report is None:
         return None
-    report = facts.member_report
     quorum = Quorum(max(report.members, observed_quorum.voters), report.available)
     summary = f"The etcd operator reports: {report.message}. etcd itself was not queried."
     node_count = 0
@@ -189,6 +207,6 @@ def _explain_unknown_health(view: ClusterView) -> str:
             return f"{transport_status}, but etcd cannot be queried from {host.name}: {host.missing_tools[0]}"
     if view.api_configured and view.api.problem and not view.hosts:
         return f"The API is not responding: {view.api.problem.message}"
-    if view.last_api_facts and view.last_api_facts.unreadable_parts and not view.hosts:
+    if are_nodes_forbidden(view) and not view.hosts:
         return "This login cannot see any control plane nodes."
     return "No response yet."

@@ -12,6 +12,7 @@ from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.membership.members import EndpointStatus, Member
 from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.text import format_duration
 
 SLOW_READ_SECONDS = 0.1  # etcd logs "apply request took too long" from 100 ms
@@ -63,7 +64,7 @@ class MemberHealth:
     lag: int | None = None
     endpoint: EndpointView | None = None
     host: HostView | None = None
-    pod: PodFacts | None = None
+    pod: PodFacts | None = None  # as last seen; ``view.platform`` tells an absent one from an unknown one
     predates_monitoring: bool = False
 
     def format_problem_duration(self, now: float) -> str:
@@ -138,7 +139,7 @@ def _backdate_failure_from_operator(view: ClusterView, rows: list[MemberHealth])
     This applies only if exactly one member has failed, and not if the operator noticed the failure later than
     we did.
     """
-    degraded = view.last_api_facts.find_condition("EtcdMembersDegraded") if view.last_api_facts else None
+    degraded = view.last_platform.seen_etcd_operator.find_condition("EtcdMembersDegraded")
     failed = [row for row in rows if not row.is_voting and not row.member.learner]
     if degraded is None or degraded.status != "True" or not degraded.changed_at or len(failed) != 1:
         return rows
@@ -198,8 +199,9 @@ def _find_leader_endpoint(view: ClusterView) -> EndpointView | None:
 def _build_member_row(view: ClusterView, member: Member, leader: EndpointView | None) -> MemberHealth:
     endpoint = view.find_endpoint(member)
     host = view.find_member_host(member)
-    api = view.last_api_facts
-    pod = api.find_pod_on_node(member.name) if api and member.name and view.is_name_owner(member) else None
+    pod = None
+    if member.name and view.is_name_owner(member):
+        pod = get_seen(view.last_platform.find_pod_on_node(member.name), None)
     if endpoint is None:
         state = MemberState.UNKNOWN if member.started else MemberState.UNSTARTED
         return MemberHealth(member, state, host=host, pod=pod)

@@ -8,9 +8,10 @@ from dataclasses import dataclass, replace
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.member_state import MemberHealth
-from etcdtui.model.cluster.platform import ApiFacts, MachineFacts, NodeFacts
+from etcdtui.model.cluster.platform import MachineFacts, NodeFacts
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.membership.members import Member
+from etcdtui.model.sources.unknown import get_seen
 
 USUAL_NODE_COUNT = 3
 BOOTSTRAP_MEMBER_NAME = "etcd-bootstrap"  # the installer's member, on a machine that is not a node
@@ -18,7 +19,10 @@ BOOTSTRAP_MEMBER_NAME = "etcd-bootstrap"  # the installer's member, on a machine
 
 @dataclass(frozen=True, slots=True)
 class ClusterNode:
-    """A control plane node. Any part may be missing, and a node of which nothing is left has no name."""
+    """A control plane node. Any part may be missing, and a node of which nothing is left has no name.
+
+    The parts are those last seen. Before concluding anything from a missing one, check ``view.platform``.
+    """
 
     name: str
     row: MemberHealth | None = None
@@ -74,18 +78,21 @@ def _match_unstarted_member(
     for node in free_nodes:
         if node.api_node and node.api_node.address == member.host_address:
             return node
+    for node in free_nodes:
+        if node.host and not node.api_node and node.host.address == member.host_address:
+            return node
     candidates = [n for n in free_nodes if n.is_usable and (n.api_node is None or n.api_node.ready)]
     return candidates[0] if len(candidates) == sum(not row.member.started for row in rows) == 1 else None
 
 
 def _collect_parts(view: ClusterView, name: str) -> ClusterNode:
-    facts = view.last_api_facts or ApiFacts()  # however old, because nodes rarely change
+    platform = view.last_platform  # however old, because nodes rarely change
     return ClusterNode(
         name,
         host=view.find_host(name),
-        api_node=facts.find_node(name),
-        machine=facts.find_machine(name),
-        has_pending_csr=name in facts.csr_nodes,
+        api_node=get_seen(platform.find_node(name), None),
+        machine=get_seen(platform.find_machine(name), None),
+        has_pending_csr=name in get_seen(platform.csr_nodes, ()),
     )
 
 
@@ -93,19 +100,22 @@ def _list_nodes_without_started_member(view: ClusterView, rows: Sequence[MemberH
     if not rows or not all(row.member.listed for row in rows):
         return []
     member_names = {row.member.name for row in rows} - {"", BOOTSTRAP_MEMBER_NAME}
-    facts = view.last_api_facts or ApiFacts()
+    facts = view.last_platform
+    api_nodes, machines = get_seen(facts.nodes, ()), get_seen(facts.machines, ())
     voters = [row.member for row in rows if row.is_voting]
     renamed_addresses = {voter.host_address for voter in voters if facts.find_node(voter.name) is None}
-    api_names = [n.name for n in facts.nodes if n.name in member_names or n.address not in renamed_addresses]
-    machine_names = [machine.node or machine.name for machine in facts.machines]
+    api_names = [n.name for n in api_nodes if n.name in member_names or n.address not in renamed_addresses]
+    machine_names = [machine.node or machine.name for machine in machines]
     if all(voter.name in machine_names for voter in voters):  # otherwise any Machine may be a voter's
         api_names += machine_names
     if member_names.isdisjoint(api_names):
         api_names = []  # the members are not named after these nodes
     nodes = [_collect_parts(view, name) for name in dict.fromkeys(api_names) if name not in member_names]
-    superseded = [m for m in facts.machines if m.node and m is not facts.find_machine(m.node)]
+    superseded = [m for m in machines if m.node and m is not facts.find_machine(m.node)]
     # A configured host may have been retired, so it counts only where a node is known to be missing.
-    expected_count = facts.replicas or min(len(view.hosts), max(USUAL_NODE_COUNT, len(rows)))
+    expected_count = facts.seen_etcd_operator.replicas or min(
+        len(view.hosts), max(USUAL_NODE_COUNT, len(rows))
+    )
     host_names = (host.node or host.name for host in view.hosts)
     spare_names = (name for name in host_names if name not in member_names and name not in api_names)
     missing_count = expected_count - len(member_names) - len(nodes)

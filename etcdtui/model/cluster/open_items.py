@@ -14,13 +14,15 @@ from dataclasses import dataclass
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE, ApiFacts
+from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE
+from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import (
     ETCDCTL_MAX_AGE_SECONDS,
     HOST_MAX_AGE_SECONDS,
     ClusterView,
 )
+from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 ROLLOUT_OVERDUE_SECONDS = 3600.0  # one takes about ten minutes, and several may follow each other
@@ -48,8 +50,7 @@ def find_restore_pods(view: ClusterView) -> dict[str, RestorePod]:
 
     A host's manifest takes precedence over the API, whose pods may still be those from the backup.
     """
-    facts = view.current_api_facts
-    kinds = {pod.node: pod.restore_pod for pod in facts.pods} if facts else {}
+    kinds = {pod.node: pod.restore_pod for pod in get_seen(view.platform.pods, ())}
     for host in view.hosts:
         host_facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
         if host_facts is not None and host_facts.has_host_access:
@@ -74,7 +75,17 @@ def is_revision_pending(view: ClusterView, revision_voters: frozenset[int] | Non
     return revision_voters != {member.id for member in member_list.members if not member.learner}
 
 
-def is_guard_blocking(facts: ApiFacts, health: ClusterHealth) -> bool:
+def is_rollout_due(view: ClusterView) -> bool | Unknown:
+    """Return whether the etcd operator has a revision to roll out, or has yet to make one."""
+    operator, voters = view.platform.etcd_operator, view.platform.revision_voters
+    if isinstance(operator, Unknown):
+        return operator
+    if operator is not None and operator.nodes_behind:
+        return True
+    return voters if isinstance(voters, Unknown) else is_revision_pending(view, voters)
+
+
+def is_guard_blocking(facts: EtcdOperatorFacts, health: ClusterHealth) -> bool:
     """Return whether the operator refuses a revision while the quorum guard is on and no failure is
     tolerated.
     """
@@ -107,12 +118,13 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
     return f"If you are rebuilding {node_name}, keep it off and delete it: {command}"
 
 
-def describe_blocked_rollout(view: ClusterView, facts: ApiFacts) -> OpenItem | None:
+def describe_blocked_rollout(view: ClusterView) -> OpenItem | None:
     """Return an open item if the rollout is waiting for a node that is not Ready, or is overdue.
 
     The operator's installer prefers a node that is down, and waits for it indefinitely.
     """
-    node = facts.find_node(facts.installing_node)
+    facts = view.platform.seen_etcd_operator
+    node = get_seen(view.platform.find_node(facts.installing_node), None)
     if node is None or node.ready:
         condition = facts.find_condition("NodeInstallerProgressing")
         since = condition.changed_at if condition and condition.status == "True" else None
@@ -127,21 +139,19 @@ def describe_blocked_rollout(view: ClusterView, facts: ApiFacts) -> OpenItem | N
 def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:
     """Return everything that is known to be unsettled, in the order in which to deal with it."""
     items = [describe_restore_pod(node, kind) for node, kind in find_restore_pods(view).items()]
-    facts = view.current_api_facts
-    if facts:
-        items += _list_operator_items(view, facts)
-    return tuple(items)
+    return (*items, *_list_operator_items(view))
 
 
-def _list_operator_items(view: ClusterView, facts: ApiFacts) -> Iterator[OpenItem]:
+def _list_operator_items(view: ClusterView) -> Iterator[OpenItem]:
     """Yield the etcd operator's open items: an unfinished rollout, and a quorum guard that is off."""
+    facts = view.platform.seen_etcd_operator
     wait_advice = "Do not reboot any node until the etcd operator has finished its rollout."
-    if blocked_rollout := describe_blocked_rollout(view, facts):
+    if blocked_rollout := describe_blocked_rollout(view):
         yield blocked_rollout
     elif facts.nodes_behind:
         nodes = join_with_and([sanitize(node) for node in facts.nodes_behind])
         yield OpenItem(f"etcd has yet to be restarted on {nodes}", wait_advice)
-    elif is_revision_pending(view, facts.revision_voters):
+    elif is_rollout_due(view) is True:
         yield OpenItem("a rollout is pending", wait_advice)
     if facts.quorum_guard_off:
         yield OpenItem(
@@ -154,11 +164,9 @@ def advise_enabling_quorum_guard(view: ClusterView, health: ClusterHealth) -> st
     instruction = view.hints.format_instruction(
         WriteKey.QUORUM_GUARD, "turn the quorum guard on", view.read_only
     )
-    if health.expected_members:
-        return (
-            f"When all {health.expected_members} members are voting, "
-            f"{instruction[:1].lower()}{instruction[1:]}"
-        )
+    if health.expected_members or not all(row.is_voting for row in health.members):
+        count = health.expected_members or len(health.members)
+        return f"When all {count} members are voting, {instruction[:1].lower()}{instruction[1:]}"
     return instruction
 
 

@@ -298,8 +298,12 @@ class OperatorMemberReport:
     def is_reported_failed(self, member: Member) -> bool:
         hosts = (url.partition("://")[2].rpartition(":")[0] for url in member.peer_urls)
         names = [member.name] if member.name else [f"NAME-PENDING-{host}" for host in hosts]
-        pattern = r"(?<![\w.-]){} (?:is unhealthy|has not started)"
-        return any(re.search(pattern.format(re.escape(name)), self.message) for name in names)
+        return any(map(self.is_name_reported_failed, names))
+
+    def is_name_reported_failed(self, name: str) -> bool:
+        return bool(
+            re.search(rf"(?<![\w.-]){re.escape(name)} (?:is unhealthy|has not started)", self.message)
+        )
 
 
 @dataclass(frozen=True, slots=True)

@@ -10,6 +10,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member
+from etcdtui.model.sources.unknown import get_seen
 
 
 def is_surplus_member(view: ClusterView, member: Member) -> bool:
@@ -19,12 +20,12 @@ def is_surplus_member(view: ClusterView, member: Member) -> bool:
         return False
     other_names = [row.member.name for row in rows if row.member.id != member.id]
     voter_names = {row.member.name for row in rows if row.is_voting}
-    facts = view.current_api_facts
-    node_names = {node.name for node in facts.nodes} if facts else set()
+    node_names = {node.name for node in get_seen(view.platform.nodes, ())}
+    replicas = view.last_platform.seen_etcd_operator.replicas
     if not view.api_configured:
         node_names = {host.node or host.name for host in view.hosts}
-    if facts and facts.replicas:
-        is_complete = len(node_names) >= facts.replicas and len(node_names) != 2
+    if replicas:
+        is_complete = len(node_names) >= replicas and len(node_names) != 2
     else:
         other_count = sum(name != BOOTSTRAP_MEMBER_NAME for name in other_names)
         is_complete = len(node_names) % 2 == 1 and len(node_names) >= other_count

@@ -6,6 +6,7 @@ from dataclasses import dataclass
 
 from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.text import format_count
 
 
@@ -48,7 +49,7 @@ def find_external_manager(view: ClusterView) -> ExternalManager | None:
     """
     if any(host.facts.value and host.facts.value.has_pacemaker for host in view.hosts):
         return PACEMAKER
-    return _MANAGER_BY_TOPOLOGY.get(view.last_api_facts.topology) if view.last_api_facts else None
+    return _MANAGER_BY_TOPOLOGY.get(get_seen(view.last_platform.topology, None) or "")
 
 
 def describe_fault_tolerance(view: ClusterView, quorum: Quorum) -> str:

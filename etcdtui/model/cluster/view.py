@@ -205,8 +205,9 @@ class ClusterView:
         facts = self.observe_host(host)
         if isinstance(facts, Unknown) or facts.has_host_access:
             return facts
-        is_ssh_due = host.awaits_ssh or host.access_method.has_host_access
-        return Unknown(host.name, UnknownReason.PENDING if is_ssh_due else UnknownReason.NOT_CONFIGURED)
+        if host.awaits_ssh or host.access_method.has_host_access:
+            return Unknown(host.name, UnknownReason.PENDING)
+        return Unknown(host.name, UnknownReason.NOT_CONFIGURED, detail="no SSH, so only the etcd pod is read")
 
     def observe_lock(self, host: HostView) -> Lock | Unknown | None:
         """Return the lock on the host as it is now, or None if the host has none."""

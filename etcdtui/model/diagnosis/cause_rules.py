@@ -241,7 +241,7 @@ def _diagnose_invalid_certificate(evidence: Evidence) -> Diagnosis | None:
             summary,
             tuple(reasons),
             confidence,
-            advise_signer_rotation(evidence.view.last_api_facts),
+            advise_signer_rotation(evidence.view.last_platform),
         )
     error = _describe_certificate_error(cause, first_rejected, evidence)
     return Diagnosis(cause, f"{evidence.name}'s {kind} certificate {error}", tuple(reasons), confidence)

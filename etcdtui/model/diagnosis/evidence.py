@@ -25,6 +25,7 @@ from etcdtui.model.diagnosis.causes import Diagnosis
 from etcdtui.model.diagnosis.host_conditions import diagnose_host_conditions
 from etcdtui.model.membership.members import parse_url_host
 from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import join_with_and
 
 NETWORK_FAULTS = frozenset({Fault.SILENT, Fault.UNREACHABLE})
@@ -168,7 +169,7 @@ class Evidence:
     def restore_pod(self) -> RestorePod | None:
         """The restore pod that the host runs instead of the regular etcd pod, if any."""
         facts = self.row.host.facts.value if self.row.host else None
-        if facts is not None:  # the API may be down or outdated during a restore
+        if facts is not None and facts.has_host_access:  # the API may be down or outdated during a restore
             return facts.restore_pod
         return self.row.pod.restore_pod if self.row.pod else None
 
@@ -247,31 +248,26 @@ class Evidence:
         return self.probe.own_host is None and problem is not None and problem.fault is Fault.HOST_KEY_CHANGED
 
     @property
-    def is_api_available(self) -> bool:
-        return self.view.current_api_facts is not None
-
-    @property
     def node(self) -> NodeFacts | None:
         """The member's node according to a recent API response, or None."""
-        facts = self.view.current_api_facts
-        if facts is None or not self.view.is_name_owner(self.row.member):
+        if not self.view.is_name_owner(self.row.member):
             return None
         host_node_name = self.row.host.node if self.row.host else ""
         for name in sorted({self.row.member.name, host_node_name}):
-            if name and (node := facts.find_node(name)):
+            if name and (node := get_seen(self.view.platform.find_node(name), None)):
                 return node
         return None
 
     @property
     def is_node_deleted(self) -> bool:
         """Whether the API has no node for this member, although it has nodes named after other members."""
-        facts = self.view.current_api_facts
-        if facts is None or self.node is not None or not self.row.member.name:
+        nodes = self.view.platform.nodes
+        if isinstance(nodes, Unknown) or self.node is not None or not self.row.member.name:
             return False
         if not self.view.is_name_owner(self.row.member):
             return False
         member_names = {row.member.name for row in self.health.members}
-        return any(node.name in member_names for node in facts.nodes)
+        return any(node.name in member_names for node in nodes)
 
     @property
     def clock_offset(self) -> float | None:

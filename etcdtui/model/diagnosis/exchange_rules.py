@@ -4,20 +4,21 @@ from __future__ import annotations
 
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME, USUAL_NODE_COUNT, ClusterNode, join_nodes
-from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.platform_facts import VersionFacts
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause, Diagnosis
+from etcdtui.model.sources.unknown import Unknown, get_seen
 
 MACHINE_API_SECONDS = 120.0  # for a machine set to create a successor, or a Machine to be linked to its Node
 
 
 def count_extra_voters(view: ClusterView, health: ClusterHealth) -> int:
     """The result is negative while voters are missing."""
-    facts = view.last_api_facts or ApiFacts()
-    odd_node_count = len(facts.nodes) - 1 + len(facts.nodes) % 2
+    nodes, replicas = get_seen(view.last_platform.nodes, ()), view.last_platform.seen_etcd_operator.replicas
+    odd_node_count = len(nodes) - 1 + len(nodes) % 2
     bootstrap_count = sum(row.member.name == BOOTSTRAP_MEMBER_NAME for row in health.members)
-    return health.quorum.voters - bootstrap_count - (facts.replicas or max(USUAL_NODE_COUNT, odd_node_count))
+    return health.quorum.voters - bootstrap_count - (replicas or max(USUAL_NODE_COUNT, odd_node_count))
 
 
 def is_exchange_running(view: ClusterView, health: ClusterHealth) -> bool:
@@ -37,16 +38,18 @@ def is_recent(view: ClusterView, node: ClusterNode) -> bool:
 
 def needs_machine(view: ClusterView, node: ClusterNode) -> bool:
     """Return whether the etcd operator ignores this Ready node, as it does once any Machine is running."""
-    facts = view.current_api_facts
-    if facts is None or node.machine or not (node.api_node and node.api_node.ready):
+    machines, version = view.platform.machines, view.openshift.version
+    if isinstance(machines, Unknown) or node.machine or not (node.api_node and node.api_node.ready):
         return False
-    is_required = facts.release >= (4, 11) and any(m.is_usable and not m.provisioning for m in facts.machines)
+    is_required = VersionFacts(version).release >= (4, 11) and any(
+        machine.is_usable and not machine.provisioning for machine in machines
+    )
     return is_required and view.now - node.changed_at > MACHINE_API_SECONDS
 
 
 def is_stray_node(view: ClusterView, node: ClusterNode) -> bool:
     """Return whether the node can never get a member. Only bare-metal Machines adopt running hosts."""
-    machines = (view.current_api_facts or ApiFacts()).machines
+    machines = get_seen(view.platform.machines, ())
     return needs_machine(view, node) and not any(m.is_bare_metal or m.provisioning for m in machines)
 
 
@@ -54,12 +57,11 @@ def diagnose_unfinished_exchange(
     view: ClusterView, health: ClusterHealth, node: ClusterNode
 ) -> Diagnosis | None:
     """Return a diagnosis if this is the voter to retire, and no controller is going to do that."""
-    facts, extra_count = view.current_api_facts, count_extra_voters(view, health)
-    if (
-        not (facts and facts.has_etcd_operator and facts.nodes)
-        or extra_count < 0
-        or find_external_manager(view)
-    ):
+    platform, extra_count = view.platform, count_extra_voters(view, health)
+    nodes, operator = platform.nodes, platform.etcd_operator
+    if isinstance(nodes, Unknown) or isinstance(operator, Unknown) or isinstance(platform.machines, Unknown):
+        return None
+    if operator is None or not nodes or extra_count < 0 or find_external_manager(view):
         return None
     voters = [other for other in join_nodes(view) if other.row and other.row.is_voting]
     if len(voters) < len(health.members) or node is not min(voters, key=_rank_for_retirement):
@@ -78,9 +80,9 @@ def diagnose_unfinished_exchange(
     host_count = len(voters) + sum(
         needs_machine(view, n) and n.changed_at > node.changed_at for n in successors
     )
-    if host_count % 2 or host_count + extra_count == len(voters) or len(facts.nodes) > host_count:
+    if host_count % 2 or host_count + extra_count == len(voters) or len(nodes) > host_count:
         return None
-    if extra_count and facts.nodes_behind and _is_in_service(node):
+    if extra_count and operator.nodes_behind and _is_in_service(node):
         return None  # the new member's rollout comes first
     summary = f"is one of {host_count} nodes, which tolerate no more failures than {host_count - 1}"
     return Diagnosis(Cause.EXCHANGE_UNFINISHED, summary, step="Retire it, or name another node instead")

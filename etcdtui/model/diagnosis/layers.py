@@ -23,6 +23,7 @@ from etcdtui.model.diagnosis.evidence import Evidence, format_source_hosts
 from etcdtui.model.diagnosis.slow_rules import get_bottleneck
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import (
     format_count,
     format_duration,
@@ -384,9 +385,11 @@ def _check_node(evidence: Evidence) -> _LayerResult:
     """Check what the Kubernetes API reports about the member's Node and Machine."""
     if not evidence.view.api_configured:
         return LayerStatus.NOT_CHECKED, "no Kubernetes API configured", ()
-    if not evidence.is_api_available:
+    if isinstance(nodes := evidence.view.platform.nodes, Unknown):
         problem = evidence.view.api.problem
-        return LayerStatus.UNKNOWN, "the API is not responding", [problem.message] if problem else ()
+        if problem is None:
+            return LayerStatus.UNKNOWN, f"not read: {nodes.explanation}", ()
+        return LayerStatus.UNKNOWN, "the API is not responding", [problem.message]
     machine = evidence.probe.machine
     details = []
     machine_is_down = False

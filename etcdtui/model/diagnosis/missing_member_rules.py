@@ -10,9 +10,8 @@ from etcdtui.model.cluster.open_items import (
     GUARD_OFF_COMMAND,
     format_redeployment_command,
     is_guard_blocking,
-    is_revision_pending,
+    is_rollout_due,
 )
-from etcdtui.model.cluster.platform import ApiFacts
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import (
@@ -33,9 +32,14 @@ from etcdtui.model.diagnosis.exchange_rules import (
     needs_machine,
 )
 from etcdtui.model.diagnosis.report import DiagnosisReport
+from etcdtui.model.diagnosis.unread_rules import (
+    diagnose_unread,
+)
+from etcdtui.model.sources.unknown import Unknown, get_seen, list_unknown
 from etcdtui.text import sanitize
 
 NODE_STARTUP_SECONDS = 600.0  # for a new Node to become Ready
+_UNKNOWN_SUMMARY = "the cause is unknown"
 _OPERATOR_LOG_COMMAND = REMEDIES[Cause.NOT_ADDED_YET].command
 
 
@@ -68,61 +72,71 @@ def _advise_plan(cause: Cause, summary: str, step: str = "Finish its replacement
 
 
 def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, name: str) -> Diagnosis:
-    facts = view.current_api_facts
+    platform = view.platform
     if (manager := find_external_manager(view)) and manager.recovery_hint:
         return Diagnosis(
             Cause.NO_MEMBER, manager.reason, step="Let pacemaker start etcd", command="sudo pcs status"
         )
     if not health.quorum.has_majority:
         return Diagnosis(Cause.NO_QUORUM, "none can be added without quorum")
-    # OpenShift's etcd operator installs the backup script.
-    if facts is None and any(host.facts.value and host.facts.value.has_backup_script for host in view.hosts):
-        step = "Make the API reachable: the etcd operator adds the members through it"
-        return Diagnosis(Cause.NO_MEMBER, "only the API can show why", (), Confidence.UNSURE, step)
-    if facts is None or not facts.has_etcd_operator:
-        return Diagnosis(Cause.NO_MEMBER, "the cluster has no etcd operator", command="etcdctl member add")
-    if not facts.nodes:
-        step = "Check the nodes with a login that can list them"
-        return Diagnosis(Cause.NO_MEMBER, "the nodes could not be read", (), Confidence.UNSURE, step)
+    if reason := _find_lack_of_operator(view, health):
+        return Diagnosis(Cause.NO_MEMBER, reason, command="etcdctl member add --learner")
+    if unknowns := list_unknown(platform.etcd_operator, platform.nodes, platform.machines):
+        return diagnose_unread(view, _UNKNOWN_SUMMARY, unknowns)
     if node.machine and any(row.member.name == node.machine.node != "" for row in health.members):
         step = f"Delete this Machine, then restart the kubelet on {node.machine.node}, whose Node goes too"
         return Diagnosis(Cause.NO_MEMBER, "a newer Machine has its node", step=step)
-    if count_extra_voters(view, health) >= 0 and (diagnosis := _diagnose_extra_node(view, facts, node)):
+    if count_extra_voters(view, health) >= 0 and (diagnosis := _diagnose_extra_node(view, node)):
         return diagnosis
     if node.api_node is None or not node.api_node.ready or not node.is_usable:
-        return _diagnose_absent_node(view, facts, node, name)
+        return _diagnose_absent_node(view, node, name)
     if needs_machine(view, node):
         return Diagnosis(Cause.MACHINE_MISSING, "the operator ignores a node without a Machine")
     if obstacle := diagnose_missing_pod(view, health, node):
         return replace(obstacle, advice=RecommendedAction.REPLACE, step="Give it a new member", command="")
-    last_change = max((condition.changed_at or view.now for condition in facts.conditions), default=view.now)
-    if view.now - last_change > WAIT_SECONDS[Cause.NOT_ADDED_YET] and not facts.may_operators_lag(view.now):
+    conditions = platform.seen_etcd_operator.conditions
+    last_change = max((condition.changed_at or view.now for condition in conditions), default=view.now)
+    if view.now - last_change > WAIT_SECONDS[Cause.NOT_ADDED_YET] and not platform.may_operators_lag(
+        view.now
+    ):
         return _advise_plan(Cause.NO_MEMBER, "the operator is not adding one", "Give it a new member")
     return Diagnosis(
         Cause.NOT_ADDED_YET, "the etcd operator has yet to add it", command=_OPERATOR_LOG_COMMAND
     )
 
 
+def _find_lack_of_operator(view: ClusterView, health: ClusterHealth) -> str:
+    """Return what shows that no etcd operator adds the members, or "" if one may."""
+    if view.api_configured:
+        return "the cluster has no etcd operator" if view.platform.has_etcd_operator is False else ""
+    # OpenShift's etcd operator installs the backup script on the host of every member.
+    hosts = [view.observe_host_files(row.host) for row in health.members if row.host and row.is_voting]
+    if hosts and not any(isinstance(facts, Unknown) or facts.has_backup_script for facts in hosts):
+        return "no host shows a sign of an etcd operator"
+    return ""
+
+
 def diagnose_missing_pod(view: ClusterView, health: ClusterHealth, node: ClusterNode) -> Diagnosis | None:
     """Return why the operator is not going to install etcd on this Ready node."""
-    facts = view.current_api_facts
-    if not (facts and facts.has_etcd_operator and node.api_node and node.api_node.ready):
+    platform = view.platform
+    if platform.has_etcd_operator is not True or not (node.api_node and node.api_node.ready):
         return None
-    if is_guard_blocking(facts, health):
+    if is_guard_blocking(platform.seen_etcd_operator, health):
         summary = "the quorum guard is blocking the operator"
         return Diagnosis(Cause.GUARD_BLOCKS, summary, (), Confidence.CERTAIN, command=GUARD_OFF_COMMAND)
-    is_rollout_due = bool(facts.nodes_behind) or is_revision_pending(view, facts.revision_voters)
-    host_facts = node.host.facts.value if node.host else None
-    has_pod = facts.find_pod_on_node(node.name) is not None
-    if host_facts and host_facts.has_host_access:  # after a restore, the API has the backup's pods
-        has_pod = "etcd-pod.yaml" in host_facts.manifests
-    if has_pod or is_rollout_due or view.now - node.changed_at < NODE_STARTUP_SECONDS:
+    host_facts = get_seen(view.observe_host_files(node.host), None) if node.host else None
+    if host_facts is not None:  # after a restore, the API has the backup's pods
+        lacks_pod = "etcd-pod.yaml" not in host_facts.manifests
+    else:
+        lacks_pod = platform.find_pod_on_node(node.name) is None
+    is_new = view.now - node.changed_at < NODE_STARTUP_SECONDS
+    if not lacks_pod or is_rollout_due(view) is not False or is_new:
         return None
     summary = "it has no etcd pod, and no rollout is due"
     return Diagnosis(Cause.POD_MISSING, summary, command=format_redeployment_command("etcd"))
 
 
-def _diagnose_extra_node(view: ClusterView, facts: ApiFacts, node: ClusterNode) -> Diagnosis | None:
+def _diagnose_extra_node(view: ClusterView, node: ClusterNode) -> Diagnosis | None:
     """Diagnose a node beside a complete cluster, unless the control plane is growing to an odd size."""
     if node.has_pending_csr and node.is_usable and view.now - node.changed_at > MACHINE_API_SECONDS:
         return Diagnosis(Cause.CSR_PENDING, "a certificate request is pending")
@@ -135,17 +149,17 @@ def _diagnose_extra_node(view: ClusterView, facts: ApiFacts, node: ClusterNode) 
         return Diagnosis(Cause.EXCHANGE, f"it is {'joining' if node.is_usable else 'leaving'} in an exchange")
     if not (node.api_node and node.api_node.ready and node.is_usable):
         return _advise_plan(Cause.NODE_LOST, "it is left over", "Delete what is left of it")
-    if len(facts.nodes) % 2:
+    if len(get_seen(view.platform.nodes, ())) % 2:
         return None
     step = f"If {node.name} is being retired, drain it and power it off. Otherwise, read the operator's log"
     return Diagnosis(Cause.NO_MEMBER, "no further one is needed", step=step, command=_OPERATOR_LOG_COMMAND)
 
 
-def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode, name: str) -> Diagnosis:
+def _diagnose_absent_node(view: ClusterView, node: ClusterNode, name: str) -> Diagnosis:
     """Diagnose a node whose Node does not exist or is not Ready, or whose Machine cannot be used."""
     is_new = view.now - node.changed_at < NODE_STARTUP_SECONDS
     wait = f"Wait up to an hour for the Machine API to finish {name}"
-    if node.is_being_deleted and is_new and any(m.provisioning for m in facts.machines):
+    if node.is_being_deleted and is_new and any(m.provisioning for m in get_seen(view.platform.machines, ())):
         return Diagnosis(Cause.EXCHANGE, "it is being deleted", step=wait)
     if not node.is_usable:
         return _advise_plan(
@@ -153,7 +167,9 @@ def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode,
         )
     if _has_node_of_former_host(view, node):  # a kubelet registers only once, so this comes before its CSR
         return _advise_plan(Cause.NODE_LOST, "its new host cannot use the old Node")
-    if node.has_pending_csr or (not node.name and facts.csr_nodes):
+    if isinstance(csr_nodes := view.platform.csr_nodes, Unknown):
+        return diagnose_unread(view, _UNKNOWN_SUMMARY, [csr_nodes])
+    if node.has_pending_csr or (not node.name and csr_nodes):
         return Diagnosis(Cause.CSR_PENDING, "a certificate request is pending")
     if node.machine and node.machine.provisioning:
         if is_recent(view, node):
@@ -161,6 +177,8 @@ def _diagnose_absent_node(view: ClusterView, facts: ApiFacts, node: ClusterNode,
         return _advise_plan(Cause.NO_MEMBER, "its Machine has not become a node")
     if node.api_node and is_new and not node.api_node.is_kubelet_silent:
         return Diagnosis(Cause.NOT_ADDED_YET, "its new Node is not Ready yet", command=_OPERATOR_LOG_COMMAND)
+    if node.host and isinstance(files := view.observe_host_files(node.host), Unknown) and files.is_late:
+        return diagnose_unread(view, _UNKNOWN_SUMMARY, [files])
     if node.host is None or not node.host.link.read_at or node.host.link.problem:
         if node.api_node or node.machine:
             return _advise_plan(Cause.NODE_LOST, "its node is down", "Replace it, if it is gone for good")

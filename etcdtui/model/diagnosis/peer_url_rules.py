@@ -20,7 +20,11 @@ from etcdtui.model.diagnosis.causes import (
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.exit_rules import diagnose_fatal_log_message
 from etcdtui.model.diagnosis.missing_member_rules import diagnose_missing_pod
+from etcdtui.model.diagnosis.unread_rules import (
+    diagnose_unread,
+)
 from etcdtui.model.membership.members import parse_url_host
+from etcdtui.model.sources.unknown import Unknown, list_unknown
 
 
 def diagnose_wrong_peer_url(evidence: Evidence) -> Diagnosis | None:
@@ -57,13 +61,13 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
         "it does not vote" if member.learner else "it counts toward quorum",
     )
     diagnosis = Diagnosis(Cause.UNSTARTED, summary, reasons, Confidence.CERTAIN)
-    facts = evidence.view.current_api_facts
+    platform = evidence.view.platform
     lacks_pod = evidence.probe.own_host is not None and evidence.probe.own_host.has_manifest is False
     if node and lacks_pod and (obstacle := diagnose_missing_pod(evidence.view, evidence.health, node)):
         template = (obstacle.command or "").replace("{", "{{").replace("}", "}}")
         summary = f"the new member on {node.name} has no pod"
         return Diagnosis(obstacle.cause, summary, reasons, command=template)
-    unstarted = facts.find_condition("EtcdMembersProgressing") if facts else None
+    unstarted = platform.seen_etcd_operator.find_condition("EtcdMembersProgressing")
     since = unstarted.changed_at if unstarted and unstarted.status == "True" else None
     if since and evidence.view.now - since > WAIT_SECONDS[Cause.UNSTARTED] and evidence.last_exited_container:
         step = format_default_step(Cause.CRASH_LOOP, evidence.view.hints)
@@ -76,7 +80,7 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
         and (
             node.api_node
             or (node.machine and (node.machine.provisioning or not member.learner))
-            or (node.host and not facts)
+            or (node.host and isinstance(platform.nodes, Unknown))
         )
     ):
         if not evidence.probe.own_host_problem or (node.api_node and node.api_node.ready):
@@ -91,6 +95,11 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
             )
         step = f"Bring {node.name} back so that it can start"
         return replace(diagnosis, step=step, advice=RecommendedAction.REPAIR, may_need_replacement=True)
+    unknowns = list_unknown(platform.nodes, platform.machines) if evidence.view.api_configured else ()
+    if unknowns:
+        return diagnose_unread(evidence.view, f"{summary}. Its node is unknown", unknowns)
+    if member.learner and since and evidence.view.now - since < WAIT_SECONDS[Cause.UNSTARTED]:
+        return diagnosis  # it has just been added, and costs no vote
     return replace(
         diagnosis,
         summary=f"{summary}, and no known host can start it",

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.member_state import MemberState
-from etcdtui.model.cluster.platform import NodeUpdate
+from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate
+from etcdtui.model.cluster.platform_facts import ApiPart, EtcdOperatorFacts, PlatformFacts
 from etcdtui.model.cluster.probe import StartupPhase
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.unknown import Unknown, list_unknown
 from etcdtui.text import format_duration
 
 SHUTDOWN_SECONDS = 60.0  # etcd closes its ports first, and the kubelet kills it 30 s later
@@ -67,18 +71,10 @@ def diagnose_pending_start(evidence: Evidence) -> Diagnosis | None:
 def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKNOWN) -> Diagnosis | None:
     """Return the rollout or reboot that explains the apparent cause, if all other members are voting."""
     row, name = evidence.row, evidence.name
-    away = [other for other in evidence.health.members if not other.is_voting and not other.member.learner]
-    if row.problem is None or [other.member for other in away] != [row.member]:
+    if not _is_only_member_away(evidence.health, row):
         return None
-    facts = evidence.view.last_api_facts  # a request may fail while one API server restarts
-    if facts is None or (evidence.view.api.age(evidence.view.now) or 0.0) > BOOT_SECONDS:
-        return None
-    node = facts.find_node(row.member.name)
-    if (
-        node is None
-        or not evidence.health.quorum.has_majority
-        or row.state in (MemberState.FOREIGN, MemberState.TLS_ERROR)
-    ):
+    node, operator = _read_routine_facts(evidence.view, row)
+    if not isinstance(node, NodeFacts):
         return None
     seconds_away = max(evidence.seconds_in_state, node.count_unready_seconds(evidence.view.now))
     if (node.update is NodeUpdate.RUNNING or node.cordoned) and node.update is not NodeUpdate.FAILED:
@@ -94,7 +90,38 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
     # The installer also waits for a member that has failed, so the new manifest must be recent.
     manifest_age = evidence.host_evidence.manifest_age
     is_recent = (seconds_away if manifest_age is None else manifest_age) < WAIT_SECONDS[Cause.ROLLOUT]
-    if facts.installing_node == node.name and node.ready and is_recent and apparent_cause in _RESTART_CAUSES:
+    is_installing = isinstance(operator, EtcdOperatorFacts) and operator.installing_node == node.name
+    if is_installing and node.ready and is_recent and apparent_cause in _RESTART_CAUSES:
         reason = "the etcd operator is installing a new revision, which restarts every member in turn"
         return Diagnosis(Cause.ROLLOUT, f"etcd on {name} is restarting in a rollout", (reason,))
     return None
+
+
+def list_unread_routine_facts(
+    view: ClusterView, health: ClusterHealth, row: MemberHealth, apparent_cause: str
+) -> tuple[Unknown, ...]:
+    """Return what was not read, and could show that a rollout or a reboot explains the apparent cause."""
+    if apparent_cause not in _REBOOT_CAUSES | _SERVICE_CAUSES or not _is_only_member_away(health, row):
+        return ()
+    return list_unknown(*_read_routine_facts(view, row))
+
+
+def _is_only_member_away(health: ClusterHealth, row: MemberHealth) -> bool:
+    away = [other.member for other in health.members if not other.is_voting and not other.member.learner]
+    is_plain_outage = row.problem is not None and row.state not in (
+        MemberState.FOREIGN,
+        MemberState.TLS_ERROR,
+    )
+    return is_plain_outage and away == [row.member] and health.quorum.has_majority
+
+
+def _read_routine_facts(
+    view: ClusterView, row: MemberHealth
+) -> tuple[NodeFacts | Unknown | None, EtcdOperatorFacts | Unknown | None]:
+    """An earlier answer counts for some minutes, because requests may fail while an API server restarts."""
+
+    def read(part: ApiPart) -> PlatformFacts:
+        age = view.last_platform.readings.get(part, view.api).age(view.now)
+        return view.last_platform if age is not None and age <= BOOT_SECONDS else view.platform
+
+    return read(ApiPart.NODES).find_node(row.member.name), read(ApiPart.ETCD_OPERATOR).etcd_operator

@@ -40,7 +40,7 @@ def diagnose_uninspected_host(evidence: Evidence) -> Diagnosis | None:
     if (
         refused
         and problem.fault is Fault.NO_POD
-        and evidence.row.pod is None
+        and evidence.view.platform.find_pod_on_node(evidence.row.member.name) is None
         and evidence.node
         and evidence.node.ready
     ):

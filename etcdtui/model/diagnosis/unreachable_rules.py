@@ -45,7 +45,9 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
     has_machine = machine_info is not None and bool(machine_info.name) and not machine_info.is_gone
     is_refusing = evidence.all_attempts_failed_with(Fault.REFUSED)
     is_replying = is_refusing or any(attempt.connected for attempt in evidence.client_attempts)
-    is_given_up = evidence.is_node_deleted and not is_replying and not has_machine
+    machine = evidence.view.platform.find_machine(evidence.row.member.name)
+    may_have_machine = has_machine or (machine_info is None and machine is not None)
+    is_given_up = evidence.is_node_deleted and not is_replying and not may_have_machine
     if not evidence.is_host_unreachable:
         if not is_given_up or not evidence.all_attempts_failed:
             return None
@@ -107,6 +109,11 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
     if is_refusing and not is_stopped:  # only a running machine refuses
         summary = f"{evidence.name}'s host cannot be read, and refuses etcd connections"
         confidence = Confidence.UNSURE
+    link = evidence.row.host.link if evidence.row.host else None
+    is_probe_late = evidence.probe.own_host_problem and evidence.probe.own_host_problem.fault is Fault.SILENT
+    if confidence is Confidence.UNSURE and is_probe_late and link is not None and link.problem is None:
+        summary = f"{evidence.name}'s host has not answered the probe yet"
+        return Diagnosis(Cause.NOT_READ, summary, tuple(reasons), confidence, based_on_timeout=True)
     based_on_timeout = confidence is not Confidence.CERTAIN  # a busy host would look the same
     if evidence.seconds_in_state < REBOOT_GRACE_SECONDS or confidence is Confidence.UNSURE:
         first_step = "Start its machine" if is_stopped else "Check its console: it may be rebooting"

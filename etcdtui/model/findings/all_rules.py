@@ -22,6 +22,7 @@ from etcdtui.model.findings import (
     platform,
     quorum,
     traffic,
+    unread,
     unsettled,
 )
 from etcdtui.model.findings.codes import FindingCode
@@ -40,6 +41,7 @@ RULES: tuple[Rule, ...] = (
     *traffic.RULES,
     *platform.RULES,
     *unsettled.RULES,
+    *unread.RULES,
     *hosts.RULES,
     *locks.RULES,
     *leftover_data.RULES,

@@ -18,6 +18,7 @@ class FindingCode(StrEnum):
     QUORUM_LOST = "quorum-lost", 0
     HOSTED = "hosted", 0
     STATE_UNKNOWN = "state-unknown", 0
+    ELECTION = "election", 0
     NO_TOLERANCE = "no-tolerance", 1
     MEMBERS_MISSING = "members-missing", 1
     RESTORE_POD = "restore-pod", 1
@@ -61,6 +62,7 @@ class FindingCode(StrEnum):
     ROLLOUT_STUCK = "rollout-stuck", 3
     QUORUM_GUARD_OFF = "quorum-guard-off", 4
     API_INCOMPLETE = "api-incomplete", 6
+    NOT_READ = "not-read", 6
     OPERATOR_DISAGREES = "operator-disagrees", 4
     NODES_DIFFER = "nodes-differ", 4
     NODE_NOT_READY = "node-not-ready", 3

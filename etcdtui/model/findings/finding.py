@@ -20,6 +20,7 @@ if TYPE_CHECKING:
 
 NO_LOGIN_FINDING_KEY = "no-host"  # key of the finding that no host lets us in
 NO_NETWORK_FINDING_KEY = "no-network"  # key of the finding that no host can be reached at all
+NO_HOSTS_FINDING_KEY = "api-no-hosts"  # key of the finding that only the API could have named a host
 SPLIT_CLUSTER_FINDING_KEY = "cluster-ids"  # key of the finding that a second cluster is running
 
 
@@ -89,7 +90,7 @@ def list_failed_members(health: ClusterHealth) -> tuple[MemberHealth, ...]:
 
 def is_only_missing_leader(health: ClusterHealth, row: MemberHealth) -> bool:
     """Return whether the member is running, and its only problem is that the cluster has lost quorum."""
-    return row.is_running and health.level is HealthLevel.NO_QUORUM
+    return row.is_running and (health.level is HealthLevel.NO_QUORUM or health.is_electing)
 
 
 def group_findings_by_cause(findings: Iterable[Finding]) -> list[Finding]:

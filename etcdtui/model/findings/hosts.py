@@ -7,6 +7,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from etcdtui import text
+from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.certificate_expiry import (
     SIGNER_CRITICAL_DAYS,
@@ -33,8 +34,9 @@ from etcdtui.model.findings.finding import (
     make_failed_member_key,
 )
 from etcdtui.model.findings.members import HOST_DOWN_FAULTS
+from etcdtui.model.problems.held_steps import make_answer_wait
 from etcdtui.model.problems.ordering import find_problem
-from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault
+from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault, Problem
 
 _FINDING_BY_CAUSE = {
     Cause.DISK_FULL: (FindingCode.DISK_FULL, "disk"),
@@ -44,6 +46,7 @@ _FINDING_BY_CAUSE = {
     Cause.CERTIFICATE_EXPIRED: (FindingCode.CERTIFICATE_EXPIRED, "certificate"),
     Cause.CERTIFICATE_EXPIRING: (FindingCode.CERTIFICATE_EXPIRES, "certificate"),
 }
+LASTING_TIMEOUT_SECONDS = 30.0  # two more readings have timed out by then
 HOST_KEY_FAULTS = frozenset({Fault.HOST_KEY, Fault.HOST_KEY_CHANGED})  # each host key needs its own decision
 
 
@@ -71,15 +74,7 @@ def check_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 host.name,
             )
         if host.facts.problem is not None:
-            yield Finding(
-                FindingCode.HOST_UNREADABLE,
-                f"look-{host.name}",
-                Severity.WARNING,
-                f"{host.name}: files and disks cannot be read.",
-                host.facts.problem.message,
-                host.facts.problem.hint,
-                host.name,
-            )
+            yield _make_unreadable_finding(view, host, host.facts.problem)
         if host.missing_tools:
             yield Finding(
                 FindingCode.HOST_LACKS_TOOLS,
@@ -95,6 +90,30 @@ def check_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             yield from _report_host_conditions(view, health, host, host.facts.value)
             yield from _check_backup_disk(host, host.facts.value)
             yield from _check_local_clock(view, host.facts.value)
+
+
+def _make_unreadable_finding(view: ClusterView, host: HostView, problem: Problem) -> Finding:
+    """A busy host misses a time limit now and then, so only a lasting timeout is a fault to repair."""
+    finding = Finding(
+        FindingCode.HOST_UNREADABLE,
+        f"look-{host.name}",
+        Severity.WARNING,
+        f"{host.name}: files and disks cannot be read.",
+        problem.message,
+        problem.hint,
+        host.name,
+    )
+    seconds_failing = view.now - (host.facts.failing_since or view.now)
+    if problem.fault is not Fault.SILENT or seconds_failing >= LASTING_TIMEOUT_SECONDS:
+        return finding
+    wait = make_answer_wait(view, NextStep(NextStepKind.WAIT, "", node=host.name))
+    return replace(
+        finding,
+        summary=f"{host.name}: its files and disks were not read in time.",
+        evidence=f"{problem.message} The host may only be busy. If this repeats, look for a hung disk.",
+        next_step=wait.message,
+        action=wait,
+    )
 
 
 def _is_exec_forbidden(host: HostView) -> bool:
@@ -288,7 +307,7 @@ def check_signers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             f"The CA {name} {when}.",
             f"From {datetime.fromtimestamp(expires_at, UTC):%Y-%m-%d} on, {impact}. "
             "No certificate is valid for longer than its CA.",
-            advise_signer_rotation(view.last_api_facts),
+            advise_signer_rotation(view.last_platform),
             alert=Alert.SIGNER_CRITICAL if critical else Alert.SIGNER_WARNING,
         )
 

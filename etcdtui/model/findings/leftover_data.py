@@ -21,7 +21,7 @@ MAX_LISTED_FILES = 3
 
 def check_leftover_data(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report old data that a replacement, a restore or the etcd operator has left in the data directory."""
-    version = parse_version(view.last_api_facts.version) if view.last_api_facts else None
+    version = parse_version(view.openshift.version)
     if version is not None and version >= FIRST_VERSION_CLEARING_LEFTOVERS:
         return
     for host in view.hosts:

@@ -10,12 +10,14 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.etcd_versions import list_known_defects
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES, RecommendedAction
+from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES, Cause, RecommendedAction
 from etcdtui.model.diagnosis.exchange_rules import is_exchange_running
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.diagnosis.report import Cause, DiagnosisReport
+from etcdtui.model.diagnosis.routine_rules import list_unread_routine_facts
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
@@ -32,6 +34,7 @@ from etcdtui.model.sources.problems import Fault
 
 HOST_DOWN_FAULTS = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUBELET, Fault.NO_POD})
 FIRST_DIAGNOSIS_SECONDS = 15.0  # until then, a silent member on a working host may only be defragmenting
+_JOINING_CAUSES = (Cause.UNSTARTED, Cause.STARTING, Cause.NOT_ADDED_YET, Cause.CATCHING_UP)
 # Of a voting member's problems, only a probe finds these.
 _RISK_CAUSES = (
     Cause.KUBELET_STOPPED,
@@ -64,10 +67,14 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
             summary = f"{report.headline}."
             if report.reasons and report.reasons[0] not in evidence:
                 evidence.append(f"Evidence: {report.reasons[0].rstrip('.?')}.")
+        if list_unread_routine_facts(view, health, row, problem.cause or Cause.UNKNOWN):
+            evidence.append("It is unknown whether a rollout or a node update is restarting it.")
         is_joining = (
-            row.member.learner and action.kind is NextStepKind.WAIT and is_exchange_running(view, health)
+            row.member.learner and action.kind is NextStepKind.WAIT and problem.cause in _JOINING_CAUSES
         )
-        is_routine = is_joining or (problem.cause in ROUTINE_CAUSES and len(list_failed_members(health)) == 1)
+        alert = Alert.NO_LEADER if row.state in NO_QUORUM_STATES else Alert.MEMBERS_DOWN
+        is_alone = all(other is row or other.member.learner for other in list_failed_members(health))
+        is_routine = is_joining or (problem.cause in ROUTINE_CAUSES and is_alone)
         yield Finding(
             FindingCode.WORK_IN_PROGRESS if is_routine else FindingCode.MEMBER_FAILED,
             make_failed_member_key(row.member),
@@ -80,12 +87,15 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
             effect_of=("quorum",) if is_only_missing_leader(health, row) else (),
             cause=report.cause if report else None,
             action=action,
-            alert=Alert.NO_LEADER if row.state in NO_QUORUM_STATES else Alert.MEMBERS_DOWN,
+            alert=None if row.member.learner else alert,
             is_routine=is_routine,
         )
 
 
 def _rate_failure(view: ClusterView, row: MemberHealth, report: DiagnosisReport | None) -> Severity:
+    is_electing = assess_cluster_health(view).is_electing and row.is_running
+    if row.member.learner or row.state is MemberState.UNKNOWN or is_electing:
+        return Severity.WARNING  # no vote is known to be lost
     is_new = (
         row.since is not None
         and view.now - row.since < FIRST_DIAGNOSIS_SECONDS
@@ -117,11 +127,6 @@ def check_members_at_risk(view: ClusterView, health: ClusterHealth) -> Iterator[
 
 def _format_next_step(health: ClusterHealth, row: MemberHealth, action: NextStep, hints: HintStyle) -> str:
     """Return the next step for a failed member, with a warning if one more failure would lose quorum."""
-    if action.kind is NextStepKind.DIAGNOSE and row.member.learner and not row.member.started:
-        diagnose_hint = hints.choose_wording(
-            "Press Enter to diagnose it.", hints.advise_diagnosis(row.member.label)
-        )
-        return f"Start it, or remove it if no node is joining. {diagnose_hint}"
     if health.level is HealthLevel.NO_QUORUM and action.member_id != row.member.id:
         return ""  # the quorum finding already gives the next step
     has_no_tolerance = (
@@ -231,7 +236,7 @@ def check_version_skew(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         yield Finding(
             FindingCode.VERSIONS_DIFFER,
             "versions",
-            Severity.ADVICE if view.last_api_facts and view.last_api_facts.nodes_behind else Severity.WARNING,
+            Severity.ADVICE if view.last_platform.seen_etcd_operator.nodes_behind else Severity.WARNING,
             "Members run different versions of etcd.",
             members_by_version,
             "Wait: this is normal during an update. Make no other changes meanwhile.",
@@ -241,7 +246,7 @@ def check_version_skew(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 def check_known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report the most serious known defect of each running version."""
     running_versions = {row.status.version for row in health.members if row.status and row.is_current}
-    has_operator = view.last_api_facts is not None and view.last_api_facts.has_etcd_operator
+    has_operator = view.last_platform.has_etcd_operator is True
     for version in sorted(running_versions):
         version_defects = list_known_defects(version)
         if not version_defects:

@@ -124,7 +124,7 @@ def check_database_sizes(view: ClusterView, health: ClusterHealth) -> Iterator[F
             )
         elif in_use > MIN_FRAGMENTED_BYTES and in_use < size * FRAGMENTED_IN_USE_FRACTION:
             step = "Defragment at a quiet time, as it blocks the member"
-            if view.last_api_facts and view.last_api_facts.has_auto_defrag:
+            if view.last_platform.is_auto_defrag_seen:
                 step = "The operator should defragment it within minutes. If not"
             yield Finding(
                 FindingCode.FRAGMENTED,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from etcdtui import text
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -11,9 +11,13 @@ from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.open_items import advise_enabling_quorum_guard
 from etcdtui.model.cluster.operator_status import count_operator_discrepancy
-from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, OperatorMemberReport
+from etcdtui.model.cluster.platform import (
+    CONTROL_PLANE_OPERATORS,
+    OperatorFacts,
+    OperatorMemberReport,
+)
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     NO_NETWORK_FINDING_KEY,
@@ -25,32 +29,35 @@ from etcdtui.model.findings.finding import (
 )
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.problems.remedies import make_approval_step
-from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.problems import NO_RESPONSE_FAULTS, Fault, Problem
+from etcdtui.model.sources.unknown import get_seen
 
-_NO_RESPONSE_FAULTS = frozenset({Fault.REFUSED, Fault.SILENT, Fault.UNREACHABLE, Fault.DROPPED})
+_STARTING_REASONS = ("PodInitializing", "ContainerCreating")
 
 
 def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report an API that does not respond, rejects the login, or is not authenticated."""
     problem = view.api.problem if view.api_configured else None
-    facts = view.last_api_facts
     if problem is not None:
         duration_note = ""
         if view.api.failing_since is not None:
             duration_note = f" Ongoing for {text.format_duration(view.now - view.api.failing_since)}."
-        is_unresponsive = problem.fault in _NO_RESPONSE_FAULTS
+        is_unresponsive = problem.fault in NO_RESPONSE_FAULTS
         ssh_step = _advise_ssh_fallback(view) if is_unresponsive else ""
+        step = ssh_step or problem.hint or _advise_working_without_api(view)
         yield Finding(
             FindingCode.API_UNAVAILABLE,
             "api",
             Severity.WARNING,
             "The Kubernetes API is not responding." if is_unresponsive else _describe_api_refusal(problem),
             problem.message + duration_note,
-            ssh_step or problem.hint or _advise_working_without_api(view),
+            ""
+            if is_unresponsive and not view.hosts
+            else step,  # the finding about etcd then says how to get in
             # The "quorum" finding exists only while quorum is lost.
             effect_of=("quorum", NO_NETWORK_FINDING_KEY) if is_unresponsive else (),
         )
-    if facts is not None and not facts.authenticated:
+    if not view.last_platform.authenticated:
         yield Finding(
             FindingCode.API_UNAUTHENTICATED,
             "api-unauthenticated",
@@ -63,10 +70,8 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report degraded and progressing operators, and check the etcd operator's report on the members."""
-    facts = view.current_api_facts if view.api_configured else None
-    if facts is None:
-        return
-    for operator in facts.operators:
+    operators, facts = get_seen(view.platform.operators, ()), view.platform.seen_etcd_operator
+    for operator in operators:
         name = text.sanitize(operator.name)
         if operator.degraded or not operator.available:
             lead_in = view.hints.choose_wording("Press Enter for details, or run", "More")
@@ -80,7 +85,7 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
                 operator.name,
                 effect_of=_list_degraded_operator_causes(view, operator.name),
             )
-        elif operator.name in facts.progressing_operators:
+        elif operator.progressing and operator.name in CONTROL_PLANE_OPERATORS:
             yield Finding(
                 FindingCode.OPERATOR_PROGRESSING,
                 f"rolling-{operator.name}",
@@ -91,7 +96,7 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
                 "Wait until it has finished before you back up or reboot.",
                 operator.name,
             )
-    yield from _check_rollouts_of_degraded_operators(facts)
+    yield from _check_rollouts_of_degraded_operators(operators)
     if facts.quorum_guard_off:
         yield Finding(
             FindingCode.QUORUM_GUARD_OFF,
@@ -104,16 +109,16 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
         )
     if facts.member_report and health.source == "etcd":
         yield from _check_operator_report(view, health, facts.member_report)
-    for missing in facts.unreadable_parts:
-        yield Finding(FindingCode.API_INCOMPLETE, f"api-{missing}", Severity.ADVICE, text.sanitize(missing))
 
 
-def _check_rollouts_of_degraded_operators(facts: ApiFacts) -> Iterator[Finding]:
+def _check_rollouts_of_degraded_operators(operators: Sequence[OperatorFacts]) -> Iterator[Finding]:
     """Report in one finding the rollouts of degraded operators, whose own findings merge into their cause."""
     names = [
         operator.name
-        for operator in facts.operators
-        if operator.name in facts.progressing_operators and (operator.degraded or not operator.available)
+        for operator in operators
+        if operator.progressing
+        and operator.name in CONTROL_PLANE_OPERATORS
+        and (operator.degraded or not operator.available)
     ]
     if not names:
         return
@@ -171,11 +176,9 @@ def _check_operator_report(
 
 def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report nodes that are not Ready, are going down or are missing, and pods that are waiting."""
-    facts = view.current_api_facts
-    if facts is None or not facts.nodes:
-        return
+    nodes = get_seen(view.platform.nodes, ())
     members = {row.member.name: row.member for row in health.members if row.member.name}
-    if without_node := sorted(members.keys() - {node.name for node in facts.nodes}):
+    if nodes and (without_node := sorted(members.keys() - {node.name for node in nodes})):
         yield Finding(
             FindingCode.NODES_DIFFER,
             "nodes",
@@ -185,7 +188,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "Unless a member is being replaced, restart the kubelet of each host that has no node.",
             effect_of=tuple(make_failed_member_key(members[name]) for name in without_node),
         )
-    for node in facts.nodes:
+    for node in nodes:
         if not node.ready:
             member = members.get(node.name)
             step = f"To see why, run: oc describe node {text.sanitize(node.name)}"
@@ -216,7 +219,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             )
     causes = (Cause.NODE_UPDATE, Cause.EXCHANGE_UNFINISHED, Cause.NODE_LOST)
     explained = {problem.node.name for problem in list_problems(view) if problem.cause in causes}
-    for departure in find_departures(facts, view.now):
+    for departure in find_departures(nodes, view.now):
         if departure.node in explained:
             continue  # the finding about its member says so
         yield Finding(
@@ -229,8 +232,9 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             departure.node,
             is_routine=departure.ends_by_itself,
         )
-    for pod in facts.pods:
-        if pod.waiting:
+    for pod in get_seen(view.platform.pods, ()):
+        is_recent = view.now - pod.ready_changed_at < WAIT_SECONDS[Cause.STARTING]
+        if pod.waiting and not (pod.waiting in _STARTING_REASONS and is_recent):
             member = members.get(pod.node)
             yield Finding(
                 FindingCode.POD_WAITING,
@@ -274,14 +278,13 @@ def _advise_ssh_fallback(view: ClusterView) -> str:
 
 def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report pending kubelet certificate requests. A rebuilt node cannot join until they are approved."""
-    facts = view.current_api_facts
-    if facts is not None and facts.csr_nodes:
+    if csr_nodes := get_seen(view.platform.csr_nodes, ()):
         action = make_approval_step(view)
         yield Finding(
             FindingCode.CSRS_PENDING,
             "csrs",
             Severity.WARNING,
-            f"{text.format_count(len(facts.csr_nodes), 'certificate request')} pending.",
+            f"{text.format_count(len(csr_nodes), 'certificate request')} pending.",
             "A node joins when its CSRs are approved: first the client, then the serving certificate.",
             action.message,
             action=action,

@@ -5,16 +5,19 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberState, advise_on_api_access
+from etcdtui.model.cluster.health_rules import ELECTION_SECONDS
 from etcdtui.model.cluster.nodes import join_nodes
+from etcdtui.model.cluster.open_items import describe_blocked_rollout
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
+from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, WAIT_SECONDS, Cause
 from etcdtui.model.diagnosis.exchange_rules import is_exchange_running
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
+    NO_HOSTS_FINDING_KEY,
     NO_LOGIN_FINDING_KEY,
     NO_NETWORK_FINDING_KEY,
     SPLIT_CLUSTER_FINDING_KEY,
@@ -24,8 +27,11 @@ from etcdtui.model.findings.finding import (
     list_failed_members,
     make_failed_member_key,
 )
+from etcdtui.model.findings.unread import LATE_WARNING_SECONDS
 from etcdtui.model.problems.ordering import compute_dependable_quorum, list_problems
 from etcdtui.model.problems.quorum_step import choose_quorum_step
+from etcdtui.model.sources.problems import NO_RESPONSE_FAULTS
+from etcdtui.model.sources.unknown import Unknown
 
 
 def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -47,6 +53,31 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             member_id=action.member_id,
             action=action,
             alert=Alert.INSUFFICIENT_MEMBERS,
+        )
+    elif health.is_electing:
+        message = "Wait a few seconds for the election."
+        yield Finding(
+            FindingCode.ELECTION,
+            "quorum",
+            Severity.WARNING,
+            "No member can confirm a read, as during the election of a leader.",
+            health.summary,
+            message,
+            action=NextStep(
+                NextStepKind.WAIT, message, problem=FindingCode.ELECTION, wait_seconds=2 * ELECTION_SECONDS
+            ),
+        )
+    elif health.level is HealthLevel.UNKNOWN and not view.hosts and _is_api_silent(view):
+        command = "etcdtui --ssh core@NODE"
+        message = f"Connect to a control plane node over SSH, which needs no API: {command}"
+        yield Finding(
+            FindingCode.STATE_UNKNOWN,
+            NO_HOSTS_FINDING_KEY,
+            Severity.CRITICAL,
+            "The state of etcd is unknown: the API does not answer, and no host is known.",
+            health.summary,
+            message,
+            action=NextStep(NextStepKind.MANUAL, message, command=command, problem=FindingCode.STATE_UNKNOWN),
         )
     elif health.level is HealthLevel.UNKNOWN and manager is not None and manager.is_hosted:
         yield Finding(
@@ -73,6 +104,23 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             effect_of=(NO_LOGIN_FINDING_KEY, NO_NETWORK_FINDING_KEY),
             action=step,
         )
+    elif node := _find_node_in_reported_rollout(view, health):
+        message = "Wait up to 5 minutes for it to come back, and do not reboot other nodes."
+        seconds = WAIT_SECONDS[Cause.ROLLOUT]
+        yield Finding(
+            FindingCode.WORK_IN_PROGRESS,
+            "tolerance",
+            Severity.ADVICE,
+            f"etcd on {text.sanitize(node, 100)} is restarting in a rollout.",
+            health.summary,
+            message,
+            node,
+            cause=Cause.ROLLOUT,
+            action=NextStep(
+                NextStepKind.WAIT, message, node=node, problem=Cause.ROLLOUT, wait_seconds=seconds
+            ),
+            is_routine=True,
+        )
     elif _has_no_fault_tolerance(health) and not health.expected_members:
         names = text.join_with_and([row.member.label for row in list_failed_members(health)])
         yield Finding(
@@ -84,6 +132,27 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             f"Do not reboot any control plane node. Recover {names or 'the failed member'} first.",
             effect_of=tuple(make_failed_member_key(row.member) for row in list_failed_members(health)),
         )
+
+
+def _is_api_silent(view: ClusterView) -> bool:
+    gap = view.api_gap
+    if gap is None or gap.problem is None:
+        return gap is not None and gap.is_late and view.now - view.started >= LATE_WARNING_SECONDS
+    return gap.problem.fault in NO_RESPONSE_FAULTS
+
+
+def _find_node_in_reported_rollout(view: ClusterView, health: ClusterHealth) -> str:
+    """Return the node that the operator is installing, if that is the only member that it reports as failed."""
+    operator = view.platform.seen_etcd_operator
+    report, name = operator.member_report, operator.installing_node
+    if health.source != "operator" or report is None or report.members - report.available != 1:
+        return ""
+    node, pod = view.platform.find_node(name), view.platform.find_pod_on_node(name)
+    if isinstance(node, Unknown) or isinstance(pod, Unknown) or node is None:
+        return ""
+    # The installer also waits for a member that has failed.
+    is_failing = (pod is not None and bool(pod.etcd_error and pod.waiting)) or describe_blocked_rollout(view)
+    return name if report.is_name_reported_failed(name) and not is_failing else ""
 
 
 def check_missing_members(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:

@@ -11,27 +11,31 @@ from etcdtui.model.cluster.open_items import (
     describe_restore_pod,
     find_restore_pods,
     format_redeployment_command,
-    is_revision_pending,
+    is_rollout_due,
 )
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.restore_pod import RestorePod
+from etcdtui.model.cluster.unread_sources import (
+    find_running_lock,
+    list_late_locks,
+)
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.problems.held_steps import wait_for_late_facts
 from etcdtui.model.problems.ordering import list_problems
+from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import join_with_and, sanitize
 
 
 def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report each node that still runs a restore pod instead of the regular etcd pod."""
-    facts = view.current_api_facts
     for node, kind in find_restore_pods(view).items():
         status = describe_restore_pod(node, kind)
         endangers_others = kind is RestorePod.QUORUM and health.quorum.voters > 1
         action = None
-        is_idle = facts and not facts.nodes_behind and not is_revision_pending(view, facts.revision_voters)
-        if is_idle and health.level is HealthLevel.HEALTHY:
+        if is_rollout_due(view) is False and health.level is HealthLevel.HEALTHY and _is_cluster_idle(view):
             command = format_redeployment_command("etcd")
             message = f"To replace the restore pod, run: {command}"
             action = NextStep(
@@ -49,13 +53,16 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         )
 
 
+def _is_cluster_idle(view: ClusterView) -> bool:
+    """A running restore forces its own redeployments."""
+    return not list_late_locks(view) and find_running_lock(view) is None
+
+
 def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report an etcd rollout that is stuck, that is due, or that the ClusterOperator does not show."""
-    facts = view.current_api_facts
-    if facts is None:
-        return
+    facts = view.platform.seen_etcd_operator
     is_rebooting = any(problem.cause is Cause.NODE_UPDATE for problem in list_problems(view))
-    if not is_rebooting and (status := describe_blocked_rollout(view, facts)):
+    if not is_rebooting and (status := describe_blocked_rollout(view)):
         yield Finding(
             FindingCode.ROLLOUT_STUCK,
             "rollout-stuck",
@@ -66,7 +73,7 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             facts.installing_node,
             effect_of=("voters",),
         )
-    elif facts.nodes_behind and "etcd" not in facts.progressing_operators:
+    elif facts.nodes_behind and "etcd" not in get_seen(view.platform.progressing_operators, ()):
         # The ClusterOperator is updated after the operator's own status, and this login may not read it.
         nodes = join_with_and([sanitize(node, 100) for node in facts.nodes_behind])
         yield Finding(
@@ -79,7 +86,7 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             "etcd",
             effect_of=("operator-etcd",),
         )
-    elif not facts.nodes_behind and is_revision_pending(view, facts.revision_voters):
+    elif not facts.nodes_behind and is_rollout_due(view) is True:
         yield Finding(
             FindingCode.ROLLOUT_DUE,
             "rollout-due",
@@ -94,8 +101,8 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
 
 def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report the pods beside etcd that a manual restore has stopped. Only a new revision returns them."""
-    facts = view.current_api_facts
-    if facts is None or health.level is not HealthLevel.HEALTHY:
+    facts = view.platform
+    if isinstance(facts.operators, Unknown) or health.level is not HealthLevel.HEALTHY:
         return
     manifests = {
         host.name: host_facts.manifests
@@ -107,15 +114,17 @@ def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Find
     for pod in (o.name for o in facts.operators if o.name in CONTROL_PLANE_OPERATORS and not o.progressing):
         if names := [name for name, files in manifests.items() if f"{pod}-pod.yaml" not in files]:
             command = format_redeployment_command(pod)
-            step = f"Force a redeployment: {command}"
+            message = f"Force a redeployment: {command}"
+            action = NextStep(NextStepKind.MANUAL, message, command=command, problem=FindingCode.POD_MISSING)
+            action = wait_for_late_facts(view, action, list_late_locks(view))
             yield Finding(
                 FindingCode.POD_MISSING,
                 f"missing-{pod}",
                 Severity.WARNING,
                 f"The {pod} pod is missing on {join_with_and(names)}.",
                 f"The kubelet has no {pod}-pod.yaml, and no rollout is running.",
-                step,
-                action=NextStep(NextStepKind.MANUAL, step, command=command, problem=FindingCode.POD_MISSING),
+                action.message,
+                action=action,
             )
 
 

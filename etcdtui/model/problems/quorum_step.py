@@ -10,8 +10,13 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, MemberState
 from etcdtui.model.cluster.topology import find_external_manager
+from etcdtui.model.cluster.unread_sources import (
+    SourceKind,
+    list_unread_sources,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, FIND_OVERLOAD_STEP, Cause
+from etcdtui.model.problems.held_steps import wait_for_late_facts
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.quorum_outlook import Prospect, assess_quorum_outlook, format_choice_of_members
 from etcdtui.model.problems.remedies import make_restore_step
@@ -22,7 +27,7 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
     manager = find_external_manager(view)
     if manager is not None and manager.recovery_hint:
         return make_manual_step(manager.recovery_hint)
-    outlook, restore = assess_quorum_outlook(view, health), make_restore_step(view)
+    outlook, restore = assess_quorum_outlook(view, health), _advise_restore(view)
     ready = [problem for problem in problems if not problem.must_wait]
     if outlook.prospect is Prospect.LOST:
         step = ready[0].step if ready else restore  # a restore needs disk space and a correct clock
@@ -55,3 +60,10 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
         f"Repair {names or step.node} before you consider a restore. {instruction}",
     )
     return replace(step, message=message, fallback=fallback if step.kind is NextStepKind.MANUAL else None)
+
+
+def _advise_restore(view: ClusterView) -> NextStep:
+    """A host or a member that has yet to answer may bring the quorum back, or show a running restore."""
+    kinds = (SourceKind.HOST, SourceKind.MEMBER)
+    unknowns = [source.unknown for source in list_unread_sources(view) if source.kind in kinds]
+    return wait_for_late_facts(view, make_restore_step(view), unknowns)

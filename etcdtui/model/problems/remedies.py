@@ -8,10 +8,12 @@ from functools import partial
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
+from etcdtui.model.cluster.platform_facts import VersionFacts
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import (
@@ -26,12 +28,20 @@ from etcdtui.model.diagnosis.missing_member_rules import NODE_STARTUP_SECONDS
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
 from etcdtui.model.diagnosis.unreachable_rules import REBOOT_GRACE_SECONDS
+from etcdtui.model.problems.held_steps import hold_back_step, make_answer_wait, wait_for_late_facts
+from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import format_duration
 
 CERTIFICATE_DIRECTORY = "/etc/kubernetes/static-pod-resources/etcd-certs/secrets/etcd-all-certs"
 
 
 def choose_remedy(
+    view: ClusterView, health: ClusterHealth, node: ClusterNode, diagnosis: DiagnosisReport | None
+) -> NextStep:
+    return hold_back_step(view, health, node, _choose_cure(view, health, node, diagnosis))
+
+
+def _choose_cure(
     view: ClusterView, health: ClusterHealth, node: ClusterNode, diagnosis: DiagnosisReport | None
 ) -> NextStep:
     hints, row = view.hints, node.row
@@ -42,6 +52,8 @@ def choose_remedy(
             NextStepKind.DIAGNOSE, hints.advise_diagnosis(label), node.member_id, node.name, command
         )
     make_step = partial(NextStep, member_id=node.member_id, node=node.name, problem=diagnosis.cause)
+    if diagnosis.cause is Cause.NOT_READ and diagnosis.advice is RecommendedAction.WAIT:
+        return make_answer_wait(view, make_step(NextStepKind.WAIT, ""))
     if diagnosis.cause is Cause.EXCHANGE_UNFINISHED or (
         not row and diagnosis.advice is RecommendedAction.REPLACE
     ):
@@ -112,10 +124,16 @@ def choose_remedy(
 
 def _check_operator_can_issue(view: ClusterView, renewal: NextStep) -> NextStep:
     """Return the renewal of a certificate, or what to do instead if the operator cannot issue one now."""
-    facts = view.current_api_facts
-    if facts is None or not facts.has_etcd_operator:
-        return make_manual_repair(view, renewal)
-    if not facts.nodes_behind or (facts.release and facts.release < (4, 17)):
+    platform, release = view.platform, VersionFacts(view.openshift.version).release
+    if isinstance(platform.etcd_operator, Unknown) or platform.has_etcd_operator is not True:
+        manual_repair = make_manual_repair(view, renewal)
+        if (
+            renewal.problem != Cause.CERTIFICATE_EXPIRING
+            and not assess_cluster_health(view).quorum.has_majority
+        ):
+            return manual_repair  # the API cannot answer until then
+        return wait_for_late_facts(view, manual_repair, [platform.etcd_operator])
+    if not platform.seen_etcd_operator.nodes_behind or (release and release < (4, 17)):
         return renewal
     if renewal.problem != Cause.CERTIFICATE_EXPIRING:  # the rollout would wait for this member forever
         return make_manual_repair(view, renewal)
@@ -147,8 +165,8 @@ def make_operator_wait(step: NextStep, purpose: str) -> NextStep:
 
 def make_approval_step(view: ClusterView) -> NextStep:
     """etcdtui approves only what it can compare with a Node, and a new host has none yet."""
-    facts, key = view.last_api_facts, WriteKey.CERTIFICATE_REQUESTS
-    if facts is not None and any(map(facts.find_node, facts.csr_nodes)):
+    platform, key = view.last_platform, WriteKey.CERTIFICATE_REQUESTS
+    if any(get_seen(platform.find_node(name), None) for name in get_seen(platform.csr_nodes, ())):
         message = f"Review and approve the CSRs: {view.hints.format_write_key(key, view.read_only)}"
         return NextStep(NextStepKind.APPROVE, message, command=key.command, problem=Cause.CSR_PENDING)
     message = "Review and approve the CSRs: oc adm certificate approve NAME"

@@ -27,6 +27,7 @@ class Fault(StrEnum):
     UNEXPECTED_RESPONSE = "unexpected answer"
 
 
+NO_RESPONSE_FAULTS = frozenset({Fault.REFUSED, Fault.SILENT, Fault.UNREACHABLE, Fault.DROPPED})
 ACCESS_FAULTS = frozenset({Fault.LOGIN, Fault.PERMISSION})
 """Faults in which the API or host responds but refuses access."""
 

@@ -47,6 +47,7 @@ class Unknown:
     subject: str
     reason: UnknownReason
     problem: Problem | None = None
+    detail: str = ""  # says more than the reason
 
     def __bool__(self) -> bool:
         raise TypeError(f"An unknown fact was used as true or false: {self.subject}")
@@ -70,7 +71,7 @@ class Unknown:
             return sanitize(self.problem.message, 200).rstrip(".")
         if self.problem is not None and self.problem.permission:
             return f"this login lacks the permission “{sanitize(self.problem.permission)}”"
-        return _PHRASE_BY_REASON[self.reason]
+        return self.detail or _PHRASE_BY_REASON[self.reason]
 
 
 def get_seen(fact: T | Unknown, default: D) -> T | D:

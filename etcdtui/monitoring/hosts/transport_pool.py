@@ -9,6 +9,7 @@ from contextlib import suppress
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost, SshOptions
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.command_log import CommandLog, LoggedRunner
 from etcdtui.monitoring.hosts.connections import RunnerFactory, SharedApiClient, is_local
 from etcdtui.monitoring.hosts.discovery import is_loopback
@@ -135,7 +136,7 @@ def get_node_name(host: ConfiguredHost, view: ClusterView) -> str:
     host_view = next((candidate for candidate in view.hosts if candidate.name == host.name), None)
     if host_view is not None and host_view.node:
         return host_view.node
-    nodes = view.last_api_facts.nodes if view.last_api_facts else ()
+    nodes = get_seen(view.last_platform.nodes, ())
     for node in nodes:
         if node.name == host.name:
             return node.name

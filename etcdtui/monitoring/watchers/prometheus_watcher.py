@@ -55,7 +55,7 @@ class PrometheusWatcher(Watcher):
         self.period = WAITING_FOR_API_INTERVAL
         if view.api.problem is not None:
             raise Unreachable("Prometheus is queried through the API, which is failing.")
-        if view.last_api_facts is not None:
+        if view.api.read_at is not None:
             self.period = ALERT_POLL_INTERVAL
             self._read_alerts()
             if span := self._span:

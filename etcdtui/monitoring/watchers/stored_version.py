@@ -9,6 +9,8 @@ from collections.abc import Callable
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import cluster_version
+from etcdtui.model.cluster.platform_facts import VersionFacts
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.watcher import Watcher
@@ -35,11 +37,11 @@ class StoredVersionWatcher(Watcher):
     def poll(self) -> None:
         """Read the version from etcd if the API cannot provide it, and stop polling once it is known."""
         view = self.read_view()
-        api = view.last_api_facts
-        if api is not None and api.cluster_id:
+        version = view.last_platform.version
+        if isinstance(version, VersionFacts) and version.cluster_id:
             self.closed.set()
             return
-        is_api_pending = view.api_configured and api is None and view.api.problem is None
+        is_api_pending = isinstance(version, Unknown) and version.is_late
         endpoint = view.choose_best_endpoint()
         if (
             is_api_pending

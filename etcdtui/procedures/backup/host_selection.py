@@ -322,7 +322,7 @@ def _describe_instability(view: ClusterView, health: MemberHealth, offset: float
     """
     name = health.member.name
     api = view.current_api_facts
-    if api is not None and any(departure.node == name for departure in find_departures(api)):
+    if api is not None and any(departure.node == name for departure in find_departures(api.nodes)):
         return "its node is about to go down"
     if api is not None and api.find_pod_on_node(name) is not None and not is_pod_ready(api, name):
         return "its etcd pod is not ready yet"

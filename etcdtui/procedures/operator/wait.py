@@ -173,10 +173,10 @@ def _suggest_next_step(view: ClusterView) -> str:
     facts = view.current_api_facts
     if facts is None:
         return ""
-    if stuck_target := describe_blocked_rollout(view, facts):
+    if stuck_target := describe_blocked_rollout(view):
         return f"For now {stuck_target.state}. {stuck_target.next_step}"
     health = assess_cluster(view).health
-    if health.expected_members and is_guard_blocking(facts, health):
+    if health.expected_members and is_guard_blocking(view.platform.seen_etcd_operator, health):
         return f"The quorum guard is blocking the rollout. To turn the quorum guard off: {GUARD_OFF_COMMAND}"
     return ""
 

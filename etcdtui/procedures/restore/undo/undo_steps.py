@@ -193,7 +193,7 @@ def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> C
     view = context.view()
     facts = view.current_api_facts
     is_unhealthy = assess_cluster(view).health.level is not HealthLevel.HEALTHY
-    cannot_settle = is_unhealthy or (facts and describe_blocked_rollout(view, facts))
+    cannot_settle = is_unhealthy or (facts and describe_blocked_rollout(view))
     if cannot_settle:
         return CheckResult(True, "The etcd operator is working again.")
     return check_control_plane_settled(context, resource)

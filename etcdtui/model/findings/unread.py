@@ -1,0 +1,65 @@
+"""The one finding that names what was not read."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.cluster.unread_sources import SourceKind, UnreadSource, list_unread_sources
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.problems.held_steps import make_answer_wait
+from etcdtui.model.sources.unknown import UnknownReason, describe_unknown
+
+LATE_WARNING_SECONDS = 5.0  # after the start; until then, an API without an answer is not worth a warning
+# Without these, a fault of the control plane goes unnoticed. The whole API has no name.
+_ESSENTIAL_PARTS = ("", ApiPart.NODES, ApiPart.ETCD_OPERATOR, ApiPart.PODS, ApiPart.OPERATORS)
+_UNCHECKED_BY_KIND = {
+    SourceKind.API: "Nodes, pods, rollouts and the quorum guard are checked only as far as the API was read.",
+    SourceKind.HOST: "A host that was not read may have backups, or the lock of a running procedure.",
+    SourceKind.LOCATION: "A location that was not listed may have newer backups.",
+}
+
+
+def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    sources = [source for source in list_unread_sources(view) if not _has_own_finding(source)]
+    if not sources:
+        return
+    api_sources = [
+        source
+        for source in sources
+        if source.kind is SourceKind.API and source.unknown.reason is not UnknownReason.NOT_CONFIGURED
+    ]
+    is_api_needed = health.level is not HealthLevel.NO_QUORUM  # without quorum, it cannot answer
+    is_blind = view.now - view.started >= LATE_WARNING_SECONDS and any(
+        source.name in _ESSENTIAL_PARTS and source.unknown.reason is not UnknownReason.FORBIDDEN
+        for source in api_sources
+    )
+    is_worth_waiting = any(
+        source.unknown.is_late
+        and (source.kind is SourceKind.HOST or (source in api_sources and is_api_needed))
+        for source in sources
+    )
+    action = make_answer_wait(view, NextStep(NextStepKind.WAIT, "")) if is_worth_waiting else None
+    kinds = {source.kind for source in sources}
+    yield Finding(
+        FindingCode.API_INCOMPLETE if api_sources else FindingCode.NOT_READ,
+        "not-read",
+        Severity.WARNING if is_blind and is_api_needed else Severity.ADVICE,
+        f"Not read: {describe_unknown(source.unknown for source in sources)}.",
+        " ".join(note for kind, note in _UNCHECKED_BY_KIND.items() if kind in kinds),
+        action.message if action else "",
+        action=action,
+    )
+
+
+def _has_own_finding(source: UnreadSource) -> bool:
+    """A source that has failed as a whole is reported with its error."""
+    is_api_part = source.kind is SourceKind.API and bool(source.name)
+    return source.unknown.problem is not None and not is_api_part
+
+
+RULES: tuple[Rule, ...] = (check_unread_sources,)

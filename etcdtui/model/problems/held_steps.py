@@ -1,0 +1,73 @@
+"""Holds back a step while an answer that could change it is still on its way, or a procedure is running.
+
+A source that has failed holds nothing back, because the step may be what brings it back.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.cluster.unread_sources import find_running_lock, list_late_locks, select_late
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause
+from etcdtui.model.diagnosis.routine_rules import list_unread_routine_facts
+from etcdtui.model.diagnosis.unread_rules import advise_waiting_for_answer, describe_missing_evidence
+
+PROCEDURE_SECONDS = 3600.0  # after this long, a wait for a procedure is overdue
+LOCK_HELD_PROBLEM = "lock-held"  # the code of the finding about that procedure
+_MEMBERSHIP_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
+_MEMBERSHIP_CAUSES = (Cause.NO_MEMBER, Cause.UNSTARTED, Cause.FORMER_MEMBER, Cause.NODE_LOST)
+
+
+def hold_back_step(view: ClusterView, health: ClusterHealth, node: ClusterNode, step: NextStep) -> NextStep:
+    """Return the step, or the wait that takes its place."""
+    if _changes_members(step) and find_running_lock(view):
+        message = "Wait for the running procedure, which may be dealing with this."
+        return _make_wait(step, message, LOCK_HELD_PROBLEM, PROCEDURE_SECONDS)
+    if step.kind in (NextStepKind.WAIT, NextStepKind.DIAGNOSE) or step.problem == Cause.NOT_READ:
+        return step
+    return wait_for_late_facts(view, step, _list_needed_facts(view, health, node, step))
+
+
+def wait_for_late_facts(view: ClusterView, step: NextStep, facts: Sequence[object]) -> NextStep:
+    """Return the step, or a wait if any of these facts is late."""
+    late = select_late(facts)
+    if not late:
+        return step
+    missing = describe_missing_evidence(view, late)
+    return make_answer_wait(view, step, f"The next step depends on {missing}. ")
+
+
+def make_answer_wait(view: ClusterView, step: NextStep, lead_in: str = "") -> NextStep:
+    message = f"{lead_in}{advise_waiting_for_answer(view)}"
+    return _make_wait(step, message, Cause.NOT_READ, WAIT_SECONDS[Cause.NOT_READ])
+
+
+def _make_wait(step: NextStep, message: str, problem: str, seconds: float) -> NextStep:
+    return NextStep(
+        NextStepKind.WAIT, message, step.member_id, step.node, problem=problem, wait_seconds=seconds
+    )
+
+
+def _changes_members(step: NextStep) -> bool:
+    kinds = (step.kind, step.fallback.kind if step.fallback else None)
+    return any(kind in _MEMBERSHIP_KINDS for kind in kinds) or step.problem in _MEMBERSHIP_CAUSES
+
+
+def _list_needed_facts(
+    view: ClusterView, health: ClusterHealth, node: ClusterNode, step: NextStep
+) -> list[object]:
+    facts: list[object] = []
+    if step.kind is not NextStepKind.REPAIR:  # a repair takes the lock, so it finds another one by itself
+        facts += list_late_locks(view)
+    if health.level is HealthLevel.NO_QUORUM:
+        return facts  # the API cannot answer
+    if node.row is not None:
+        facts += list_unread_routine_facts(view, health, node.row, step.problem)
+    if _changes_members(step):
+        platform = view.platform
+        facts += (platform.nodes, platform.etcd_operator, platform.machines, platform.csr_nodes)
+    return facts
