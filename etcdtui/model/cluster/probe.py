@@ -105,6 +105,8 @@ class ContainerInfo:
     startup: StartupPhase = StartupPhase.FINISHED  # the current phase, or the one in which it exited
     peer_url: str = ""  # the member's peer URL; empty if unknown
     is_cause_resolved: bool = False  # its log named why it exited, and a later run got past that
+    failed_probe: str = ""  # "liveness" or "startup" if the kubelet stopped this run for that probe
+    probe_kills: int = 0  # how many recent runs, up to this one, the kubelet stopped for a failed probe
 
     @property
     def is_running(self) -> bool:
@@ -164,6 +166,7 @@ class HostInspection:
     # False if inspected from the etcd pod, which shows neither processes nor services.
     has_host_access: bool = True
     runtime_error: str = ""  # what crictl printed when it failed
+    uptime: float | None = None  # seconds since the host booted
 
     @property
     def latest_container(self) -> ContainerInfo | None:

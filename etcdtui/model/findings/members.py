@@ -16,7 +16,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES, Cause, RecommendedAction
 from etcdtui.model.diagnosis.exchange_rules import is_exchange_running
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
-from etcdtui.model.diagnosis.report import Cause, DiagnosisReport
+from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.routine_rules import list_unread_routine_facts
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode

@@ -142,7 +142,7 @@ def _is_api_silent(view: ClusterView) -> bool:
 
 
 def _find_node_in_reported_rollout(view: ClusterView, health: ClusterHealth) -> str:
-    """Return the node that the operator is installing, if that is the only member that it reports as failed."""
+    """Return the node that the operator is installing, if it reports only that member as failed."""
     operator = view.platform.seen_etcd_operator
     report, name = operator.member_report, operator.installing_node
     if health.source != "operator" or report is None or report.members - report.available != 1:
