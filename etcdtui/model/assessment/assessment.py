@@ -66,7 +66,7 @@ class Assessment:
     @cached_property
     def dependable_quorum(self) -> Quorum:
         """The quorum without the members that are about to fail."""
-        from etcdtui.model.problems.ordering import compute_dependable_quorum
+        from etcdtui.model.obstacles.votes import compute_dependable_quorum
 
         return self.health.quorum if self._has_failed_rule else compute_dependable_quorum(self.view)
 

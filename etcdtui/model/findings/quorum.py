@@ -28,7 +28,8 @@ from etcdtui.model.findings.finding import (
     make_failed_member_key,
 )
 from etcdtui.model.findings.unread import LATE_WARNING_SECONDS
-from etcdtui.model.problems.ordering import compute_dependable_quorum, list_problems
+from etcdtui.model.obstacles.votes import compute_dependable_quorum
+from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.problems.quorum_step import choose_quorum_step
 from etcdtui.model.sources.problems import NO_RESPONSE_FAULTS
 from etcdtui.model.sources.unknown import Unknown

@@ -11,29 +11,30 @@ from enum import IntEnum
 from functools import partial
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, list_blocking_nospace_members
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
-from etcdtui.model.cluster.member_state import MemberHealth, MemberState
-from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
-from etcdtui.model.cluster.quorum import Quorum, check_member_removal
-from etcdtui.model.cluster.surplus_member import is_surplus_member
+from etcdtui.model.cluster.member_state import MemberState
+from etcdtui.model.cluster.nodes import ClusterNode, find_member_node, join_nodes
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause, RecommendedAction
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.missing_member_rules import diagnose_membership
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
+from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
+from etcdtui.model.obstacles.table import WHOLE_CLUSTER, get_repair_action, list_obstacles
+from etcdtui.model.obstacles.votes import is_reported_corrupt
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.quorum_outlook import Prospect, QuorumOutlook, assess_quorum_outlook
 from etcdtui.model.problems.quorum_step import choose_quorum_step
 from etcdtui.model.problems.remedies import (
     choose_remedy,
-    is_reported_corrupt,
     make_manual_repair,
     make_operator_wait,
 )
 from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.unknown import Unknown
 
 # These end when another member's problem does.
 _DEPENDENT_CAUSES = (Cause.NO_QUORUM, Cause.WAITING_FOR_MEMBER)
@@ -85,8 +86,8 @@ def _order_problems(
 ) -> tuple[NodeProblem, ...]:
     outlook = assess_quorum_outlook(view, health) if health.level is HealthLevel.NO_QUORUM else None
     candidates = [problem for problem in problems if _has_own_step(problem, outlook)]
-    obstacles = {problem: _list_obstacles(view, health, problem) for problem in candidates}
-    ready_ids = {problem.node.member_id for problem in candidates if not obstacles[problem]}
+    awaited_ids = {problem: _find_awaited_members(view, health, problem) for problem in candidates}
+    ready_ids = {problem.node.member_id for problem in candidates if not awaited_ids[problem]}
     # A handshake also fails if it comes from a host whose own certificate is invalid.
     ready_ids -= {problem.node.member_id for problem in candidates if problem.cause is Cause.TLS}
     # A member whose state is unknown may be healthy, so it justifies no manual repair.
@@ -95,11 +96,9 @@ def _order_problems(
     for problem in candidates:
         if any(other.node is problem.node for other in chosen):
             continue  # one step at a time on each node
-        if not obstacles[problem]:
+        if not awaited_ids[problem]:
             chosen[problem] = problem
-        elif _can_be_repaired_manually(problem) and not any(
-            row.member.id in ready_ids for row in obstacles[problem]
-        ):
+        elif _can_be_repaired_manually(problem) and ready_ids.isdisjoint(awaited_ids[problem]):
             chosen[problem] = replace(problem, step=make_manual_repair(view, problem.step))
     ready = sorted(chosen.values(), key=partial(_rank_problem, outlook))
     # Nodes get their members one at a time, and a plan also deals with its node's successor.
@@ -112,10 +111,19 @@ def _order_problems(
 
 def _wait_for_operator_report(view: ClusterView, problem: NodeProblem) -> NodeProblem:
     """A removal is refused while the operator still counts the member as available."""
-    facts, row = view.current_api_facts, problem.node.row
-    if problem.step.kind is not NextStepKind.REPLACE or not (row and facts and facts.member_report):
+    operator, row = view.platform.etcd_operator, problem.node.row
+    if problem.step.kind is not NextStepKind.REPLACE or row is None:
         return problem
-    if facts.member_report.is_reported_failed(row.member) or (row.member.learner and row.member.started):
+    if row.member.learner and row.member.started:  # only a voter is sure to be named when it fails
+        return problem
+    if isinstance(operator, Unknown):
+        if not operator.is_late:
+            return problem
+        message = "Wait a minute for the etcd operator's status to be read, then replace the member."
+        step = replace(problem.step, kind=NextStepKind.WAIT, message=message, command="", wait_seconds=60.0)
+        return replace(problem, step=step)
+    report = operator.member_report if operator else None
+    if report is None or report.is_reported_failed(row.member):
         return problem
     return replace(problem, step=make_operator_wait(problem.step, "to notice, then replace the member."))
 
@@ -124,13 +132,6 @@ def find_problem(view: ClusterView, member_id: int | None, cause: Cause | None =
     """Return the member's first problem, or the one with this cause."""
     own_problems = (problem for problem in list_problems(view) if problem.node.member_id == member_id)
     return next((problem for problem in own_problems if cause in (None, problem.cause)), None)
-
-
-def compute_dependable_quorum(view: ClusterView) -> Quorum:
-    """Return the quorum without the members that are about to fail."""
-    quorum = assess_cluster_health(view).quorum
-    failing_ids = {problem.node.member_id for problem in list_problems(view) if problem.endangers_vote}
-    return replace(quorum, healthy=quorum.healthy - len(failing_ids))
 
 
 def _list_diagnoses(
@@ -162,42 +163,36 @@ def _has_own_step(problem: NodeProblem, outlook: QuorumOutlook | None) -> bool:
     return not can_wait and diagnosis.advice not in IRREVERSIBLE_ACTIONS
 
 
-def _list_obstacles(view: ClusterView, health: ClusterHealth, problem: NodeProblem) -> list[MemberHealth]:
-    """Return the other members whose problems must be solved before this step can be taken."""
-    row, kind = problem.node.row, problem.step.kind
-    others = [other for other in health.members if other is not row and not other.is_healthy]
-    failed = [other for other in others if not other.is_voting and not other.member.learner]
-    if kind is NextStepKind.EXCHANGE or (row is None and kind is NextStepKind.REPLACE):
-        return [other for other in health.members if other.member.learner or not other.is_healthy]
-    if row is None:  # the operator adds no member while another is unhealthy
-        return [other for other in others if not other.member.learner]
-    if kind is NextStepKind.REPAIR:
-        if problem.cause in CERTIFICATE_CAUSES:  # a renewal restarts every member
-            return others
-        if problem.cause is Cause.QUOTA:  # a defragmentation pauses every member
-            return [other for other in others if not other.has_only_nospace_alarm]
-        if health.level is HealthLevel.NO_QUORUM:
-            return []
-        if problem.cause is Cause.HUNG and health.quorum.healthy and not health.quorum.has_majority:
-            return failed  # a hung member may still be voting
-        return list_blocking_nospace_members(view, health, needs_operator=False)
-    if row.is_voting and is_reported_corrupt(health, row) and not health.quorum.fault_tolerance:
-        return failed  # stopping it would lose quorum
-    if kind is not NextStepKind.REPLACE or problem.diagnosis is None:
-        return []
-    voting_ids = [other.member.id for other in health.members if other.is_voting]
-    if not check_member_removal(
-        [other.member for other in health.members], voting_ids, row.member.id
-    ).allowed:
-        return failed
-    if not row.member.learner and (learners := [other for other in others if other.member.learner]):
-        return learners
-    is_replacement = problem.diagnosis.advice is not RecommendedAction.REMOVE
-    if is_replacement and (corrupt := [other for other in others if is_reported_corrupt(health, other)]):
-        return corrupt  # the alarm rejects the replacement's writes
-    if is_replacement and (surplus := [other for other in failed if is_surplus_member(view, other.member)]):
-        return surplus
-    return list_blocking_nospace_members(view, health, needs_operator=is_replacement)
+def _find_awaited_members(view: ClusterView, health: ClusterHealth, problem: NodeProblem) -> set[int]:
+    """Return the members whose problems must be solved before this step can be taken.
+
+    A risk holds nothing up: the member that is about to fail comes first anyway.
+    """
+    action, node, diagnosis = _choose_action(health, problem), problem.node, problem.diagnosis
+    if action is None:
+        return set()
+    obstacles = list_obstacles(view, action, WHOLE_CLUSTER if action is Action.CLEAR_NOSPACE else node)
+    next_leader_id = diagnosis.next_leader_id if diagnosis else None
+    if next_leader_id is not None and (next_leader := find_member_node(view, next_leader_id)):
+        obstacles += list_obstacles(view, Action.LEAD, next_leader)
+    lasting = (obstacle for obstacle in obstacles if obstacle.kind is not ObstacleKind.RISK)
+    return {member_id for obstacle in lasting for member_id in obstacle.member_ids}
+
+
+def _choose_action(health: ClusterHealth, problem: NodeProblem) -> Action | None:
+    """Return what the problem's step does, or None if it cannot affect the other members."""
+    row, kind, diagnosis = problem.node.row, problem.step.kind, problem.diagnosis
+    if kind is NextStepKind.EXCHANGE:
+        return Action.EXCHANGE
+    if row is None:
+        return Action.ADD_NODE if kind is NextStepKind.REPLACE else Action.AWAIT_OPERATOR
+    if kind is NextStepKind.REPAIR and diagnosis:
+        return get_repair_action(diagnosis.cause)
+    if row.is_voting and is_reported_corrupt(health, row) and kind is not NextStepKind.REPLACE:
+        return Action.STOP_CORRUPT
+    if kind is NextStepKind.REPLACE and diagnosis:
+        return Action.REMOVE if diagnosis.advice is RecommendedAction.REMOVE else Action.REPLACE
+    return None
 
 
 def _can_be_repaired_manually(problem: NodeProblem) -> bool:

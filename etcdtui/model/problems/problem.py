@@ -8,13 +8,9 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import describe_member_state
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.nodes import ClusterNode
-from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.report import DiagnosisReport
-
-# A member that still votes with one of these may stop at any moment, or could not reconnect.
-_IMMINENT_FAILURE_CAUSES = frozenset(
-    {Cause.DISK_FULL, Cause.OUT_OF_MEMORY, Cause.CRASH_LOOP, Cause.ETCD_BUG, *CERTIFICATE_CAUSES}
-) - {Cause.CERTIFICATE_EXPIRING}
+from etcdtui.model.obstacles.votes import IMMINENT_FAILURE_CAUSES
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -40,9 +36,7 @@ class NodeProblem:
 
     @property
     def endangers_vote(self) -> bool:
-        return (
-            self.node.row is not None and self.node.row.is_voting and self.cause in _IMMINENT_FAILURE_CAUSES
-        )
+        return self.node.row is not None and self.node.row.is_voting and self.cause in IMMINENT_FAILURE_CAUSES
 
     @property
     def keeps_learner_down(self) -> bool:

@@ -9,7 +9,6 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
@@ -28,6 +27,7 @@ from etcdtui.model.diagnosis.missing_member_rules import NODE_STARTUP_SECONDS
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
 from etcdtui.model.diagnosis.unreachable_rules import REBOOT_GRACE_SECONDS
+from etcdtui.model.obstacles.votes import is_reported_corrupt
 from etcdtui.model.problems.held_steps import hold_back_step, make_answer_wait, wait_for_late_facts
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import format_duration
@@ -177,12 +177,3 @@ def make_restore_step(view: ClusterView) -> NextStep:
     message = view.hints.format_instruction(WriteKey.RESTORE, "restore", view.read_only)
     command = view.hints.format_cli_command(WriteKey.RESTORE.command)
     return NextStep(NextStepKind.RESTORE, message, command=command, problem=Cause.NO_QUORUM)
-
-
-def is_reported_corrupt(health: ClusterHealth, row: MemberHealth) -> bool:
-    """Return whether a CORRUPT alarm names this member.
-
-    Such a member must not be started, and the alarm rejects the writes that its replacement needs.
-    """
-    statuses = (other.status for other in health.members if other.is_current and other.status)
-    return any(row.member.id in status.corrupt_members for status in statuses)

@@ -1,0 +1,163 @@
+"""Rules about the state of each member."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator
+from dataclasses import replace
+
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, MemberHealth, MemberState
+from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS
+from etcdtui.model.diagnosis.next_leader import list_unreachable_followers
+from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Acceptance, Obstacle, ObstacleKind
+from etcdtui.model.obstacles.situation import Situation, describe_states
+from etcdtui.model.obstacles.votes import find_imminent_failure
+from etcdtui.model.sources.unknown import Unknown
+from etcdtui.text import format_duration, format_number, join_with_and
+
+
+def require_known_members(situation: Situation) -> Iterator[Obstacle]:
+    rows = situation.health.members
+    if not rows or not all(row.member.listed for row in rows):
+        yield Obstacle.from_missing_data("the member list is still unknown", CONNECTION_ADVICE)
+
+
+def require_current_member_list(situation: Situation) -> Iterator[Obstacle]:
+    member_list = situation.view.members
+    if member_list.read_at and member_list.get_if_fresh(situation.now, ETCDCTL_MAX_AGE_SECONDS) is None:
+        age = format_duration(member_list.age(situation.now))
+        yield Obstacle.from_missing_data(f"the member list is {age} old", CONNECTION_ADVICE)
+    elif not member_list.read_at:
+        yield Obstacle.from_missing_data("the member list is still unknown", CONNECTION_ADVICE)
+    else:
+        yield from require_known_members(situation)
+
+
+def require_voting_peers(situation: Situation) -> Iterator[Obstacle]:
+    return _report_states(situation, (row for row in situation.peers if not row.is_voting))
+
+
+def require_voting_members(situation: Situation) -> Iterator[Obstacle]:
+    return _report_states(situation, (row for row in situation.voters if not row.is_voting))
+
+
+def require_healthy_peers(situation: Situation) -> Iterator[Obstacle]:
+    return _report_states(situation, (row for row in situation.peers if not _is_healthy_now(row)))
+
+
+def require_healthy_target(situation: Situation) -> Iterator[Obstacle]:
+    row = situation.target
+    return _report_states(situation, [row] if row and not _is_healthy_now(row) else [])
+
+
+def require_health_apart_from_nospace(situation: Situation) -> Iterator[Obstacle]:
+    unhealthy = (row for row in situation.voters if not (_is_healthy_now(row) or row.has_only_nospace_alarm))
+    return _report_states(situation, unhealthy)
+
+
+def warn_of_unhealthy_voters(situation: Situation) -> Iterator[Obstacle]:
+    """Such a member votes, but has an alarm or other data."""
+    unhealthy = (row for row in situation.voters if row.is_voting and not row.is_healthy)
+    for obstacle in _report_states(situation, unhealthy):
+        yield replace(obstacle, kind=ObstacleKind.WARNING)
+
+
+def _is_healthy_now(row: MemberHealth) -> bool:
+    return row.is_healthy and row.is_current
+
+
+def _report_states(situation: Situation, rows: Iterable[MemberHealth]) -> Iterator[Obstacle]:
+    """Yield an obstacle for each member. Those that are known to have failed come first."""
+    diagnose = situation.diagnosis_hint
+    restarting_name = situation.view.platform.seen_etcd_operator.installing_node
+    for row in sorted(rows, key=lambda row: row.state is MemberState.UNKNOWN):
+        ids, state = (row.member.id,), describe_states([row])
+        if row.state is MemberState.UNKNOWN or row.is_healthy:
+            yield Obstacle.from_missing_data(
+                f"the state of {row.member.label} is unknown", CONNECTION_ADVICE, ids
+            )
+        elif restarting_name and row.member.name == restarting_name and not row.is_voting:
+            hint = f"A rollout is restarting it. Wait a few minutes, or diagnose it ({diagnose})."
+            yield Obstacle(Refusal.ROLLOUT_RUNNING, state, hint, ids)
+        else:
+            yield Obstacle(Refusal.MEMBER_UNHEALTHY, state, f"Repair or replace it first ({diagnose}).", ids)
+
+
+def require_no_learner(situation: Situation) -> Iterator[Obstacle]:
+    hint = f"Wait until it votes. If it does not, diagnose it ({situation.diagnosis_hint})."
+    for row in situation.other_learners:
+        yield Obstacle(
+            Refusal.BUSY, f"{row.member.label} is still joining as a learner", hint, (row.member.id,)
+        )
+
+
+def require_started_learners(situation: Situation) -> Iterator[Obstacle]:
+    return _report_states(situation, (row for row in situation.other_learners if not row.member.started))
+
+
+def require_peers_caught_up(situation: Situation) -> Iterator[Obstacle]:
+    return _report_lag(situation.peers)
+
+
+def require_target_caught_up(situation: Situation) -> Iterator[Obstacle]:
+    return _report_lag([situation.target] if situation.target else [])
+
+
+def _report_lag(rows: Iterable[MemberHealth]) -> Iterator[Obstacle]:
+    """A lag ends by itself, so no member's next step has to come first."""
+    for row in rows:
+        if not row.is_current or not (row.is_healthy or row.has_only_nospace_alarm):
+            continue
+        if row.lag is None:
+            yield Obstacle.from_missing_data(f"the lag of {row.member.label} is unknown", "Try again.")
+        elif row.lag > MAX_LAG_ENTRIES:
+            reason = f"{row.member.label} is {format_number(row.lag)} entries behind the leader"
+            yield Obstacle(Refusal.MEMBER_UNHEALTHY, reason, "Wait until it has caught up.")
+
+
+def require_dependable_peers(situation: Situation) -> Iterator[Obstacle]:
+    return _report_imminent_failures(situation, situation.peers)
+
+
+def require_dependable_target(situation: Situation) -> Iterator[Obstacle]:
+    return _report_imminent_failures(situation, [situation.target] if situation.target else [])
+
+
+def accept_failing_peers(situation: Situation) -> Iterator[Obstacle]:
+    """A cure must stay possible beside a member whose own fault cannot be cured first."""
+    for obstacle in require_dependable_peers(situation):
+        if row := next((row for row in situation.peers if row.member.id in obstacle.member_ids), None):
+            name = row.member.label
+            acceptance = Acceptance(f"Accept that {name} may fail", f"{name} may fail", name)
+            yield replace(
+                obstacle, code=Refusal.QUORUM_AT_RISK, kind=ObstacleKind.RISK, acceptance=acceptance
+            )
+        else:
+            yield obstacle
+
+
+def _report_imminent_failures(situation: Situation, rows: Iterable[MemberHealth]) -> Iterator[Obstacle]:
+    """Yield the members that are about to fail, and the hosts that could not be checked for that."""
+    view = situation.view
+    for row in rows:
+        name, probe = row.member.label, view.probes.get(row.member.id)
+        if failure := find_imminent_failure(view, row):
+            reason = f"{name} may fail at any moment ({failure.headline})"
+            hint = f"Deal with that first ({situation.diagnosis_hint})."
+            yield Obstacle(Refusal.MEMBER_UNHEALTHY, reason, hint, (row.member.id,))
+        elif row.is_voting and row.host is not None and (probe is None or probe.own_host is None):
+            facts = view.observe_host(row.host)
+            if isinstance(facts, Unknown):
+                reason = f"it is unknown whether {name} is about to fail, because its host was not read"
+                yield Obstacle(
+                    Refusal.STALE_DATA, reason, CONNECTION_ADVICE, kind=ObstacleKind.UNCHECKED, source=facts
+                )
+
+
+def require_follower_that_reaches_all(situation: Situation) -> Iterator[Obstacle]:
+    row, name = situation.target, situation.node.name
+    if row is None or row.role != "follower":
+        yield Obstacle(Refusal.MEMBER_UNHEALTHY, f"{name} is not a follower now")
+    elif peer_names := list_unreachable_followers(situation.view, row.member.id):
+        reason = f"{name} could not reach {join_with_and(peer_names)} as their leader"
+        yield Obstacle(Refusal.MEMBER_UNHEALTHY, reason, "Repair that link first.")

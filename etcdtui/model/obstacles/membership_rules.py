@@ -1,0 +1,168 @@
+"""Rules for changing the member list.
+
+They are stricter than etcd's own, which only protect the current quorum and so allow removing a healthy
+member while another has never started.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.etcd_versions import parse_version
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.member_state import MemberHealth, MemberState
+from etcdtui.model.cluster.quorum import Quorum, check_member_removal, compute_quorum
+from etcdtui.model.cluster.surplus_member import is_surplus_member
+from etcdtui.model.cluster.view import EndpointTransport
+from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Obstacle, ObstacleKind
+from etcdtui.model.obstacles.quorum_rules import NO_QUORUM_REASON
+from etcdtui.model.obstacles.situation import Situation, describe_states, join_labels, list_ids
+from etcdtui.model.obstacles.votes import is_failed_voter
+from etcdtui.text import format_duration
+
+MAX_VIEW_AGE_SECONDS = 5.0  # an older view is too stale for a change of the member list
+# etcd does not count a reconnected member for this long (HealthInterval). There is one sample per second.
+RECONNECT_SETTLE_SECONDS = 5
+# In each minor release, older versions of etcd refuse to add a member while any peer is disconnected.
+MIN_3_5_VERSION_FOR_DEGRADED_ADD = (3, 5, 30)
+MIN_3_6_VERSION_FOR_DEGRADED_ADD = (3, 6, 11)
+
+
+def require_fresh_quorum(situation: Situation) -> Iterator[Obstacle]:
+    view, rows = situation.view, situation.health.members
+    # Without quorum all data is stale, and a refresh would not help.
+    if situation.health.level is HealthLevel.NO_QUORUM:
+        restore = view.hints.format_write_key(WriteKey.RESTORE, view.read_only)
+        diagnose = situation.diagnosis_hint
+        hint = f"Regain quorum first. Diagnose a failed member ({diagnose}), or restore ({restore})."
+        yield Obstacle(Refusal.NO_QUORUM, NO_QUORUM_REASON, hint)
+        return
+    list_age = view.members.age(situation.now)
+    if list_age is None or not all(row.member.listed for row in rows):
+        yield Obstacle.from_missing_data("the member list is still unknown")
+        return
+    read_ages = (row.endpoint.reads.age(situation.now) for row in rows if row.is_voting and row.endpoint)
+    age = max([list_age, *filter(None, read_ages)])
+    if age > MAX_VIEW_AGE_SECONDS:
+        refresh = view.hints.choose_wording("press r to refresh", "refresh")
+        yield Obstacle.from_missing_data(f"the data shown is {format_duration(age)} old; {refresh} first")
+
+
+def require_surplus_removed_first(situation: Situation) -> Iterator[Obstacle]:
+    """A learner does not wait for a surplus voter, because that waits for the learner."""
+    view, target = situation.view, situation.target
+    if target is None or target.member.learner or not _count_votes(situation.health).has_majority:
+        return
+    surplus = [row for row in situation.peers if is_failed_voter(row) and is_surplus_member(view, row.member)]
+    if surplus and not is_surplus_member(view, target.member):
+        reason = f"remove the surplus member {surplus[0].member.label} first"
+        yield Obstacle(Refusal.QUORUM_AT_RISK, reason, member_ids=list_ids(surplus))
+
+
+def require_quorum_after_removal(situation: Situation) -> Iterator[Obstacle]:
+    target, rows = situation.target, situation.health.members
+    if target is None:
+        return
+    if target.state is MemberState.UNKNOWN:
+        yield Obstacle.from_missing_data("its state is unknown")
+    members, voting_ids = [row.member for row in rows], list_ids(row for row in rows if row.is_voting)
+    if check_member_removal(members, voting_ids, target.member.id).allowed:
+        return
+    after = compute_quorum([member for member in members if member.id != target.member.id], voting_ids)
+    if not after.voters:
+        reason = "it is the last voting member"
+    elif not _count_votes(situation.health).has_majority:
+        reason = "too few members are responding for a quorum"
+    elif after.has_majority:
+        reason = "another member has failed; replace that one"
+    else:
+        reason = "quorum would be lost"
+    failed = list(filter(is_failed_voter, situation.peers))
+    if not failed:
+        yield Obstacle(Refusal.QUORUM_AT_RISK, reason)
+        return
+    reason = f"{reason} ({describe_states(failed)})"
+    if all(row.state is MemberState.UNKNOWN for row in failed):
+        yield Obstacle.from_missing_data(reason, CONNECTION_ADVICE, list_ids(failed))
+    else:
+        hint = f"Repair {join_labels(failed)} first ({situation.diagnosis_hint})."
+        yield Obstacle(Refusal.QUORUM_AT_RISK, reason, hint, list_ids(failed))
+
+
+def require_learner_promoted_first(situation: Situation) -> Iterator[Obstacle]:
+    learners = situation.other_learners
+    if learners and situation.target and not situation.target.member.learner:
+        reason = f"wait until the learner {join_labels(learners)} is promoted"
+        yield Obstacle(Refusal.QUORUM_AT_RISK, reason, member_ids=list_ids(learners))
+
+
+def require_settled_connections(situation: Situation) -> Iterator[Obstacle]:
+    """etcd always removes a disconnected member. Otherwise it counts only those connected for 5 s."""
+    reconnected, quorum = _list_recently_reconnected(situation.health), _count_votes(situation.health)
+    is_connected = situation.target is not None and situation.target.is_voting
+    if reconnected and is_connected and quorum.healthy - len(reconnected) - 1 < quorum.needed_after_removal:
+        returned = f"{join_labels(reconnected)} came back less than {RECONNECT_SETTLE_SECONDS} s ago"
+        yield Obstacle(Refusal.QUORUM_AT_RISK, f"{returned}, so etcd would refuse")
+
+
+def require_quorum_with_new_voter(situation: Situation) -> Iterator[Obstacle]:
+    quorum = _count_votes(situation.health)
+    if not Quorum(quorum.voters + 1, quorum.healthy).has_majority:
+        yield Obstacle(Refusal.QUORUM_AT_RISK, "the cluster would stop until the new member votes")
+
+
+def require_etcd_to_accept_member(situation: Situation) -> Iterator[Obstacle]:
+    health = situation.health
+    reconnected, quorum = _list_recently_reconnected(health), _count_votes(health)
+    disconnected = [
+        row for row in health.members if not row.is_voting and row.state is not MemberState.LEARNER
+    ]
+    connected_count = quorum.healthy - len(reconnected)
+    required_count = (quorum.voters + 1) // 2 + 1  # a majority of the voters plus the new member
+    if (disconnected or reconnected) and (old_etcd := describe_etcd_that_needs_all_peers(health)):
+        reason = (
+            f"{old_etcd} adds no member until {join_labels([*disconnected, *reconnected])} has "
+            f"been connected for {RECONNECT_SETTLE_SECONDS} s"
+        )
+    elif connected_count < required_count:
+        reason = (
+            f"etcd counts the new member as down ({connected_count} members have been connected for "
+            f"{RECONNECT_SETTLE_SECONDS} s, {required_count} needed)"
+        )
+    else:
+        return
+    is_unknown = bool(disconnected) and all(row.state is MemberState.UNKNOWN for row in disconnected)
+    kind = ObstacleKind.UNKNOWN if is_unknown else ObstacleKind.FAULT
+    yield Obstacle(Refusal.QUORUM_AT_RISK, reason, member_ids=list_ids(disconnected), kind=kind)
+
+
+def describe_etcd_that_needs_all_peers(health: ClusterHealth) -> str:
+    """Return "etcd" with its version if it adds no member while a peer is disconnected, or else ""."""
+    versions = (row.status.version for row in health.members if row.status)
+    known = [(number, version) for version in versions if (number := parse_version(version))]
+    if not known:
+        return "etcd before 3.5.30 and 3.6.11"
+    number, version = min(known)
+    minimum = MIN_3_5_VERSION_FOR_DEGRADED_ADD if number[:2] == (3, 5) else MIN_3_6_VERSION_FOR_DEGRADED_ADD
+    return "" if number >= minimum else f"etcd {version}"
+
+
+def _count_votes(health: ClusterHealth) -> Quorum:
+    """Count what etcd itself reports, because the cluster's health may rest on the operator's status."""
+    rows = health.members
+    return compute_quorum([row.member for row in rows], list_ids(row for row in rows if row.is_voting))
+
+
+def _list_recently_reconnected(health: ClusterHealth) -> list[MemberHealth]:
+    """Return the members that are responding again after failing a few seconds ago."""
+    # There is one sample per second, and None stands for a failed read.
+    return [
+        row
+        for row in health.members
+        if row.is_voting
+        and row.endpoint is not None
+        and row.endpoint.transport is not EndpointTransport.ETCDCTL
+        and None in row.endpoint.linearizable.samples[-RECONNECT_SETTLE_SECONDS:]
+    ]

@@ -1,0 +1,92 @@
+"""The actions that can be asked about, and the obstacles that they can meet."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+from enum import Enum, auto
+
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.sources.unknown import Unknown
+
+CONNECTION_ADVICE = "Check the connection to the hosts, then try again."
+# A reason starts with one of these words or with a name, which is never capitalized.
+_OPENING_WORDS = frozenset({"a", "it", "its", "no", "quorum", "the"})
+
+
+class Action(Enum):
+    TAKE_DOWN = auto()  # for a reboot
+    DEFRAGMENT = auto()
+    LEAD = auto()
+    CLEAR_NOSPACE = auto()
+    REPAIR = auto()  # without stopping any etcd
+    FREE_DISK = auto()
+    RESTART_HUNG = auto()
+    RENEW_INVALID_CERTIFICATE = auto()
+    RENEW_EXPIRING_CERTIFICATE = auto()
+    STOP_CORRUPT = auto()
+    REMOVE = auto()  # without a successor
+    REPLACE = auto()
+    ADD_NODE = auto()  # for a node that has no member
+    EXCHANGE = auto()
+    ROLL_OUT = auto()  # a step of those three, after which the members restart in turn
+    AWAIT_OPERATOR = auto()  # anything else that prepares a node for its member
+    ADD_LEARNER = auto()  # without an operator
+    ADD_VOTER = auto()
+
+
+class ObstacleKind(Enum):
+    FAULT = auto()  # refuses the action
+    UNKNOWN = auto()  # refuses it until the members report their state
+    WARNING = auto()  # is solved first by the next steps, but a plan only advises against going on
+    RISK = auto()  # lets it go on once the user has typed a phrase
+    UNCHECKED = auto()  # a source was not read; it is waited for if it is late, and otherwise named
+
+
+@dataclass(frozen=True, slots=True)
+class Acceptance:
+    """How a risk is accepted. ``node`` is set if several nodes can have the risk."""
+
+    title: str
+    phrase: str
+    node: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class Obstacle:
+    """``reason`` is a clause without a full stop, and ``hint`` says in full sentences what to do."""
+
+    code: Refusal
+    reason: str
+    hint: str = ""
+    member_ids: tuple[int, ...] = ()  # whose next steps remove it
+    kind: ObstacleKind = ObstacleKind.FAULT
+    acceptance: Acceptance | None = None  # of a risk
+    source: Unknown | None = None  # that was not checked
+
+    @classmethod
+    def from_missing_data(cls, reason: str, hint: str = "", member_ids: tuple[int, ...] = ()) -> Obstacle:
+        return cls(Refusal.STALE_DATA, reason, hint, member_ids, ObstacleKind.UNKNOWN)
+
+    @property
+    def is_blocking(self) -> bool:
+        return self.kind in (ObstacleKind.FAULT, ObstacleKind.UNKNOWN)
+
+    @property
+    def is_late(self) -> bool:
+        """Whether a source is missing that has not failed, so that waiting may be all that is needed."""
+        return self.source is not None and self.source.is_late
+
+    @property
+    def sentence(self) -> str:
+        word, _, rest = self.reason.partition(" ")
+        return f"{word.capitalize() if word in _OPENING_WORDS else word} {rest}."
+
+    @property
+    def message(self) -> str:
+        return f"{self.sentence} {self.hint}".rstrip()
+
+
+def find_blocker(obstacles: Iterable[Obstacle]) -> Obstacle | None:
+    """Return the first obstacle that refuses the action."""
+    return next((obstacle for obstacle in obstacles if obstacle.is_blocking), None)

@@ -1,0 +1,183 @@
+"""The rules of each action, in the order in which their obstacles are reported.
+
+What can wait is refused beside a member that is about to fail. What cures a fault asks the user to accept
+that risk instead, so that two faults cannot keep each other from being cured.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
+from etcdtui.model.obstacles.member_rules import (
+    accept_failing_peers,
+    require_current_member_list,
+    require_dependable_peers,
+    require_dependable_target,
+    require_follower_that_reaches_all,
+    require_health_apart_from_nospace,
+    require_healthy_peers,
+    require_healthy_target,
+    require_known_members,
+    require_no_learner,
+    require_peers_caught_up,
+    require_started_learners,
+    require_target_caught_up,
+    require_voting_members,
+    require_voting_peers,
+    warn_of_unhealthy_voters,
+)
+from etcdtui.model.obstacles.membership_rules import (
+    require_etcd_to_accept_member,
+    require_fresh_quorum,
+    require_learner_promoted_first,
+    require_quorum_after_removal,
+    require_quorum_with_new_voter,
+    require_settled_connections,
+    require_surplus_removed_first,
+)
+from etcdtui.model.obstacles.obstacle import Action, Obstacle
+from etcdtui.model.obstacles.quorum_rules import (
+    require_dependable_quorum_without_target,
+    require_quorum,
+    require_quorum_without_hung_target,
+    require_spare_vote,
+)
+from etcdtui.model.obstacles.restart_rules import (
+    accept_departure_of_any_node,
+    accept_departure_of_peers,
+    accept_departure_of_target,
+    accept_rollout,
+    warn_of_restarts,
+)
+from etcdtui.model.obstacles.situation import Rule, Situation
+from etcdtui.model.obstacles.space_rules import (
+    require_room_for_copy,
+    warn_of_alarms_for_operator,
+    warn_of_nospace_for_debug_pods,
+)
+
+WHOLE_CLUSTER = ClusterNode("")  # for an action on every member
+
+_REMOVAL = (
+    require_fresh_quorum,
+    require_surplus_removed_first,
+    require_quorum_after_removal,
+    require_learner_promoted_first,
+    require_settled_connections,
+)
+_ROLLOUT_RISKS = (accept_failing_peers, accept_departure_of_peers)
+# The operator adds no member while another is unhealthy.
+_ADDITION_BY_OPERATOR = (
+    require_known_members,
+    require_quorum,
+    require_voting_members,
+    require_no_learner,
+    warn_of_alarms_for_operator,
+    warn_of_unhealthy_voters,
+    *_ROLLOUT_RISKS,
+)
+# A renewal restarts every member.
+_RENEWAL = (require_known_members, require_healthy_peers, require_no_learner, accept_departure_of_any_node)
+
+RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
+    Action.TAKE_DOWN: (
+        require_current_member_list,
+        require_dependable_quorum_without_target,
+        require_healthy_peers,
+        require_dependable_peers,
+        require_peers_caught_up,
+        require_started_learners,
+    ),
+    # A pause is short, so with fewer than three voters the plan announces an outage instead of refusing.
+    Action.DEFRAGMENT: (
+        require_current_member_list,
+        require_healthy_peers,
+        require_healthy_target,
+        require_no_learner,
+        require_peers_caught_up,
+        require_target_caught_up,
+        require_room_for_copy,
+        require_dependable_peers,
+        accept_rollout,
+        accept_departure_of_any_node,
+    ),
+    Action.LEAD: (
+        require_healthy_target,
+        require_follower_that_reaches_all,
+        require_target_caught_up,
+        require_dependable_target,
+    ),
+    Action.CLEAR_NOSPACE: (
+        require_current_member_list,
+        require_health_apart_from_nospace,
+        require_no_learner,
+        require_peers_caught_up,
+        require_target_caught_up,
+        require_room_for_copy,
+        accept_failing_peers,
+        warn_of_restarts,
+    ),
+    Action.REPAIR: (warn_of_nospace_for_debug_pods, accept_departure_of_target),
+    Action.FREE_DISK: (warn_of_nospace_for_debug_pods,),
+    Action.RESTART_HUNG: (
+        require_quorum_without_hung_target,
+        warn_of_nospace_for_debug_pods,
+        accept_departure_of_target,
+    ),
+    Action.RENEW_INVALID_CERTIFICATE: (*_RENEWAL, accept_failing_peers),
+    Action.RENEW_EXPIRING_CERTIFICATE: (*_RENEWAL, require_dependable_peers),
+    Action.STOP_CORRUPT: (require_spare_vote,),
+    # Removing a member that has failed costs no vote, and can only lower the number that is needed.
+    Action.REMOVE: (*_REMOVAL, warn_of_nospace_for_debug_pods),
+    Action.REPLACE: (*_REMOVAL, warn_of_alarms_for_operator, *_ROLLOUT_RISKS),
+    Action.ADD_NODE: _ADDITION_BY_OPERATOR,
+    Action.EXCHANGE: _ADDITION_BY_OPERATOR,
+    Action.ROLL_OUT: (require_known_members, require_voting_peers, *_ROLLOUT_RISKS),
+    Action.AWAIT_OPERATOR: (require_healthy_peers,),
+    Action.ADD_LEARNER: (
+        require_fresh_quorum,
+        require_quorum,
+        require_no_learner,
+        require_etcd_to_accept_member,
+    ),
+    Action.ADD_VOTER: (
+        require_fresh_quorum,
+        require_quorum,
+        require_quorum_with_new_voter,
+        require_voting_members,
+        require_etcd_to_accept_member,
+    ),
+}
+
+_REPAIR_ACTION_BY_CAUSE = {
+    **dict.fromkeys(CERTIFICATE_CAUSES, Action.RENEW_INVALID_CERTIFICATE),
+    Cause.CERTIFICATE_EXPIRING: Action.RENEW_EXPIRING_CERTIFICATE,
+    Cause.QUOTA: Action.CLEAR_NOSPACE,
+    Cause.HUNG: Action.RESTART_HUNG,  # unlike a frozen process, which does not vote
+    Cause.DISK_FULL: Action.FREE_DISK,
+    Cause.DISK_ALMOST_FULL: Action.FREE_DISK,
+}
+
+
+def list_obstacles(
+    view: ClusterView,
+    action: Action,
+    node: ClusterNode,
+    *,
+    excused: Collection[int] = (),
+    now: float | None = None,
+) -> list[Obstacle]:
+    """Return what stands in the way of the action on this node.
+
+    The ``excused`` members are not expected to be healthy, but still count toward quorum. Pass ``now`` in
+    epoch seconds if the view may be outdated.
+    """
+    situation = Situation(view, node, excused, view.now if now is None else max(now, view.now))
+    return [obstacle for rule in RULES_BY_ACTION[action] for obstacle in rule(situation)]
+
+
+def get_repair_action(cause: Cause) -> Action:
+    return _REPAIR_ACTION_BY_CAUSE.get(cause, Action.REPAIR)
