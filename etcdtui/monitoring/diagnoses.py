@@ -17,6 +17,7 @@ from etcdtui.model.cluster.measurements.slowness import needs_profiling
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.readiness import are_hosts_inspected
 from etcdtui.monitoring.watchers.watcher import Watcher
@@ -77,8 +78,8 @@ def _find_unhealthy_members(view: ClusterView) -> dict[int, bool]:
     """Return whether each member responds that is unhealthy, or whose node, pod or peer port is."""
     assessment = assess_cluster(view)
     closed_ports = assessment.health.find_violation(Invariant.PEERS_REACHABLE)
-    facts = view.current_api_facts
-    unready_names = {node.name for node in facts.nodes if not node.ready} if facts else set()
+    unready_names = {node.name for node in get_seen(view.platform.nodes, ()) if not node.ready}
+    are_pods_current = not isinstance(view.platform.pods, Unknown)
     return {
         row.member.id: row.is_current
         for row in assessment.health.members
@@ -86,7 +87,7 @@ def _find_unhealthy_members(view: ClusterView) -> dict[int, bool]:
         and (
             not row.is_healthy
             or row.member.name in unready_names
-            or (facts and row.pod and _is_crashing(row.pod, view.now))
+            or (are_pods_current and row.pod and _is_crashing(row.pod, view.now))
             or (closed_ports and row.member.id in closed_ports.member_ids)
         )
     }

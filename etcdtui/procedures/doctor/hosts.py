@@ -221,7 +221,7 @@ def check_job_directory(ssh: Runner, layout: Layout) -> DoctorResult:
 
 def _check_disk_space(view: ClusterView, host: HostView, layout: Layout) -> DoctorResult:
     """Check that the host has enough free disk space for a backup."""
-    facts = host.facts.value
+    facts = host.facts.value if host.facts.problem is None else None
     if facts is None or (facts.backup_disk if facts.has_host_access else facts.data_disk) is None:
         details = (host.facts.problem.message,) if host.facts.problem else ()
         return DoctorResult(Topic.DISK_SPACE, DoctorCode.NO_ANSWER, "Free space is unknown.", details=details)

@@ -21,6 +21,7 @@ from etcdtui.model.sources.problems import Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.text import format_duration, format_number, format_size, sanitize
 from etcdtui.ui import keys
+from etcdtui.ui.backups.absence import describe_missing_backups
 from etcdtui.ui.backups.symbols import (
     find_unfinished_copies,
     format_backup_locations,
@@ -142,11 +143,10 @@ class BackupsPane(SortableTable[BackupRow]):
         has_listing = any(host.facts.value is not None for host in view.hosts) or any(
             location.is_listed for location in view.locations
         )
-        no_backups_text = (
-            "No backup found. "
-            f"{get_hint_style().format_instruction(WriteKey.BACKUP, 'back up now', view.read_only)}"
-        )
-        self.empty_text = no_backups_text if has_listing else "Looking for backups…"
+        self.empty_text = "Looking for backups…"
+        if has_listing:
+            instruction = get_hint_style().format_instruction(WriteKey.BACKUP, "back up now", view.read_only)
+            self.empty_text = f"{describe_missing_backups(view)} {instruction}"
         if self.cursor <= 0:
             self.cursor_key = None  # it stays at the top when newer backups arrive
         self.set_rows((*unavailable, *backups))

@@ -9,15 +9,17 @@ from etcdtui.model.assessment.headline import (
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.operator_status import count_operator_discrepancy
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.topology import describe_fault_tolerance
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.readiness import are_members_queried, is_verdict_awaiting_login, is_view_complete
 from etcdtui.text import format_duration, sanitize
 from etcdtui.ui.read_only import READ_ONLY_BADGE
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, wrap_line
-from etcdtui.ui.rendering.symbols import LEVEL_SYMBOLS, format_age_if_stale
+from etcdtui.ui.rendering.symbols import LEVEL_SYMBOLS, format_api_age_if_stale
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.bar import Bar
 
@@ -54,10 +56,9 @@ def render_identity(state: ScreenState) -> Line:
     if state.read_only or view.read_only:
         spans += READ_ONLY_BADGE
     spans += state.paused_badge
-    api = view.last_api_facts
-    if api is not None and api.version:
-        stale_age = format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
-        spans.append((f" · OpenShift {sanitize(api.version, 20)}", Role.MUTED if stale_age else Role.PLAIN))
+    if (cluster_version := get_seen(view.last_platform.version, None)) and cluster_version.version:
+        role = Role.MUTED if format_api_age_if_stale(view, ApiPart.VERSION) else Role.PLAIN
+        spans.append((f" · OpenShift {sanitize(cluster_version.version, 20)}", role))
     versions = sorted(
         {sanitize(row.status.version, 20) for row in state.health.members if row.is_current and row.status}
     )
@@ -104,11 +105,11 @@ def render_health(state: ScreenState) -> Line:
 def render_operator_count(state: ScreenState) -> Line:
     """Render the operator's count of available members if etcd's own count differs or is unknown."""
     view, health = state.view, state.health
-    operator_status = view.last_api_facts.member_report if view.last_api_facts else None
+    operator_status = view.last_platform.seen_etcd_operator.member_report
     if operator_status is None or health.source == "operator":
         return ()
     text = f"operator says {operator_status.available}/{operator_status.members}"
-    stale_age = format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
+    stale_age = format_api_age_if_stale(view, ApiPart.ETCD_OPERATOR)
     if health.level is HealthLevel.UNKNOWN:
         suffix = f" {stale_age}" if stale_age else ""
         return ((f" · {text}{suffix}", Role.PLAIN),)

@@ -12,7 +12,9 @@ from textual.binding import Binding, BindingType
 from etcdtui.model.cluster.health import MemberHealth, MemberState
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.platform import HostFacts
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, HOST_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.text import format_duration, format_number, format_size, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.members.marks import MARK_SYMBOL, render_mark_verdicts
@@ -29,7 +31,7 @@ from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width
 from etcdtui.ui.rendering.symbols import (
     MEMBER_STATE_SYMBOLS,
     describe_member_state,
-    format_age_if_stale,
+    format_api_age_if_stale,
 )
 from etcdtui.ui.screen_state import Mark
 from etcdtui.ui.widgets.table import CURSOR_WIDTH, Column, SortableTable
@@ -116,8 +118,8 @@ class MembersPane(SortableTable[ClusterNode]):
     ) -> None:
         """Update the table. Until the user chooses a row, the cursor follows the most urgent member."""
         self._now = view.now
-        self._api_age = format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
-        api_nodes = view.last_api_facts.nodes if view.last_api_facts else ()
+        self._api_age = format_api_age_if_stale(view, ApiPart.PODS)
+        api_nodes = get_seen(view.last_platform.nodes, ())
         self._unready_nodes = {node.name for node in api_nodes if not node.ready}
         nodes = list({self.row_key(node): node for node in nodes}.values())  # unnamed nodes share a row
         self._short_names = shorten_node_labels(nodes)

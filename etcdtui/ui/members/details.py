@@ -13,8 +13,8 @@ from etcdtui.model.cluster.certificate_expiry import is_due_for_renewal
 from etcdtui.model.cluster.database_growth import estimate_growth
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.platform import Certificate, DiskSpace
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.view import (
-    API_MAX_AGE_SECONDS,
     HOST_MAX_AGE_SECONDS,
     ClusterView,
     EndpointTransport,
@@ -23,6 +23,7 @@ from etcdtui.model.cluster.view import (
 from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import sanitize
 from etcdtui.ui.documents.document import Document
 from etcdtui.ui.finding_text import render_full_finding
@@ -42,6 +43,7 @@ from etcdtui.ui.rendering.symbols import (
     describe_member_state,
     explain_etcdctl_fallback,
     format_age_if_stale,
+    format_api_age_if_stale,
 )
 from etcdtui.ui.screen_state import ScreenState
 
@@ -254,13 +256,19 @@ def _render_disk_metrics(metrics: DiskMetrics | None) -> list[Paragraph]:
 
 def _render_pod(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
     pod = row.pod
+    view = state.view
     if pod is None:
+        pods = view.platform.pods
+        if isinstance(pods, Unknown) and view.api_configured:
+            return [*make_heading("Pod"), make_titled_row("", f"Not read: {pods.explanation}.", Role.MUTED)]
         return []
-    note, role = _format_reading_status(state.view.api, state.view.now)
+    own_reading = view.last_platform.readings.get(ApiPart.PODS)
+    reading = own_reading if own_reading is not None and view.api.problem is None else view.api
+    note, role = _format_reading_status(reading, view.now)
     waiting = f", {sanitize(pod.waiting)}" if pod.waiting else ""
     ready = f"{pod.ready}/{pod.containers}, {sanitize(pod.phase)}, {pod.restarts} restarts{waiting}"
     rows = [make_titled_row("Name", sanitize(pod.name)), make_titled_row("Ready", ready)]
-    is_stale = bool(format_age_if_stale(state.view.api, state.view.now, API_MAX_AGE_SECONDS))
+    is_stale = bool(format_api_age_if_stale(view, ApiPart.PODS))
     return [*make_heading("Pod", note, role), *_mute_if_stale(rows, is_stale)]
 
 
@@ -293,7 +301,7 @@ def _render_host(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
         _render_disk_space("Data disk", facts.data_disk),
         _render_disk_space("Backup disk", facts.backup_disk),
         make_titled_row("Clock", "–" if offset is None else f"{offset:+.2f} s relative to this machine"),
-        *make_titled_rows("Manifests", facts.manifests),
+        *make_titled_rows("Manifests", facts.manifests if facts.has_host_access else ("not visible",)),
     ]
     certificates = sorted(facts.certificates, key=lambda certificate: certificate.not_after)
     for i, certificate in enumerate(certificates):

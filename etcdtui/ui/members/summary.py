@@ -11,6 +11,7 @@ from etcdtui.model.diagnosis.causes import CLIENT_LOAD_CAUSES
 from etcdtui.model.diagnosis.report import LayerStatus
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import sanitize
 from etcdtui.ui.finding_text import make_finding_entry, render_finding_evidence
 from etcdtui.ui.members.diagnosis_text import apply_next_step, render_conclusion, render_layers
@@ -105,14 +106,17 @@ def render_node_verdict(
 
 def render_node_parts(state: ScreenState, node: ClusterNode) -> list[Paragraph]:
     """Render what exists of a node that has no member."""
-    facts = state.view.current_api_facts
-    parts = {"Node": "unknown"}
-    if facts is not None and facts.nodes:
-        parts["Node"] = "none"
-        if node.api_node is not None:
-            readiness = "Ready" if node.api_node.ready else "NotReady"
-            parts["Node"] = "being deleted" if node.api_node.deleting else readiness
-    if facts is not None and facts.machines:
+    facts = state.view.platform
+    parts = {"Node": "none"}
+    if isinstance(facts.nodes, Unknown):
+        parts["Node"] = f"unknown ({facts.nodes.explanation})"
+    elif node.api_node is not None:
+        readiness = "Ready" if node.api_node.ready else "NotReady"
+        parts["Node"] = "being deleted" if node.api_node.deleting else readiness
+    if isinstance(facts.machines, Unknown):
+        if not isinstance(facts.nodes, Unknown):  # otherwise the reason is already shown
+            parts["Machine"] = f"unknown ({facts.machines.explanation})"
+    elif facts.machines:  # a cluster without Machines gets no row
         parts["Machine"] = "none"
         if node.machine is not None:
             parts["Machine"] = node.machine.name + (", being deleted" if node.machine.deleting else "")
