@@ -33,10 +33,11 @@ _PASTE_ARTIFACTS = {
 def read_bytes(path: Path, limit: int = MAX_FILE_BYTES) -> bytes:
     """Return the contents of a file. Raises OSError if it cannot be read or is larger than ``limit``."""
     descriptor = os.open(path, os.O_RDONLY | os.O_NONBLOCK | os.O_CLOEXEC)
+    status = os.fstat(descriptor)
+    if stat.S_ISDIR(status.st_mode):  # fdopen would fail, and leave the descriptor open
+        os.close(descriptor)
+        raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), str(path))
     with os.fdopen(descriptor, "rb") as file:
-        status = os.fstat(descriptor)
-        if stat.S_ISDIR(status.st_mode):
-            raise IsADirectoryError(errno.EISDIR, os.strerror(errno.EISDIR), str(path))
         if stat.S_ISFIFO(status.st_mode):  # as in --config <(command), which may still be writing
             os.set_blocking(descriptor, True)
         data = file.read(limit + 1) or b""

@@ -166,7 +166,7 @@ def test_known_hosts_command_supplies_the_host_key(config, server, tmp_path):
     assert not config.ssh()
     with pytest.raises(HostKeyUnknown) as caught:
         config.login()
-    assert "KnownHostsCommand failed" in caught.value.hint
+    assert caught.value.message.startswith("KnownHostsCommand failed")
 
 
 # --- user keys --------------------------------------------------------------------------------------------

@@ -6,16 +6,19 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.errors import HostKeyUnknown
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.platform import MachineFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.sources.readings import Reading
+from etcdtui.remote.ssh.known_hosts import KnownHostsUnreadable
 from etcdtui.ui.backups.absence import describe_missing_backups
 from etcdtui.ui.members.summary import render_node_parts
 from etcdtui.ui.screen_state import ScreenState
 from tests.support.clusters.api_facts import with_facts, without_parts
 from tests.support.ui import fakes
+from tests.support.ui.driver import drive_app
 
 
 @pytest.mark.parametrize(
@@ -39,3 +42,16 @@ def test_empty_list_of_backups_names_the_hosts_that_were_not_listed():
     unread = replace(view, hosts=(replace(first, facts=Reading()), *others))
     assert describe_missing_backups(unread) == "No backup found, but masternode1 could not be listed."
     assert "the hosts could not be listed" in describe_missing_backups(replace(view, hosts=()))
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize(("can_trust", "screen"), [(False, "ErrorScreen"), (True, "HostKeyScreen")])
+async def test_unreadable_known_hosts_is_named_and_trust_is_offered_only_if_it_helps(can_trust, screen):
+    reason = "/k cannot be read: Permission denied."
+    unknown = HostKeyUnknown("masternode1", 22, "ssh-ed25519", "SHA256:abc", "line")
+    key = KnownHostsUnreadable(unknown, reason, can_trust=can_trust)
+    async with drive_app(cluster=fakes.FakeCluster(fakes.make_unknown_key_view(key), keys=[key])) as driver:
+        await driver.wait_for_screen(screen)
+        assert reason in driver.words
+        await driver.press("escape")
+        assert driver.screen_name == "DashboardScreen" and f"✗ {reason}" in driver.words

@@ -23,6 +23,7 @@ from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic, a
 from etcdtui.procedures.restore.survey import find_node_name, run_report_script
 from etcdtui.remote import background_jobs
 from etcdtui.remote.runner import Runner
+from etcdtui.remote.ssh.known_hosts import KnownHostsUnreadable
 from etcdtui.shell import load_script
 from etcdtui.text import join_with_and
 
@@ -76,6 +77,13 @@ def explain_ssh_error(error: errors.EtcdTuiError) -> DoctorResult:
         Topic.SSH, DoctorCode.UNREACHABLE, "Unreachable.", error.hint, details=(error.message,)
     )
     match error:
+        case KnownHostsUnreadable():
+            result = replace(
+                result,
+                code=DoctorCode.HOST_KEY_UNKNOWN,
+                message="The known hosts cannot be read, so the host key was not checked.",
+                details=(error.reason,),
+            )
         case errors.HostKeyUnknown():
             result = replace(
                 result,

@@ -11,7 +11,7 @@ from etcdtui.errors import HostKeyChanged, HostKeyUnknown
 from etcdtui.remote.ssh import certificates, known_hosts
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.revoked_keys import check_revoked_host_keys
-from etcdtui.text import describe_exception
+from etcdtui.text import describe_exception, sanitize
 
 MAX_NOTES = 3  # about ignored known_hosts lines, shown with an unknown host key
 COMMAND_TIMEOUT = 10.0
@@ -51,10 +51,19 @@ class HostKeyCheck:
                     "Request a new one from whoever signs your host certificates.",
                 )
             return
+        # The key may be in a source that was not read, or in an ignored line.
+        reason = " ".join(source.message for source in known.unread)
         try:
             known.check_host_key(hop.address, hop.port, key.get_name(), blob, alias=alias)
+        except HostKeyChanged as changed:
+            changed.message = f"{reason} {changed.message}".lstrip()
+            raise
         except HostKeyUnknown as unknown:
-            # The key may be in an ignored line.
+            if reason:
+                # A trusted key is added to the first file.
+                blocked_files = {source.name for source in known.unread if not source.can_append}
+                can_trust = blocked_files.isdisjoint(hop.known_hosts[:1])
+                raise known_hosts.KnownHostsUnreadable(unknown, reason, can_trust=can_trust) from unknown
             unknown.hint = " ".join((unknown.hint, *known.notes[:MAX_NOTES]))
             raise
 
@@ -81,8 +90,16 @@ class HostKeyCheck:
                 timeout=max(COMMAND_TIMEOUT, hop.connect_timeout),
             )
         except (OSError, subprocess.TimeoutExpired) as exc:
-            return known_hosts.KnownHosts((), (f"KnownHostsCommand failed: {describe_exception(exc)}.",))
-        return known_hosts.parse_known_hosts(result.stdout, "KnownHostsCommand")
+            return _make_command_failure(describe_exception(exc))
+        known = known_hosts.parse_known_hosts(result.stdout, "KnownHostsCommand")
+        if not result.returncode:
+            return known
+        output = sanitize(result.stderr.decode(errors="replace").strip().rpartition("\n")[2], 200)
+        return known.merge(_make_command_failure(output.rstrip(".") or f"exit code {result.returncode}"))
+
+
+def _make_command_failure(reason: str) -> known_hosts.KnownHosts:
+    return known_hosts.KnownHosts.from_failure("KnownHostsCommand", f"KnownHostsCommand failed: {reason}.")
 
 
 def _substitute_tokens(arg: str, tokens: dict[str, str]) -> str:

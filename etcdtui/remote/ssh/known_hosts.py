@@ -20,7 +20,7 @@ from pathlib import Path
 
 from etcdtui.config.text_files import decode_text, read_bytes
 from etcdtui.errors import ConfigError, HostKeyChanged, HostKeyUnknown
-from etcdtui.text import sanitize
+from etcdtui.text import describe_exception, sanitize
 
 MAX_FILE_BYTES = 64 * 1024 * 1024
 """The size limit of a known_hosts file, which is enough for 150,000 hosts."""
@@ -55,15 +55,41 @@ class KnownHostsEntry:
 
 
 @dataclass(frozen=True, slots=True)
+class UnreadSource:
+    """A file or command that gave no keys although it may have some. ``message`` says which, and why."""
+
+    name: str
+    message: str
+    can_append: bool = True  # whether a key that is added to it would be found
+
+
+class KnownHostsUnreadable(HostKeyUnknown):
+    """A host key was not found, but may be in a source that could not be read. ``reason`` names those."""
+
+    def __init__(self, unknown: HostKeyUnknown, reason: str, *, can_trust: bool) -> None:
+        super().__init__(unknown.host, unknown.port, unknown.key_type, unknown.fingerprint, unknown.line)
+        self.reason, self.can_trust = reason, can_trust
+        self.message = f"{reason} The SSH host key of {unknown.host} could not be checked."
+        self.hint = "Make the known hosts readable, or set UserKnownHostsFile to another file in ssh_config."
+
+
+@dataclass(frozen=True, slots=True)
 class KnownHosts:
-    """The entries of several files, in order, and messages about ignored lines."""
+    """The entries of several files, in order, messages about ignored lines, and the files that were not
+    read.
+    """
 
     entries: tuple[KnownHostsEntry, ...]
     notes: tuple[str, ...] = ()
+    unread: tuple[UnreadSource, ...] = ()
+
+    @classmethod
+    def from_failure(cls, name: str, message: str, *, can_append: bool = True) -> KnownHosts:
+        return cls((), (), (UnreadSource(name, message, can_append),))
 
     def merge(self, other: KnownHosts) -> KnownHosts:
         """Return a new collection with the entries and notes of both."""
-        return KnownHosts(self.entries + other.entries, self.notes + other.notes)
+        return KnownHosts(self.entries + other.entries, self.notes + other.notes, self.unread + other.unread)
 
     def find_host_keys(self, name: str) -> tuple[KnownHostsEntry, ...]:
         """Return the host keys of ``name``, without revoked keys and CAs."""
@@ -133,17 +159,28 @@ class KnownHosts:
 
 
 def read_known_hosts(files: Iterable[str]) -> KnownHosts:
-    """Read known_hosts files. A missing file is skipped, and an unreadable one is listed in ``notes``."""
+    """Read known_hosts files. A missing file is skipped, and an unreadable one is listed in ``unread``."""
     known = KnownHosts(())
     for file in files:
-        try:
-            data = read_bytes(Path(file), MAX_FILE_BYTES)
-        except (FileNotFoundError, NotADirectoryError):
-            continue
-        except OSError as exc:
-            known = known.merge(KnownHosts((), (f"{file} cannot be read: {exc.strerror}.",)))
-            continue
-        known = known.merge(parse_known_hosts(data, file))
+        known = known.merge(_read_file(file))
+    return known
+
+
+def _read_file(file: str) -> KnownHosts:
+    def fail(reason: str, *, can_append: bool) -> KnownHosts:
+        return KnownHosts.from_failure(file, f"{file} cannot be read: {reason}.", can_append=can_append)
+
+    try:
+        data = read_bytes(Path(file), MAX_FILE_BYTES)
+    except (FileNotFoundError, NotADirectoryError):
+        if os.path.islink(file):
+            return fail("it is a link to a file that does not exist", can_append=True)
+        return KnownHosts(())
+    except OSError as exc:
+        return fail(exc.strerror or describe_exception(exc), can_append=False)
+    known = parse_known_hosts(data, file)
+    if known.notes and not known.entries:
+        return fail("none of its lines is a host key", can_append=True)
     return known
 
 

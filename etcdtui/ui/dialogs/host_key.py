@@ -27,15 +27,18 @@ class HostKeyScreen(DebouncedDialog[bool]):
         Binding("escape", "dismiss(False)", "Not now", key_display="esc")
     ]
 
-    def __init__(self, key: HostKeyUnknown) -> None:
+    def __init__(self, key: HostKeyUnknown, unread_reason: str = "") -> None:
         super().__init__()
-        self.key = key
+        self.key, self._unread_reason = key, unread_reason
 
     def compose(self) -> ComposeResult:
         key = self.key
         host = sanitize(key.host, 200) if key.port == 22 else f"{sanitize(key.host, 200)}  port {key.port}"
+        opening = "This host's SSH key is not in any known_hosts file."
+        if self._unread_reason:
+            opening = f"{sanitize(self._unread_reason, 1000)} No other known_hosts file has this host's key."
         lines: list[Line] = [
-            plain_line("This host's SSH key is not in any known_hosts file."),
+            plain_line(opening),
             (),
             (("Host         ", Role.MUTED), (host, Role.STRONG)),
             (("Key type     ", Role.MUTED), (sanitize(key.key_type, 60), Role.PLAIN)),

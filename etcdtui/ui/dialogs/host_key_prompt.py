@@ -4,11 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from etcdtui.errors import HostKeyUnknown
 from etcdtui.model.findings.finding import Finding
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
+
+if TYPE_CHECKING:
+    from etcdtui.remote.ssh.known_hosts import KnownHostsUnreadable
 
 REVIEW_KEY_STEP = "Press Enter (or use :trust) to check its fingerprint."
 
@@ -22,10 +26,21 @@ def add_host_key_steps(findings: Sequence[Finding], keys: Sequence[HostKeyUnknow
     """Return the findings, with reviewing the key as the next step of those about an unknown host key."""
     if not keys:
         return tuple(findings)
-    return tuple(
-        replace(finding, next_step=REVIEW_KEY_STEP) if find_host_key(finding, keys) else finding
-        for finding in findings
-    )
+    return tuple(_add_host_key_step(finding, find_host_key(finding, keys)) for finding in findings)
+
+
+def _add_host_key_step(finding: Finding, key: HostKeyUnknown | None) -> Finding:
+    if key is None:
+        return finding
+    if unreadable := _get_unreadable(key):
+        return replace(finding, summary=unreadable.message, next_step=unreadable.hint)
+    return replace(finding, next_step=REVIEW_KEY_STEP)
+
+
+def _get_unreadable(key: HostKeyUnknown) -> KnownHostsUnreadable | None:
+    from etcdtui.remote.ssh.known_hosts import KnownHostsUnreadable  # keeps startup fast
+
+    return key if isinstance(key, KnownHostsUnreadable) else None
 
 
 class HostKeyPrompts:
@@ -34,20 +49,28 @@ class HostKeyPrompts:
     def __init__(self, app: BaseApp) -> None:
         self.app = app
         self._prompted_fingerprints: set[str] = set()
+        self._reported_reasons: set[str] = set()
 
     def prompt_if_due(self) -> None:
         """Prompt for the next key, unless the user is busy."""
         if self.app.is_user_busy:
             return
         for key in self.app.cluster.unknown_host_keys():
-            if key.fingerprint not in self._prompted_fingerprints:
-                self.prompt_for_key(key)
-                return
+            if key.fingerprint in self._prompted_fingerprints:
+                continue
+            unreadable = _get_unreadable(key)
+            if unreadable is not None and not unreadable.can_trust:
+                if unreadable.reason in self._reported_reasons:  # it is the same for every host
+                    continue
+                self._reported_reasons.add(unreadable.reason)
+            self.prompt_for_key(key)
+            return
 
     def prompt_again(self) -> None:
         """Prompt for all undecided keys again."""
         if self.app.cluster.unknown_host_keys():
             self._prompted_fingerprints.clear()
+            self._reported_reasons.clear()
             self.prompt_if_due()
         else:
             self.app.notify("There are no unknown SSH host keys.", timeout=4, markup=False)
@@ -60,7 +83,11 @@ class HostKeyPrompts:
                 self._trust_key(key)
 
         self._prompted_fingerprints.add(key.fingerprint)
-        self.app.push_screen(HostKeyScreen(key), handle_answer)
+        unreadable = _get_unreadable(key)
+        if unreadable is None or unreadable.can_trust:
+            self.app.push_screen(HostKeyScreen(key, unreadable.reason if unreadable else ""), handle_answer)
+        else:  # a trusted key would not be found again
+            self.app.show_error(unreadable)
 
     def _trust_key(self, key: HostKeyUnknown) -> None:
         cluster = self.app.cluster

@@ -11,10 +11,11 @@ import paramiko
 import pytest
 
 from etcdtui.errors import ConfigError, HostKeyChanged, HostKeyUnknown
+from etcdtui.procedures.doctor.hosts import explain_ssh_error
 from etcdtui.remote.ssh import known_hosts
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.host_key import HostKeyCheck
-from etcdtui.remote.ssh.known_hosts import KnownHostsEntry
+from etcdtui.remote.ssh.known_hosts import KnownHostsEntry, KnownHostsUnreadable
 
 ED25519, RSA = "ssh-ed25519", "ssh-rsa"
 
@@ -162,7 +163,7 @@ def test_trusting_a_key_in_an_unwritable_file_shows_the_line_to_add(tmp_path):
 def test_unreadable_file_is_skipped_with_a_note(write_known_hosts):
     path = write_known_hosts("x")
     os.chmod(path, 0)
-    assert "cannot be read" in known_hosts.read_known_hosts([path]).notes[0]
+    assert "cannot be read" in known_hosts.read_known_hosts([path]).unread[0].message
 
 
 @pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "utf-16-le"])
@@ -185,7 +186,7 @@ def test_non_utf8_comment_does_not_invalidate_the_entry(tmp_path):
 def test_oversized_file_is_skipped_with_a_note(tmp_path, monkeypatch):
     monkeypatch.setattr(known_hosts, "MAX_FILE_BYTES", 100)
     (tmp_path / "known_hosts").write_bytes(b"#" * 101)
-    assert "cannot be read" in known_hosts.read_known_hosts([str(tmp_path / "known_hosts")]).notes[0]
+    assert "cannot be read" in known_hosts.read_known_hosts([str(tmp_path / "known_hosts")]).unread[0].message
 
 
 @pytest.mark.parametrize("revocation", ["{key}", "not-a-key"])
@@ -201,3 +202,47 @@ def test_known_key_is_refused_if_the_revocation_list_has_it_or_is_invalid(
     revoked.write_text(revocation.format(key=key_line))
     with pytest.raises(HostKeyChanged):
         check(key)
+
+
+@pytest.mark.parametrize(
+    ("spoil", "reason", "can_trust"),
+    [
+        (lambda path: path.write_bytes(b"#" * (2**20 + 1)), "it is larger than 1 MiB", False),
+        (lambda path: path.mkdir(), "Is a directory", False),
+        (lambda path: path.symlink_to(path), "Too many levels of symbolic links", False),
+        (lambda path: path.symlink_to("gone"), "it is a link to a file that does not exist", True),
+        (lambda path: path.write_bytes(b"\x1f\x8b\x08 gzip"), "none of its lines is a host key", True),
+    ],
+)
+def test_key_that_is_not_found_names_the_unreadable_file_first(
+    spoil, reason, can_trust, tmp_path, monkeypatch
+):
+    monkeypatch.setattr(known_hosts, "MAX_FILE_BYTES", 2**20)
+    spoil(path := tmp_path / "known")
+    with pytest.raises(KnownHostsUnreadable) as caught:
+        HostKeyCheck(SshTarget("m1", "m1", known_hosts=(str(path),)))(paramiko.ECDSAKey.generate())
+    sentence = f"{path} cannot be read: {reason}."
+    assert caught.value.message.startswith(sentence) and caught.value.can_trust is can_trust
+    result = explain_ssh_error(caught.value)
+    assert result.details == (sentence,) and not result.commands
+
+
+def test_second_file_that_is_unreadable_prevents_neither_login_nor_trust(write_known_hosts, tmp_path):
+    key, other_key = paramiko.ECDSAKey.generate(), paramiko.ECDSAKey.generate()
+    files = (write_known_hosts(f"m1 {key.get_name()} {key.get_base64()}"), str(tmp_path))
+    HostKeyCheck(SshTarget("m1", "m1", known_hosts=files))(key)
+    with pytest.raises(HostKeyChanged) as changed:
+        HostKeyCheck(SshTarget("m1", "m1", known_hosts=files))(other_key)
+    assert changed.value.message.startswith(f"{tmp_path} cannot be read")
+    with pytest.raises(KnownHostsUnreadable) as caught:
+        HostKeyCheck(SshTarget("m2", "m2", known_hosts=files))(other_key)
+    assert caught.value.can_trust
+
+
+def test_failing_known_hosts_command_is_named_first():
+    target = SshTarget(
+        "m1", "m1", known_hosts=(), known_hosts_command=("sh", "-c", "echo no LDAP >&2; exit 1")
+    )
+    with pytest.raises(KnownHostsUnreadable) as caught:
+        HostKeyCheck(target)(paramiko.ECDSAKey.generate())
+    assert caught.value.reason == "KnownHostsCommand failed: no LDAP."
