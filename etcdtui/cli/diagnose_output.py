@@ -11,8 +11,10 @@ from typing import Any
 from etcdtui.cli.next_steps import format_next_steps, step_to_json
 from etcdtui.cli.options import EXIT_UNKNOWN
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_node, list_members
+from etcdtui.cli.status_text import unread_to_json
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.unread_sources import describe_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES, SLOW_CAUSES, Cause, Confidence, RecommendedAction
 from etcdtui.model.diagnosis.check_names import INVARIANTS_CHECK, LOAD_CHECK, describe_checks
@@ -53,11 +55,15 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
             "diagnoses": [_diagnosis_to_json(view, diagnosis) for diagnosis in diagnoses],
             "findings": [{"code": finding.code, "sentence": finding.summary} for finding in findings],
             "next_steps": [step_to_json(step) for step in assessment.next_steps],
+            "not_read": unread_to_json(view),
         }
         print(json.dumps(document, indent=2))
     else:
         lines = [line for diagnosis in diagnoses for line in _format_diagnosis(view, diagnosis)]
-        for line, tone in (*lines, *((f"✗ {finding.summary}", Tone.BAD) for finding in findings)):
+        lines += [(f"✗ {finding.summary}", Tone.BAD) for finding in findings]
+        if unread := describe_unread_sources(view):
+            lines.append((f"? Not read: {unread}.", Tone.WARN))
+        for line, tone in lines:
             print(wrap_for_terminal(ColouredText((sanitize(line, 1000), tone))))
         for line in format_next_steps(assessment.next_steps if findings or assessment.problems else ()):
             print(wrap_for_terminal(line))

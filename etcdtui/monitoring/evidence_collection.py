@@ -96,7 +96,8 @@ class EvidenceCollection:
 
     def _collect(self, audit: bool) -> None:
         started_at = time.monotonic()
-        view = self._wait_for_members()
+        sources_answered = _start_work("waiting for the sources", self._wait_for_sources)
+        view = self._wait_for_members(sources_answered)
         self._select_members(view)  # refuse an unknown name before any work is done
         stopped_ids = {row.member.id for row in build_member_rows(view) if not may_be_running(row)}
         probing = _start_work(
@@ -116,12 +117,13 @@ class EvidenceCollection:
         self._probe_members(unexplained_ids, self._seconds_left)
         probing.wait()  # it ends at the deadline
         self._cluster.wait(are_invariants_checked, min(INVARIANTS_WAIT_TIMEOUT, self._seconds_left))
+        sources_answered.wait(self._seconds_left)
         if audit:
             self._cluster.read_audit()
 
-    def _wait_for_members(self) -> ClusterView:
+    def _wait_for_members(self, sources_answered: threading.Event) -> ClusterView:
         """Wait for all sources, but for slow ones only until the members have been queried."""
-        _start_work("waiting for the sources", self._wait_for_sources).wait(SLOW_SOURCES_TIMEOUT)
+        sources_answered.wait(SLOW_SOURCES_TIMEOUT)
         seconds_left, awaits_login = self._seconds_left, is_verdict_awaiting_login(self._cluster.view())
         self._cluster.wait(has_verdict, seconds_left / 2)
         if awaits_login:  # the checks still need their time

@@ -40,7 +40,7 @@ def list_unread_sources(view: ClusterView) -> tuple[UnreadSource, ...]:
 
 def describe_unread_sources(view: ClusterView) -> str:
     """Return a phrase such as "the nodes (no answer yet)", or "" if everything was read."""
-    return describe_unknown(source.unknown for source in list_unread_sources(view))
+    return describe_unknown((source.unknown for source in list_unread_sources(view)), brief=True)
 
 
 def list_late_locks(view: ClusterView) -> tuple[Unknown, ...]:

@@ -150,6 +150,7 @@ class Evidence:
         ports = {member.address.rpartition(":")[2] for member in others}
         if (
             self.row.member.started
+            or isinstance(self.view.platform.nodes, Unknown)  # it may be the URL of a node that is new
             or not (node and node.api_node and node.api_node.address)
             or len(ports) != 1
         ):

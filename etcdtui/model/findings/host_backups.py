@@ -9,6 +9,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.time_taken import compute_backup_age
 from etcdtui.model.cluster.backup_inventory import describe_searched_directories
 from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
@@ -88,6 +89,8 @@ def describe_no_backup_found(view: ClusterView) -> str:
     )
     if has_unsearched_hosts:
         return "No backup found. Hosts are not searched through the API."
+    if any(source.kind in (SourceKind.HOST, SourceKind.LOCATION) for source in list_unread_sources(view)):
+        return "No backup found in the locations that could be read."
     return "No backup found."
 
 

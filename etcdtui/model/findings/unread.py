@@ -45,12 +45,15 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
     )
     action = make_answer_wait(view, NextStep(NextStepKind.WAIT, "")) if is_worth_waiting else None
     kinds = {source.kind for source in sources}
+    notes = [note for kind, note in _UNCHECKED_BY_KIND.items() if kind in kinds]
+    if errors := describe_unknown(source.unknown for source in sources if source.unknown.problem):
+        notes.append(f"Errors: {errors}.")
     yield Finding(
         FindingCode.API_INCOMPLETE if api_sources else FindingCode.NOT_READ,
         "not-read",
         Severity.WARNING if is_blind and is_api_needed else Severity.ADVICE,
-        f"Not read: {describe_unknown(source.unknown for source in sources)}.",
-        " ".join(note for kind, note in _UNCHECKED_BY_KIND.items() if kind in kinds),
+        f"Not read: {describe_unknown((source.unknown for source in sources), brief=True)}.",
+        " ".join(notes),
         action.message if action else "",
         action=action,
     )

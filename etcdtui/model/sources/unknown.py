@@ -7,7 +7,7 @@ A fact that a decision rests on is seen (its value), seen to be absent (None, an
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TypeVar
 
@@ -86,11 +86,15 @@ def list_unknown(*facts: object) -> tuple[Unknown, ...]:
     return tuple(fact for fact in facts if isinstance(fact, Unknown))
 
 
-def describe_unknown(unknowns: Iterable[Unknown]) -> str:
-    """Return a phrase such as "the nodes and the etcd pods (no answer yet)"."""
+def describe_unknown(unknowns: Iterable[Unknown], *, brief: bool = False) -> str:
+    """Return a phrase such as "the nodes and the etcd pods (no answer yet)".
+
+    If ``brief``, it leaves out the errors of the sources, so that more subjects share an explanation.
+    """
     subjects_by_explanation: dict[str, dict[str, None]] = {}
     for unknown in unknowns:
-        subjects_by_explanation.setdefault(unknown.explanation, {})[unknown.subject] = None
+        explanation = (replace(unknown, problem=None) if brief else unknown).explanation
+        subjects_by_explanation.setdefault(explanation, {})[unknown.subject] = None
     return "; ".join(
         f"{join_with_and(list(subjects))} ({explanation})"
         for explanation, subjects in subjects_by_explanation.items()

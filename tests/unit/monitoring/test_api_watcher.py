@@ -9,8 +9,10 @@ from typing import Any
 
 import pytest
 
-from etcdtui.errors import AuthFailed, EtcdTuiError, Unreachable
+from etcdtui.errors import AuthFailed, EtcdTuiError, Forbidden, Unreachable
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.unknown import UnknownReason
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.watchers import api_watcher
 from etcdtui.monitoring.watchers.api_watcher import (
@@ -18,6 +20,7 @@ from etcdtui.monitoring.watchers.api_watcher import (
     MAX_LOGIN_BACKOFF_SECONDS,
     ApiWatcher,
 )
+from etcdtui.openshift.api_objects import PODS_PATH, POOLS_PATH
 from etcdtui.remote.kubernetes import api_client
 from tests.support.waiting import WAIT_TIMEOUT
 
@@ -193,3 +196,34 @@ def test_hanging_login_does_not_block_starting_or_closing_the_watcher(watcher, m
     watcher.close()
     assert load_returned.wait(WAIT_TIMEOUT)
     assert watcher.state.view().api.problem is None, "a login that we cancelled is not a problem"
+
+
+def test_hanging_and_forbidden_lists_hide_no_other_part(watcher, monkeypatch):
+    may_answer = threading.Event()
+
+    def get_list(self, path, *_):
+        if path == POOLS_PATH:
+            raise Forbidden("Forbidden.")
+        if path == PODS_PATH:
+            may_answer.wait(WAIT_TIMEOUT)
+        return []
+
+    def list_gaps(view):
+        return {part: unknown.reason for part, unknown in view.platform.iter_unknown_parts()}
+
+    monkeypatch.setattr(api_watcher, "time", time)
+    monkeypatch.setattr(FakeApi, "get_list", get_list)
+    watcher.start()
+    expected = {ApiPart.PODS: UnknownReason.PENDING, ApiPart.POOLS: UnknownReason.FORBIDDEN}
+    assert list_gaps(watcher.state.wait(lambda view: list_gaps(view) == expected, WAIT_TIMEOUT)) == expected
+    may_answer.set()
+    assert watcher.state.wait(lambda view: view.platform.pods == (), WAIT_TIMEOUT).platform.pods == ()
+
+
+def test_api_that_forbids_every_part_fails_as_a_whole(watcher, monkeypatch):
+    def forbid(*_):
+        raise Forbidden("Forbidden.")
+
+    monkeypatch.setattr(FakeApi, "get", forbid)
+    assert isinstance(poll_once(watcher), Forbidden)
+    assert watcher.state.view().api_gap.reason is UnknownReason.FORBIDDEN

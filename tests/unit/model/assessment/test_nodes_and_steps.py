@@ -9,12 +9,15 @@ from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.platform import Certificate, MachineFacts, NodeFacts, NodeUpdate
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, Confidence
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import Member, MemberList
 from etcdtui.model.problems import ordering
 from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import UnknownReason
+from tests.support.clusters.api_facts import without_parts
 from tests.support.clusters.finding_helpers import make_changed_host
 from tests.support.clusters.views import (
     NOW,
@@ -133,7 +136,9 @@ def test_four_voters_are_no_exchange_during_an_installation_or_beside_a_fifth_no
 
 
 def test_unreadable_nodes_do_not_count_as_deleted():
-    assessment = assess_cluster(make_two_member_view(nodes=(), replicas=3))
+    assessment = assess_cluster(
+        without_parts(make_two_member_view(replicas=3), ApiPart.NODES, reason=UnknownReason.FORBIDDEN)
+    )
     (problem,) = assessment.problems
     assert (problem.diagnosis.confidence, problem.step.command) == (Confidence.UNSURE, "")
     assert assessment.health.level is HealthLevel.DEGRADED

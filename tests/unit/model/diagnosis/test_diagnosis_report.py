@@ -928,7 +928,9 @@ def test_host_with_a_timed_out_inspection_is_not_down_while_ssh_still_works():
     hosts = tuple(replace(h, link=Reading(0.001, NOW + 9)) if h.name == NODE3 else h for h in fresh.hosts)
     assert diagnose_node3(replace(fresh, hosts=hosts), probe_result).cause is Cause.UNKNOWN
     silent = tuple(replace(h, link=Reading(0.001, NOW - 60)) if h.name == NODE3 else h for h in fresh.hosts)
-    assert diagnose_node3(replace(fresh, hosts=silent), probe_result).cause is Cause.NODE_DOWN
+    assert diagnose_node3(replace(fresh, hosts=silent), probe_result).cause is Cause.NOT_READ
+    failed = tuple(replace(h, link=Reading(0.001, NOW - 60, slow)) if h.name == NODE3 else h for h in silent)
+    assert diagnose_node3(replace(fresh, hosts=failed), probe_result).cause is Cause.NODE_DOWN
 
 
 def test_healthy_diagnosis_is_not_certain_if_the_host_clock_could_not_be_read():

@@ -79,7 +79,10 @@ def test_location_with_two_copies_of_a_backup_is_named_once():
 def test_missing_backup_is_a_warning_that_names_the_unreachable_stores():
     problem = Problem(Fault.REFUSED, "nexus: connection refused.")
     finding = get_single_finding(make_view_with_copies(problem=problem), "backup")
-    assert finding.severity is Severity.WARNING and finding.summary == "No backup found."
+    assert (
+        finding.severity is Severity.WARNING
+        and finding.summary == "No backup found in the locations that could be read."
+    )
     assert finding.evidence == "Could not reach nexus." and "Press b" in finding.next_step
 
 

@@ -38,6 +38,7 @@ def change_facts(number, **changes):
 def test_manual_member_add_is_advised_only_when_there_is_no_operator(has_operator):
     hosts = tuple(change_facts(number, has_backup_script=has_operator) for number in (1, 2, 3))
     view = make_healthy_view(members=ONE_MEMBER, endpoints=(make_endpoint(1),), hosts=hosts, api=Reading())
+    view = replace(view, api_configured=False)
     assert (
         "etcdctl member add" in list_findings(view)[FindingCode.MEMBERS_MISSING].next_step
     ) != has_operator
