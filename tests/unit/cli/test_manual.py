@@ -25,10 +25,12 @@ from etcdtui.manual.pages import FORMER_TOPICS, PAGES_DIRECTORY, TOPIC_GROUPS, f
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.manifest import manifest_to_json
 from etcdtui.model.cluster.health import MemberState
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.openshift.paths import Layout
 from etcdtui.stores import factory
 from tests.support.backups.sample_manifest import FULL_MANIFEST
+from tests.support.clusters.api_facts import without_parts
 from tests.support.clusters.views import make_down_endpoint, make_endpoint, make_view_with_endpoints
 
 README = Path(__file__).parents[3] / "README.md"
@@ -263,11 +265,11 @@ def test_configuration_examples_load_without_errors(page, tmp_path):
 
 def test_documented_json_fields_and_metrics_match_the_code():
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
-    status = status_to_json(assess_cluster(view))
+    status = status_to_json(assess_cluster(without_parts(view, ApiPart.PODS)))
     status_section = extract_section(find_page("json").text, "Status")
     assert set(extract_first_column_names(status_section)) == set(status)
     entry_fields = re.findall(r"Each entry in `(\w+)` has(.*?)\.\n", status_section, re.DOTALL)
-    assert len(entry_fields) == 7
+    assert len(entry_fields) == 8
     for name, description in entry_fields:
         if status[name]:
             assert set(re.findall(r"`(\w+)`", description)) == set(status[name][0]), name
