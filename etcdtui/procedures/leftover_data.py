@@ -11,6 +11,7 @@ from etcdtui.errors import NotAllowed, NothingToDo
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown, describe_unknown, list_unknown
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -97,13 +98,20 @@ def plan_leftover_move(
 
     Raises NotAllowed if there is no such data, or none that can be renamed.
     """
-    facts_by_host = {host.name: host.facts.value for host in view.hosts if host.facts.value is not None}
+    observed = {host.name: view.observe_host(host) for host in view.hosts}
+    facts_by_host = {name: facts for name, facts in observed.items() if not isinstance(facts, Unknown)}
     with_leftovers = {name: facts for name, facts in facts_by_host.items() if facts.leftover_files}
     if not with_leftovers:
         if not facts_by_host:
-            raise NothingToDo("No host has answered yet, so it is unknown whether there is old data.")
+            raise NotAllowed(
+                "No host has answered, so it is unknown whether there is old data.",
+                "Try again when one does.",
+                code=Refusal.STALE_DATA,
+            )
+        unread = describe_unknown(list_unknown(*observed.values()))
+        unread_note = f" Could not check {unread}." if unread else ""
         host_names = join_with_and(sorted(facts_by_host))
-        raise NothingToDo(f"No old data was found in etcd's directory on {host_names}.")
+        raise NothingToDo(f"No old data was found in etcd's directory on {host_names}.{unread_note}")
     movable = tuple(
         HostLeftovers(name, get_layout(name), facts.leftover_files, facts.hostname)
         for name, facts in with_leftovers.items()

@@ -34,6 +34,7 @@ from etcdtui.model.problems.quorum_outlook import (
     format_choice_of_members,
     is_startable,
 )
+from etcdtui.model.sources.unknown import UnknownReason
 from etcdtui.text import join_with_and
 
 LEVELS_WITH_QUORUM: Final = (HealthLevel.HEALTHY, HealthLevel.DEGRADED)
@@ -349,15 +350,17 @@ def describe_missing_ssh(view: ClusterView) -> str:
 
 def _list_status_facts(view: ClusterView, health: ClusterHealth) -> tuple[tuple[str, str], ...]:
     """Return labelled lines about the state of etcd, the API and SSH."""
-    facts = view.current_api_facts
+    gap = view.api_gap
     if not view.api_configured:
         api_state = "not configured"
-    elif facts is not None and view.api.problem is None:
+    elif gap is None:
         api_state = "responding"
     elif health.level is HealthLevel.NO_QUORUM:
         api_state = "not responding, because it needs etcd"
+    elif gap.is_late or gap.reason is UnknownReason.FORBIDDEN:
+        api_state = gap.explanation
     else:
-        api_state = f"not responding: {view.api.problem.message}" if view.api.problem else "not responding"
+        api_state = f"not responding: {gap.problem.message}" if gap.problem else "not responding"
     lines = [("etcd", health.summary), ("API", api_state)]
     unreachable = [host.name for host in view.hosts if host.link.problem is not None]
     if unreachable:

@@ -161,14 +161,10 @@ def check_no_leftover_files(context: StepContext, decision: BackupDecision) -> C
 @deferred
 def make_new_cluster_gate(context: StepContext, cluster: str) -> Gate:
     """Ask for confirmation if the cluster is so new that its first certificates have not been renewed yet."""
-    facts = context.view().current_api_facts
-    if (
-        facts is None
-        or facts.installed is None
-        or context.now() - facts.installed >= FIRST_CERT_RENEWAL_SECONDS
-    ):
+    installed_at = host_selection.find_installation_time(context.view())  # the precheck warns without it
+    if installed_at is None or context.now() - installed_at >= FIRST_CERT_RENEWAL_SECONDS:
         return Gate()
-    ago = format_duration(max(0.0, context.now() - facts.installed))
+    ago = format_duration(max(0.0, context.now() - installed_at))
     return Gate(
         GateKind.CONFIRM,
         prompt=f"{cluster} was installed only {ago} ago. Take a backup anyway?",

@@ -22,11 +22,12 @@ from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.open_items import format_redeployment_command
-from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts, DiskSpace, HostFacts
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, DiskSpace, HostFacts
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView, HostView
 from etcdtui.model.diagnosis.next_leader import is_slow_or_overloaded
 from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault
+from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 from etcdtui.openshift.host.job_directory import JOB_DIRECTORY_REMEDY
 from etcdtui.openshift.paths import Layout
 from etcdtui.text import format_duration, format_milliseconds, format_size, join_with_and, sanitize
@@ -104,7 +105,7 @@ def require_backup_possible(view: ClusterView) -> None:
             "Wait until its members are shown, then try again.",
             code=Refusal.STALE_DATA,
         )
-    if progressing := _list_progressing_operators(view):
+    if progressing := get_seen(view.platform.progressing_operators, ()):  # otherwise the plan says so
         subject = (
             f"operator {progressing[0]} is"
             if len(progressing) == 1
@@ -125,23 +126,22 @@ def require_backup_possible(view: ClusterView) -> None:
 
 
 def is_rollout_known(view: ClusterView) -> bool:
-    facts = view.current_api_facts
-    return facts is not None and not _list_unreported_operators(facts)
+    return not _list_unreported_operators(view)
 
 
 def describe_rollout_check(view: ClusterView) -> str:
     """Describe the operators' rollout state in full sentences. Assumes that nothing prevents the backup."""
-    facts = view.current_api_facts
+    operators = view.platform.operators
     of_operators = reason = ""
-    if facts is not None:
-        unreported = _list_unreported_operators(facts)
+    if not isinstance(operators, Unknown):
+        unreported = _list_unreported_operators(view)
         if not unreported:
             return f"The operators {join_with_and(CONTROL_PLANE_OPERATORS)} are not rolling out anything."
         of_operators = f" of {join_with_and(unreported)}"
-    elif view.api.problem:
-        reason = f" ({view.api.problem.message})"
-    elif not view.api_configured:
+    elif operators.reason is UnknownReason.NOT_CONFIGURED:
         reason = " (no API is configured)"
+    else:
+        reason = f" ({operators.explanation})"
     return (
         f"Could not check whether a rollout{of_operators} is in progress{reason}. Since OpenShift 4.6, "
         "cluster-backup.sh queries the API itself and refuses to run if it gets no answer."
@@ -150,12 +150,11 @@ def describe_rollout_check(view: ClusterView) -> str:
 
 def summarise_rollout_state(view: ClusterView) -> str:
     """Describe the operators' rollout state in a few words."""
-    facts = view.current_api_facts
-    if facts is None:
+    if view.api_gap is not None:
         if view.api_configured:
             return "not checked: the API does not answer"
         return "not checked: no API configured"
-    missing = _list_unreported_operators(facts)
+    missing = _list_unreported_operators(view)
     return f"not checked for {join_with_and(missing)}" if missing else "none running"
 
 
@@ -165,12 +164,17 @@ def list_unhealthy_members(view: ClusterView) -> list[str]:
     return [row.member.label for row in rows if not row.is_voting and row.state is not MemberState.UNKNOWN]
 
 
+def find_installation_time(view: ClusterView) -> float | None:
+    """Return when the cluster was installed, or None if the API has not said so."""
+    version = get_seen(view.last_platform.version, None)
+    return version.installed if version else None
+
+
 def describe_skipped_checks(view: ClusterView, host: HostView) -> str:
     """Say if the cluster's age or the host's clock could not be checked. Neither prevents a backup."""
-    api_facts = view.current_api_facts
     host_facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
     messages = []
-    if api_facts is None or api_facts.installed is None:
+    if find_installation_time(view) is None:
         messages.append(f"Could not check whether {view.name} is more than 24 hours old.")
     if host_facts is None or host_facts.clock_offset is None:
         messages.append(f"Could not check whether the clock of {host.name} is correct.")
@@ -321,10 +325,10 @@ def _describe_instability(view: ClusterView, health: MemberHealth, offset: float
     ``offset`` is the clock of its host minus the local clock, in seconds.
     """
     name = health.member.name
-    api = view.current_api_facts
-    if api is not None and any(departure.node == name for departure in find_departures(api.nodes)):
+    platform = view.platform
+    if any(departure.node == name for departure in find_departures(get_seen(platform.nodes, ()))):
         return "its node is about to go down"
-    if api is not None and api.find_pod_on_node(name) is not None and not is_pod_ready(api, name):
+    if get_seen(platform.find_pod_on_node(name), None) and is_pod_ready(platform, name) is False:
         return "its etcd pod is not ready yet"
     lag = health.lag or 0
     if lag > MAX_LAG_ENTRIES:
@@ -432,11 +436,6 @@ def _list_hosts_taking_backup(view: ClusterView) -> list[str]:
     return [label_by_host[name] for name in sorted(label_by_host)]
 
 
-def _list_progressing_operators(view: ClusterView) -> tuple[str, ...]:
-    facts = view.current_api_facts
-    return facts.progressing_operators if facts else ()
-
-
-def _list_unreported_operators(facts: ApiFacts) -> tuple[str, ...]:
-    reported = {operator.name for operator in facts.operators}
+def _list_unreported_operators(view: ClusterView) -> tuple[str, ...]:
+    reported = {operator.name for operator in get_seen(view.platform.operators, ())}
     return tuple(name for name in CONTROL_PLANE_OPERATORS if name not in reported)

@@ -33,6 +33,7 @@ from etcdtui.model.backups.origin import Origin, RunningCluster, identify_origin
 from etcdtui.model.backups.verification import Check, ResourcesVerification, SnapshotVerification
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.remote.host_download import compute_digest_on_host
 from etcdtui.remote.runner import Runner
 from etcdtui.shell import load_script
@@ -70,7 +71,7 @@ def build_manifest(
             f"No manifest can be written for {verification.name}: its contents are unknown.",
             code=Refusal.BAD_BACKUP,
         )
-    api = view.current_api_facts
+    version = get_seen(view.platform.version, None)
     member_list = view.members.value
     host = next((host_view for host_view in view.hosts if host_view.name == backup.host), None)
     host_names = {backup.host}
@@ -104,7 +105,7 @@ def build_manifest(
         checks=tuple(checks),
         cluster_id=etcd_cluster_id,
         openshift_id=current_version.cluster_id if just_taken or facts.openshift.cluster_id else "",
-        openshift_version=api.version if api and just_taken else "",
+        openshift_version=version.version if version and just_taken else "",
         etcd_version=status.version if status and just_taken else "",
         storage_version=facts.storage_version,
         member=member.name if member else "",

@@ -12,6 +12,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.openshift.debug_pod import build_oc_debug_command
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred_work
@@ -109,8 +110,8 @@ def _open_debug_pod(
 
 
 def _is_node_down(view: ClusterView, name: str) -> bool:
-    facts = view.current_api_facts
-    return facts is not None and not any(node.name == name and node.ready for node in facts.nodes)
+    nodes = view.platform.nodes
+    return not isinstance(nodes, Unknown) and not any(node.name == name and node.ready for node in nodes)
 
 
 def _has_complete_facts(hosts: Sequence[HostView], name: str) -> bool:

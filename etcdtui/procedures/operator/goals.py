@@ -5,10 +5,13 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from etcdtui.errors import Forbidden, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.advice.member_return import is_pod_ready
 from etcdtui.model.cluster.open_items import find_restore_pods, is_revision_pending, list_open_items
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.unknown import Unknown, describe_unknown
 from etcdtui.openshift import operator_activity
 from etcdtui.openshift.operators import (
     OperatorRollout,
@@ -16,7 +19,13 @@ from etcdtui.openshift.operators import (
     list_node_secret_names,
     parse_rollout,
 )
-from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT, NEXT_STEPS_FACT, KubernetesApi, StepContext
+from etcdtui.procedures.engine.procedure import (
+    INCOMPLETE_FACT,
+    NEXT_STEPS_FACT,
+    KubernetesApi,
+    StepContext,
+    pass_with_warnings,
+)
 from etcdtui.procedures.operator.wait import read_optional_object
 from etcdtui.text import join_with_and, sanitize
 
@@ -29,11 +38,24 @@ def check_control_plane_settled(
     The others follow etcd: the API servers get its new addresses, and a new node gets all their pods.
     """
     result = check_etcd_settled(context, resource, deleted_secrets)
-    view = context.view()
-    progressing = view.last_api_facts.progressing_operators if view.last_api_facts else ()
-    if result.allowed and progressing:
+    if not result.allowed:
+        return result
+    progressing = context.view().platform.progressing_operators
+    if isinstance(progressing, Unknown):
+        return check_without(progressing, result.reason)
+    if progressing:
         return CheckResult(False, f"Still rolling out: {join_with_and(progressing)}.")
     return result
+
+
+def check_without(unread: Unknown, message: str) -> CheckResult:
+    """Return the result of a goal that holds except for a part of the API that was not read.
+
+    It keeps waiting, unless this login lacks the permission, which waiting would not change.
+    """
+    if unread.problem is not None and unread.problem.fault is Fault.PERMISSION:
+        return pass_with_warnings(message, f"Could not check {describe_unknown([unread])}.")
+    return CheckResult(False, f"Waiting for {describe_unknown([unread])}.")
 
 
 def check_etcd_settled(
@@ -44,15 +66,24 @@ def check_etcd_settled(
     if not rollout.is_complete:
         return CheckResult(False, rollout.description)
     api, view = context.get_api_client(), context.view()
-    endpoints = read_optional_object(api, operator_activity.build_endpoints_path(rollout.latest))
-    voters = operator_activity.parse_voters(endpoints)
+    voters, warning = None, ""
+    try:
+        voters = operator_activity.parse_voters(
+            api.get(operator_activity.build_endpoints_path(rollout.latest))
+        )
+    except NotFound:
+        pass  # older releases do not record them
+    except Forbidden:
+        warning = "This login may not check whether the latest revision has the current members."
+    if voters is not None and view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS) is None:
+        return CheckResult(False, "Waiting for the member list, which shows whether another revision is due.")
     if is_revision_pending(view, voters):
         return CheckResult(False, "The operator has yet to create a revision for the current members.")
     if pending_certificates := _describe_pending_certificates(api, rollout, deleted_secrets):
         return CheckResult(False, pending_certificates)
     if unready_pods := _describe_unready_pods(view, rollout):
         return CheckResult(False, unready_pods)
-    return CheckResult(True, rollout.description)
+    return pass_with_warnings(rollout.description, warning)
 
 
 def _describe_pending_certificates(
@@ -81,12 +112,14 @@ def _describe_pending_certificates(
 
 def _describe_unready_pods(view: ClusterView, rollout: OperatorRollout) -> str:
     """Say where etcd's usual pod is not ready yet, or that this is unknown. Return "" if all are ready."""
-    facts = view.current_api_facts
-    if facts is None:
-        return "The API is not responding, so the state of the pods is unknown."
+    platform = view.platform
+    if isinstance(platform.pods, Unknown):
+        return f"Waiting for {describe_unknown([platform.pods])}."
     if restoring := find_restore_pods(view):
         return f"The restore pod is still running on {join_with_and(list(map(sanitize, restoring)))}."
-    if unready := [sanitize(node.name) for node in rollout.nodes if not is_pod_ready(facts, node.name)]:
+    if unready := [
+        sanitize(node.name) for node in rollout.nodes if is_pod_ready(platform, node.name) is not True
+    ]:
         return f"The etcd pod is not ready on {join_with_and(unready)}."
     return ""
 
@@ -98,8 +131,19 @@ def build_open_item_facts(view: ClusterView, *next_steps: str) -> dict[str, Any]
     """
     items = list_open_items(view)
     item_steps = dict.fromkeys(item.next_step for item in items)  # without duplicates
-    steps = [*item_steps, *next_steps]
+    steps = [*item_steps, *_advise_on_unread_operator(view), *next_steps]
     facts: dict[str, Any] = {NEXT_STEPS_FACT: steps} if steps else {}
     if items:
         facts[INCOMPLETE_FACT] = join_with_and([item.state for item in items])
     return facts
+
+
+def _advise_on_unread_operator(view: ClusterView) -> list[str]:
+    """Without the operator's status, an empty list of open items does not mean that etcd has settled."""
+    operator = view.platform.etcd_operator
+    if not isinstance(operator, Unknown) or not view.api_configured:
+        return []
+    return [
+        f"Could not check {describe_unknown([operator])}. Before you reboot a node, check that no rollout is "
+        f"running and the quorum guard is on: {view.hints.format_cli_command('status')}"
+    ]

@@ -170,9 +170,6 @@ def _suggest_next_step(view: ClusterView) -> str:
 
     Neither of these clears by itself.
     """
-    facts = view.current_api_facts
-    if facts is None:
-        return ""
     if stuck_target := describe_blocked_rollout(view):
         return f"For now {stuck_target.state}. {stuck_target.next_step}"
     health = assess_cluster(view).health

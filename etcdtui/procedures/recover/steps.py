@@ -12,6 +12,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import LocalFileError, compute_sha256
 from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.openshift.objects.backup_objects import read_objects
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -153,20 +154,21 @@ def _precheck_snapshot(context: StepContext, source: RecoverySource) -> CheckRes
 @precheck(Refusal.OTHER_CLUSTER)
 def _check_same_cluster(context: StepContext, source: RecoverySource) -> CheckResult:
     view = context.view()
-    # A login that may only create objects can never read the cluster's ID.
-    can_read_id = view.api_configured and not (
-        view.api.problem and view.api.problem.fault is Fault.PERMISSION
-    )
-    if source.cluster_id and can_read_id and view.current_api_facts is None:
-        message = "The API has not confirmed which cluster this is. Try again when it answers."
-        return refuse_as_unknown(message, Refusal.NO_API)
+    version, message = view.platform.version, "This is the cluster that the plan was made for."
+    if source.cluster_id and isinstance(version, Unknown):
+        # A login that may only create objects can never read the cluster's ID.
+        lacks_permission = version.problem is not None and version.problem.fault is Fault.PERMISSION
+        if view.api_configured and not lacks_permission:
+            message = "The API has not confirmed which cluster this is. Try again when it answers."
+            return refuse_as_unknown(message, Refusal.NO_API)
+        message = f"The API could not confirm which cluster this is ({version.explanation})."
     current_id = view.openshift.cluster_id
     if current_id and source.cluster_id and current_id != source.cluster_id:
         return CheckResult(
             False,
             f"The plan is for the cluster {source.cluster_id}, but this is {current_id}. Make a new plan.",
         )
-    return CheckResult(True, "This is the cluster that the plan was made for.")
+    return CheckResult(True, message)
 
 
 @deferred

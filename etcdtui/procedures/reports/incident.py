@@ -27,6 +27,7 @@ from etcdtui.model.cluster.measurements.metric_display import (
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.procedures.reports.incident_chart import FindingEvent, draw_chart
 from etcdtui.text import format_count, format_duration, format_number, format_size, sanitize, sanitize_lines
 
@@ -131,11 +132,11 @@ def _format_current_state(incident: Incident) -> Iterator[str]:
         "|---|---|---|---|---|---|---|",
     )
     yield from (_format_member_row(row, view.now) for row in health.members)
-    api = view.last_api_facts
-    if api is not None and api.version:
+    version = get_seen(view.last_platform.version, None)
+    if version is not None and version.version:
         problem = view.api.problem
         api_error = f", but the API is failing: {_escape_markdown(problem.message)}" if problem else ""
-        yield from ("", f"OpenShift {_escape_markdown(api.version)}{api_error}.")
+        yield from ("", f"OpenShift {_escape_markdown(version.version)}{api_error}.")
     yield ""
     for finding in incident.findings:
         text = " ".join(part for part in (finding.summary, finding.evidence) if part)

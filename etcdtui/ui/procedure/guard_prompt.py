@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown, describe_unknown
 from etcdtui.monitoring.readiness import is_startup_finished
 from etcdtui.ui import requests
 from etcdtui.ui.background import run_in_background
@@ -82,9 +83,7 @@ class QuorumGuardPrompts:
             reminders = find_external_reminders(view)
         if not reminders:
             if user_requested:
-                api_is_current = view.current_api_facts is not None
-                state = "is on" if api_is_current else "cannot be checked: the API is not responding"
-                self.app.notify(f"The quorum guard {state}.", timeout=4, markup=False)
+                self.app.notify(_describe_guard_without_reminder(view), timeout=4, markup=False)
             return
         if not user_requested and (self.app.is_user_busy or not self.controller.is_idle):
             self._check_due = True  # try again later
@@ -116,3 +115,12 @@ class QuorumGuardPrompts:
                 self.app.notify("Use :guard to turn it on later.", timeout=4, markup=False)
 
         self.app.push_screen(question, handle_choice)
+
+
+def _describe_guard_without_reminder(view: ClusterView) -> str:
+    operator = view.platform.etcd_operator
+    if isinstance(operator, Unknown):
+        return f"The quorum guard cannot be checked without {describe_unknown([operator])}."
+    return (
+        "The quorum guard is on." if operator else "This cluster has no etcd operator, and no quorum guard."
+    )

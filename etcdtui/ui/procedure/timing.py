@@ -28,8 +28,20 @@ def render_step_time(run: DisplayedRun, step: Step) -> Line:
         spans.append((f" · last time {format_elapsed(earlier_seconds)}", Role.MUTED))
     is_overdue = earlier_seconds is None or elapsed > earlier_seconds
     if is_overdue and (limit := _describe_time_limit(run, step)):
-        spans.append((f" · {limit}", Role.MUTED))
+        spans.append((f" · {_describe_limited_time(run, step)}{limit}", Role.MUTED))
     return tuple(spans)
+
+
+def _describe_limited_time(run: DisplayedRun, step: Step) -> str:
+    """Return the time that counts towards the limit, if the step's earlier parts took noticeably long."""
+    record = run.records[step.key]
+    if record.state is StepState.VERIFYING:  # the limit starts again if the user keeps waiting
+        activity, seconds = "waiting", run.clock() - record.prompted_at
+    else:
+        activity, seconds = "running", run.get_step_seconds(step)
+    if run.get_working_seconds(step) - seconds < MIN_EXPECTED_SECONDS:
+        return ""
+    return f"{activity} for {format_elapsed(seconds)}, "
 
 
 def _get_earlier_seconds(run: DisplayedRun, step: Step) -> float | None:

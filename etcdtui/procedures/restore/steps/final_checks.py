@@ -20,6 +20,7 @@ from etcdtui.model.cluster.open_items import (
 )
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown, describe_unknown, get_seen
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
     NEXT_STEPS_FACT,
@@ -34,7 +35,11 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.member.compare_hashes import compare_hashes
 from etcdtui.procedures.move_aside import describe_mounted_data
-from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
+from etcdtui.procedures.operator.goals import (
+    build_open_item_facts,
+    check_control_plane_settled,
+    check_without,
+)
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.steps.check_etcd import (
@@ -176,6 +181,9 @@ def _check_cluster_healthy(context: StepContext, decision: RestoreTargets) -> Ch
         if comparison.verdict is not HashVerdict.IDENTICAL:
             return CheckResult(False, comparison.message)
         messages.append(comparison.message)
+    operators = view.platform.operators
+    if decision.api and isinstance(operators, Unknown):
+        return check_without(operators, " ".join((*messages, "All their pods are ready.")))
     if decision.api:
         messages.append("All their pods are ready, and no operator is progressing.")
     return CheckResult(True, " ".join(messages))
@@ -188,16 +196,21 @@ def describe_unready_pods_and_operators(decision: RestoreTargets, view: ClusterV
     """
     if not decision.api:
         return ""
-    facts = view.current_api_facts
-    if facts is None:
+    facts = view.platform
+    if view.api_gap is not None:
         return "The API is not responding, so pods and operators cannot be checked."
+    if isinstance(facts.pods, Unknown):
+        return f"Waiting for {describe_unknown([facts.pods])}."
     unready_pods = []
     for name in sorted(get_expected_node_names(decision)):
-        pod = facts.find_pod_on_node(name)
-        if not is_pod_ready(facts, name):
+        pod = get_seen(facts.find_pod_on_node(name), None)
+        if is_pod_ready(facts, name) is not True:
             unready_pods.append(f"{name} {pod.ready}/{pod.containers}" if pod else f"{name} none")
     if unready_pods:
         return f"etcd pods not ready: {join_with_and(unready_pods)}."
+    if isinstance(facts.operators, Unknown):
+        result = check_without(facts.operators, "")
+        return "" if result.allowed else result.reason
     unstable_operators = []
     for operator in facts.operators:
         if operator.name not in CONTROL_PLANE_OPERATORS:

@@ -7,6 +7,7 @@ from dataclasses import replace
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift.api_objects import NAMESPACE
 from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, Goal, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
@@ -39,10 +40,8 @@ def watch_joining_pods(decision: RestoreTargets, goal: Goal) -> Goal:
 
 
 def _list_unready_pods(decision: RestoreTargets, view: ClusterView) -> list[PodFacts]:
-    facts = view.current_api_facts
-    if facts is None:
-        return []
-    pods = (facts.find_pod_on_node(node.node) for node in (decision.recovery, *decision.reachable_others))
+    nodes = (decision.recovery, *decision.reachable_others)
+    pods = (get_seen(view.platform.find_pod_on_node(node.node), None) for node in nodes)
     return [pod for pod in pods if pod is not None and pod.ready < pod.containers]
 
 

@@ -2,6 +2,8 @@
 
 The operator's installer writes etcd's manifest regardless of what is there. It can therefore start a member
 that was just stopped, or replace the restore pod.
+
+A rollout itself causes elections and brief outages of the API, so neither shows that it is over.
 """
 
 from __future__ import annotations
@@ -12,7 +14,11 @@ from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.member_state import MemberState
+from etcdtui.model.cluster.platform_facts import ApiPart, EtcdOperatorFacts
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Goal, Step, StepContext, refuse_during_rollout
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
@@ -21,8 +27,11 @@ from etcdtui.text import join_with_and, sanitize
 
 WAIT_STEP_KEY = "no rollout"
 WAS_IDLE_FACT = "was_idle"  # missing if the step was skipped, or an older run lacks it
+HAD_NO_QUORUM_FACT = "had_no_quorum"  # the wait ended during a lasting loss of quorum
 PROMPT_AFTER_SECONDS = 60.0  # soon, because a rollout that never ends may be the reason for the restore
 USUAL_WAIT_SECONDS = 600.0
+LASTING_QUORUM_LOSS_SECONDS = 45.0  # an election was seen to take 35 s after the leader's restart
+LASTING_API_FAILURE_SECONDS = 30.0
 
 
 def make_wait_for_rollout_step(decision: RestoreTargets) -> Step:
@@ -43,17 +52,23 @@ def make_wait_for_rollout_step(decision: RestoreTargets) -> Step:
 
 @deferred
 def _check_no_rollout(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    hosts = decision.stopped_nodes
+    view, hosts = context.view(), decision.stopped_nodes
+    if rollout := _describe_possible_rollout(view, hosts):
+        return CheckResult(False, rollout)
     try:
-        pending = _describe_rollout(context.view(), hosts) or _describe_installers(context, decision, hosts)
+        installers = _describe_installers(context, decision, hosts)
     except Unreachable as error:
-        # Waiting would not help. The checks before each stop will refuse.
-        return CheckResult(True, f"etcdtui checks for installers again before each stop. {error.message}")
-    return CheckResult(
-        not pending,
-        pending or "No etcd operator installer is running or about to run.",
-        {WAS_IDLE_FACT: True},
-    )
+        return refuse_as_unknown(
+            f"{error.message} If the host does not come back, abandon this run and plan again."
+        )
+    if installers:
+        return CheckResult(False, installers)
+    facts = {WAS_IDLE_FACT: True, HAD_NO_QUORUM_FACT: _is_quorum_loss_lasting(view)}
+    operator = view.platform.etcd_operator
+    if isinstance(operator, Unknown) and not facts[HAD_NO_QUORUM_FACT]:
+        message = f"No etcd operator installer is running. Could not check {describe_unknown([operator])}."
+        return CheckResult(True, message, facts)
+    return CheckResult(True, "No etcd operator installer is running or about to run.", facts)
 
 
 @precheck(Refusal.ROLLOUT_RUNNING)
@@ -68,11 +83,14 @@ def check_no_installer(
     if host is not None and context.get_fact(WAIT_STEP_KEY, WAS_IDLE_FACT):
         # A rollout that waits for an already stopped host would never finish.
         hosts_still_to_stop = hosts[hosts.index(host) :]
-        rollout = _describe_rollout(context.view(), hosts_still_to_stop)
-        if rollout:
+        view = context.view()
+        has_stopped_majority = host != hosts[0] and 2 * len(hosts_still_to_stop) <= 1 + len(decision.others)
+        is_loss_expected = has_stopped_majority or context.get_fact(WAIT_STEP_KEY, HAD_NO_QUORUM_FACT)
+        may_have_quorum = not is_loss_expected or assess_cluster(view).health.quorum.has_majority
+        if may_have_quorum and (rollout := _describe_possible_rollout(view, hosts_still_to_stop)):
             return refuse_during_rollout(
-                f"{rollout} It could start etcd again, so it must finish first. If it is stuck, abandon this "
-                "run and plan again: the new run lets you skip the wait."
+                f"{rollout} A rollout could start etcd again, so it must finish first. If it is stuck, "
+                "abandon this run and plan again: the new run lets you skip the wait."
             )
     installers = _describe_installers(context, decision, [host] if host else hosts)
     if installers:
@@ -80,17 +98,48 @@ def check_no_installer(
     return CheckResult(True, "No etcd operator installer is running.")
 
 
-def _describe_rollout(view: ClusterView, hosts: Sequence[ControlPlaneNode]) -> str:
-    """Describe a rollout that is about to reach one of these hosts, or return "".
+def _describe_possible_rollout(view: ClusterView, hosts: Sequence[ControlPlaneNode]) -> str:
+    """Describe a rollout that is or may be about to reach one of these hosts, or return "".
 
-    No installer starts without quorum, or while the operator is waiting for another node.
+    No installer starts without quorum. An API that stays unreadable does not block a restore, unless its last
+    answer showed a rollout.
     """
-    facts = view.current_api_facts
-    if facts is None or not assess_cluster(view).health.quorum.has_majority:
+    if _is_quorum_loss_lasting(view):
         return ""
-    next_nodes = (facts.installing_node,) if facts.installing_node else facts.nodes_behind
-    affected = [sanitize(host.node) for host in hosts if host.node in next_nodes]
-    return f"The etcd operator is rolling out a revision to {join_with_and(affected)}." if affected else ""
+    operator = view.platform.etcd_operator
+    if not isinstance(operator, Unknown):
+        affected = _join_next_nodes(operator, hosts) if operator else ""
+        return f"The etcd operator is rolling out a revision to {affected}." if affected else ""
+    last_seen = view.last_platform.seen_etcd_operator
+    if any(host.node in (last_seen.installing_node, *last_seen.nodes_behind) for host in hosts):
+        return f"The etcd operator was rolling out a revision. Waiting for {describe_unknown([operator])}."
+    return f"Waiting for {describe_unknown([operator])}." if _may_answer_soon(view, operator) else ""
+
+
+def _join_next_nodes(operator: EtcdOperatorFacts, hosts: Sequence[ControlPlaneNode]) -> str:
+    """No installer starts while the operator is waiting for another node."""
+    next_nodes = (operator.installing_node,) if operator.installing_node else operator.nodes_behind
+    return join_with_and([sanitize(host.node) for host in hosts if host.node in next_nodes])
+
+
+def _may_answer_soon(view: ClusterView, operator: Unknown) -> bool:
+    """Return whether the request for the operator's status is late, or has only just begun to fail."""
+    if operator.reason is not UnknownReason.FAILED:
+        return operator.is_late
+    part = view.last_platform.readings.get(ApiPart.ETCD_OPERATOR)
+    times = (view.api.failing_since, part.failing_since if part else None)
+    return view.now - min(filter(None, times), default=0.0) < LASTING_API_FAILURE_SECONDS
+
+
+def _is_quorum_loss_lasting(view: ClusterView) -> bool:
+    """Return whether too many voters for a quorum have been seen to fail for longer than an election."""
+    health = assess_cluster(view).health
+    failed_count = sum(
+        row.since is not None and view.now - row.since >= LASTING_QUORUM_LOSS_SECONDS
+        for row in health.members
+        if not (row.is_voting or row.member.learner or row.state is MemberState.UNKNOWN)
+    )
+    return failed_count > 0 and health.quorum.voters - failed_count < health.quorum.needed
 
 
 def _describe_installers(

@@ -18,6 +18,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.open_items import describe_blocked_rollout
 from etcdtui.openshift.containers import ETCD_POD_FILTER
 from etcdtui.procedures.engine.conditions import select_steps
@@ -191,9 +192,11 @@ def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> C
     An old cluster that had a failed member or node still has it and cannot settle, so it passes.
     """
     view = context.view()
-    facts = view.current_api_facts
-    is_unhealthy = assess_cluster(view).health.level is not HealthLevel.HEALTHY
-    cannot_settle = is_unhealthy or (facts and describe_blocked_rollout(view))
+    health = assess_cluster(view).health
+    # A member that was not read is no reason to stop waiting.
+    is_all_read = all(row.state is not MemberState.UNKNOWN for row in health.members)
+    is_unhealthy = is_all_read and health.level not in (HealthLevel.HEALTHY, HealthLevel.UNKNOWN)
+    cannot_settle = is_unhealthy or describe_blocked_rollout(view)
     if cannot_settle:
         return CheckResult(True, "The etcd operator is working again.")
     return check_control_plane_settled(context, resource)
