@@ -207,8 +207,7 @@ def list_backups(config: ClusterConfig, *, as_json: bool, metrics_path: Path | N
             and view.now - last_verified.taken_at <= cluster.backup_locations.max_age
         )
         has_unlisted_off_cluster_location = any(
-            location.kind is not LocationKind.HOST
-            for location, _ in backups_text.find_unlisted_locations(view)
+            location.kind is not LocationKind.HOST for location, _ in backups_text.iter_listing_errors(view)
         )
         if is_protected:
             return EXIT_OK
@@ -242,7 +241,7 @@ def prune_backups(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: b
         get_rule = make_rule_lookup(cluster.backup_locations)
         listing_errors = [
             message
-            for location, message in backups_text.find_unlisted_locations(cluster.view())
+            for location, message in backups_text.iter_listing_errors(cluster.view())
             if not get_rule(location).is_empty
         ]
         for message in listing_errors:

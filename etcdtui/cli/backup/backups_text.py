@@ -11,7 +11,6 @@ from etcdtui.text import format_duration, format_number, format_size, sanitize
 if TYPE_CHECKING:
     from etcdtui.model.backups.locations import Backup, Location
     from etcdtui.model.cluster.view import ClusterView
-    from etcdtui.model.sources.readings import Reading
 
 
 def format_backup_table(view: ClusterView) -> Iterator[str]:
@@ -20,7 +19,7 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
     from etcdtui.ui.backups.symbols import format_backup_status
     from etcdtui.ui.rendering.styled_text import Role
 
-    listing_errors = [reason for _, reason in find_unlisted_locations(view)]
+    listing_errors = [reason for _, reason in iter_listing_errors(view)]
     if not view.known_backups:
         message = f"No backup of {sanitize(view.name)} is known."
         if listing_errors:
@@ -52,36 +51,22 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
     yield from (ColouredText((reason, Tone.WARN)) for reason in listing_errors)
 
 
-def find_unlisted_locations(view: ClusterView) -> Iterator[tuple[Location, str]]:
+def iter_listing_errors(view: ClusterView) -> Iterator[tuple[Location, str]]:
     """Yield each location whose backups are currently unknown, with a message that says why."""
-    from etcdtui.model.backups.locations import Location, LocationKind
+    from etcdtui.model.cluster.unlisted_locations import find_unlisted_locations
+    from etcdtui.model.sources.unknown import UnknownReason
 
-    readings: list[tuple[Location, Reading[Any]]] = []
-    # A host's entry in the view's locations lists only manifests, so the host's facts are checked instead.
-    for host in view.hosts:
-        host_location = Location(LocationKind.HOST, host.name)
-        readings.append((host_location, host.facts if host.link.problem is None else host.link))
-        if (
-            host.link.problem is None
-            and host.facts.value is not None
-            and not host.facts.value.has_host_access
-        ):
-            yield (
-                host_location,
-                f"{sanitize(host.name)} could not be listed: it is only reachable through the API.",
-            )
-    readings += [
-        (location_view.location, location_view.copies)
-        for location_view in view.locations
-        if location_view.location.kind is not LocationKind.HOST
-    ]
-    for location, reading in readings:
-        if reading.problem is not None or reading.value is None:
-            cause = reading.problem.message if reading.problem else "it has not responded yet"
-            yield (
-                location,
-                f"{sanitize(location.label)} could not be listed: {sanitize(cause.rstrip('.'), 1000)}.",
-            )
+    for location, gap in find_unlisted_locations(view).items():
+        if gap.problem is not None:
+            cause = gap.problem.message
+        elif gap.reason is UnknownReason.NOT_CONFIGURED:
+            cause = "it is only reachable through the API"
+        else:
+            cause = "it has not responded yet"
+        yield (
+            location,
+            f"{sanitize(location.label)} could not be listed: {sanitize(cause.rstrip('.'), 1000)}.",
+        )
 
 
 def backups_to_json(view: ClusterView) -> dict[str, Any]:

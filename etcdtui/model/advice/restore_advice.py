@@ -21,10 +21,12 @@ from etcdtui.model.cluster.surviving_data import (
     Survivor,
     describe_survivor,
     find_newest_survivor,
+    list_unread_survivors,
     measure_backup_gap,
     rank_survivors,
 )
 from etcdtui.model.cluster.topology import find_external_manager
+from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.problems.quorum_outlook import (
@@ -138,8 +140,11 @@ def advise_restore(
     health = assess_cluster(view).health
     ranked = rank_survivors(survivors)
     newest = find_newest_survivor(ranked)
+    unread = list_unread_survivors(ranked, health)
     gaps = tuple(
-        measure_backup_gap(backup, newest, foreign=is_from_other_cluster(view, backup), now=view.now)
+        measure_backup_gap(
+            backup, newest, foreign=is_from_other_cluster(view, backup), now=view.now, unread=unread
+        )
         for backup in backups
     )
     need, reason, alternatives = _assess_need(view, health, ranked, gaps)
@@ -164,10 +169,16 @@ def advise_restore(
         alternatives,
         # Members of a working cluster only differ because they were queried at different times.
         survivor_descriptions=tuple(
-            describe_survivor(survivor, None if has_quorum and survivor.running else newest, view.now)
+            describe_survivor(
+                survivor,
+                None if has_quorum and survivor.running else newest,
+                view.now,
+                is_any_unread=bool(unread),
+            )
             for survivor in ranked
         ),
-        backup_descriptions=tuple(backup_gap.description for backup_gap in gaps) or ("No backup is known.",),
+        backup_descriptions=tuple(backup_gap.description for backup_gap in gaps)
+        or (qualify_missing_backup(view, "No backup is known"),),
         ranked_survivors=ranked,
         gaps=gaps,
         unusable_data_reason=unusable_data_reason,
@@ -215,7 +226,8 @@ def _describe_smallest_loss(view: ClusterView, gaps: Sequence[BackupGap]) -> str
     """Describe what restoring the most recent usable backup would lose."""
     usable_gaps = [backup_gap for backup_gap in gaps if backup_gap.comparable]
     if not usable_gaps:
-        return f"No backup of this cluster is known. {describe_searched_directories(view)}".strip()
+        statement = qualify_missing_backup(view, "No backup of this cluster is known")
+        return f"{statement} {describe_searched_directories(view)}".strip()
     # Compare by revisions, then by time. A backup whose loss in revisions is unknown comes last.
     smallest = min(
         usable_gaps,

@@ -9,13 +9,14 @@ term of a running member is ignored, because it grows with each election even wi
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
 
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.revision_bump import format_revision_count, includes_revision_bump
-from etcdtui.text import format_duration, format_number
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.text import format_duration, format_number, join_with_and
 
 
 @dataclass(frozen=True, slots=True)
@@ -98,12 +99,26 @@ def find_newest_survivor(survivors: Iterable[Survivor]) -> Survivor | None:
     return next((candidate for candidate in tied if candidate.running), ranked[0])
 
 
+def list_unread_survivors(survivors: Iterable[Survivor], health: ClusterHealth) -> tuple[str, ...]:
+    """Name the members whose data was not read and may be the newest. A quorum has every write."""
+    candidates = tuple(survivors)
+    if health.quorum.has_majority and any(survivor.running for survivor in candidates):
+        return ()
+    return tuple(
+        survivor.name
+        for survivor in candidates
+        if survivor.position is None and (survivor.unreadable or not survivor.host)
+    )
+
+
 def _has_same_revision(survivor: Survivor, other: Survivor) -> bool:
     first, second = survivor.position, other.position
     return first is not None and second is not None and first.revision == second.revision
 
 
-def describe_survivor(survivor: Survivor, newest: Survivor | None, now: float) -> str:
+def describe_survivor(
+    survivor: Survivor, newest: Survivor | None, now: float, *, is_any_unread: bool = False
+) -> str:
     """Describe a host's data, and what would be lost if the cluster continued with it."""
     position = survivor.position
     if position is None:
@@ -121,7 +136,7 @@ def describe_survivor(survivor: Survivor, newest: Survivor | None, now: float) -
         return description
     lost = newest.position.revision - position.revision
     if survivor.host == newest.host:
-        return f"{description} Newest data."
+        return f"{description} Newest known data." if is_any_unread else f"{description} Newest data."
     if lost > 0:
         return f"{description} {format_revision_count(lost)} behind {newest.name}."
     return f"{description} Equally new."
@@ -134,6 +149,7 @@ class BackupGap:
     ``seconds`` and ``revisions`` say how far the backup is behind. They are negative if it is ahead, and None
     if unknown. ``comparable`` is False for an incomplete backup or one from another cluster. ``backup_age``
     in seconds is the only duration that is shown for a loss, both here and at the last gate.
+    ``is_lower_bound`` means that a member whose data was not read may be further ahead.
     """
 
     stamp: str
@@ -142,6 +158,7 @@ class BackupGap:
     revisions: int | None = None
     comparable: bool = True
     backup_age: float | None = None
+    is_lower_bound: bool = False
 
     @property
     def loss(self) -> str:
@@ -151,7 +168,7 @@ class BackupGap:
         age = self.describe_age()
         if self.revisions is None or includes_revision_bump(self.revisions):
             return f"all writes of the last {age}" if age else "an unknown number of writes"
-        revisions = format_revision_count(self.revisions)
+        revisions = f"{'at least ' if self.is_lower_bound else ''}{format_revision_count(self.revisions)}"
         return f"{revisions} ({age})" if age else revisions
 
     def describe_age(self) -> str:
@@ -168,11 +185,12 @@ class BackupGap:
 
 
 def measure_backup_gap(
-    backup: Backup, newest: Survivor | None, *, foreign: bool | None, now: float
+    backup: Backup, newest: Survivor | None, *, foreign: bool | None, now: float, unread: Sequence[str] = ()
 ) -> BackupGap:
     """Compare ``backup`` with the data of ``newest``, if any was found.
 
-    ``foreign`` says whether the backup is from another cluster, and is None if that is unknown.
+    ``foreign`` says whether the backup is from another cluster, and is None if that is unknown. ``unread``
+    names the members that may have newer data.
     """
     name = format_backup_label(backup, now)
     subject = f"{name[0].upper()}{name[1:]}"
@@ -181,7 +199,8 @@ def measure_backup_gap(
     if not backup.is_complete:
         return BackupGap(backup.stamp, f"{subject} is incomplete.", comparable=False)
     if newest is None:
-        return BackupGap(backup.stamp, f"{subject}: loss unknown, no etcd data found.")
+        reason = "no etcd data could be read" if unread else "no etcd data found"
+        return BackupGap(backup.stamp, f"{subject}: loss unknown, {reason}.")
     position = newest.position
     seconds = revisions = None
     if backup.taken_at is not None and newest.last_write_time is not None:
@@ -193,6 +212,12 @@ def measure_backup_gap(
     elif backup.revision is not None and position is not None:
         revisions = position.revision - backup.revision
     result = BackupGap(backup.stamp, "", seconds, revisions, backup_age=backup.age(now))
+    if unread and not result.is_behind:
+        description = (
+            f"{subject} has everything that {newest.name} has, but {join_with_and(unread)} may have more."
+        )
+        return BackupGap(backup.stamp, description)
+    result = replace(result, is_lower_bound=bool(unread))
     if revisions is not None and revisions < 0:
         description = f"{subject} is {format_revision_count(-revisions)} ahead of {newest.name}."
     elif not result.is_behind:

@@ -9,7 +9,10 @@ from typing import ClassVar
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.host_files import BackupSet
+from etcdtui.model.backups.locations import Location, LocationKind
+from etcdtui.model.cluster.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import describe_unknown, list_unknown
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup.backup_plan import make_check_files_step, make_copy_steps
 from etcdtui.procedures.backup.decision import BackupDecision
@@ -39,6 +42,12 @@ class DownloadRequest:
             if backup.stamp == self.stamp and backup.host == self.host:
                 break
         else:
+            if gap := list_unknown(find_unlisted_locations(view).get(Location(LocationKind.HOST, self.host))):
+                raise NotAllowed(
+                    f"Could not list the backups on {describe_unknown(gap)}.",
+                    "Try again when that host answers.",
+                    code=Refusal.STALE_DATA,
+                )
             raise NotAllowed(f"The backup {self.stamp} is no longer on {self.host}.", code=Refusal.NO_BACKUP)
         procedure_id = context.make_run_id(KIND)
         procedure = plan_download(

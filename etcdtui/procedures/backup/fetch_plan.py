@@ -13,6 +13,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.file_names import format_manifest_name
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, LocationKind
 from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import fetch_steps
 from etcdtui.procedures.backup.fetch_steps import FetchDecision
@@ -52,12 +53,8 @@ def find_backup_by_stamp(view: ClusterView, stamp: str, store: str | None = None
     """
     matches = [backup for backup in view.known_backups if backup.stamp == stamp]
     if not matches:
-        unavailable = [
-            location_view.location.label for location_view in view.locations if not location_view.is_listed
-        ]
-        unavailable_note = f" Currently unavailable: {join_with_and(unavailable)}." if unavailable else ""
         raise NotAllowed(
-            f"No backup is called {stamp}.{unavailable_note}",
+            qualify_missing_backup(view, f"No backup called {stamp} was found"),
             f"Use a time stamp as {format_cli_command('backups')} shows it, such as 2026-11-23_020004.",
             code=Refusal.NO_BACKUP,
         )

@@ -23,8 +23,10 @@ from etcdtui.model.backups.retention import (
     RetentionRule,
     apply_retention_rule,
 )
-from etcdtui.model.cluster.backup_inventory import find_unavailable_locations, get_cluster_identity
+from etcdtui.model.cluster.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown, describe_unknown, list_unknown
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import Retention
 from etcdtui.procedures.backup.download import DOWNLOAD_RECORD_FILE
@@ -92,7 +94,7 @@ def apply_retention_rules(
     """Decide what to keep and what to remove in each location that has a rule and can be listed."""
     get_rule = make_rule_lookup(locations)
     cluster = get_cluster_identity(view)
-    unavailable = find_unavailable_locations(view)
+    unavailable = _find_unlisted(view)
     candidates_by_location: dict[Location, list[RetentionCandidate]] = {}
     for backup in view.known_backups:
         for copy in backup.copies:
@@ -104,6 +106,32 @@ def apply_retention_rules(
         for location, candidates in candidates_by_location.items()
         if location not in unavailable and not get_rule(location).is_empty
     }
+
+
+def _find_unlisted(view: ClusterView) -> Mapping[Location, Unknown]:
+    """A listing that is older than the wait for a new one may show backups that are gone by now."""
+    return find_unlisted_locations(view, LISTING_TIMEOUT)
+
+
+def _require_local_listing(view: ClusterView) -> None:
+    """Raise NotAllowed without it, because only a local copy records that a backup failed its rehearsal."""
+    if gaps := list_unknown(_find_unlisted(view).get(LOCAL_MACHINE)):
+        raise NotAllowed(
+            f"Could not list the backups on {describe_unknown(gaps)}. It is unknown which backups failed "
+            "their rehearsal, so none are removed.",
+            "Check the backup directory, then try again.",
+            code=Refusal.STALE_DATA,
+        )
+
+
+def _describe_kept_backups(view: ClusterView, locations: BackupLocations, now: float) -> str:
+    """Describe what the rules are not applied to: other clusters' backups, and unlisted locations."""
+    get_rule = make_rule_lookup(locations)
+    names = [
+        sanitize(location.label, 100) for location in _find_unlisted(view) if not get_rule(location).is_empty
+    ]
+    unlisted_note = f"Not listed, and so not pruned: {join_with_and(names)}." if names else ""
+    return f"{describe_exempt_backups(apply_retention_rules(view, locations, now))} {unlisted_note}".strip()
 
 
 def _is_managed_elsewhere(view: ClusterView, locations: BackupLocations, copy: BackupCopy) -> bool:
@@ -122,14 +150,21 @@ def _is_managed_elsewhere(view: ClusterView, locations: BackupLocations, copy: B
 
 
 def require_clocks_in_sync(view: ClusterView, locations: BackupLocations) -> None:
-    """Raise NotAllowed if a rule counts days and a host's clock differs from the local one.
+    """Raise NotAllowed if a rule counts days and a host's clock differs from the local one, or none is known.
 
     With a wrong clock, every backup could look too old.
     """
     if not any(rule.days for rule in locations.rules):
         return
-    for host in view.hosts:
-        offset = host.facts.value.clock_offset if host.facts.value else None
+    offsets = [host.facts.value.clock_offset if host.facts.value else None for host in view.hosts]
+    if offsets and all(offset is None for offset in offsets):
+        raise NotAllowed(
+            "No host's clock could be compared with this machine's. The age of backups is uncertain, so "
+            "none are removed.",
+            "Try again when a host answers.",
+            code=Refusal.STALE_DATA,
+        )
+    for host, offset in zip(view.hosts, offsets, strict=True):
         if offset is not None and abs(offset) > MAX_CLOCK_OFFSET_SECONDS:
             direction = "ahead of" if offset > 0 else "behind"
             raise NotAllowed(
@@ -177,7 +212,7 @@ def _find_orphaned_manifests(view: ClusterView, locations: BackupLocations) -> I
     """Yield this cluster's manifests whose files are gone. An interrupted removal leaves them behind."""
     get_rule = make_rule_lookup(locations)
     cluster = get_cluster_identity(view)
-    unavailable = find_unavailable_locations(view)
+    unavailable = _find_unlisted(view)
     for location_view in view.locations:
         if location_view.location in unavailable or get_rule(location_view.location).is_empty:
             continue
@@ -300,13 +335,14 @@ class Pruner:
         return errors
 
     def _find_removable(self, context: StepContext) -> tuple[tuple[PruneCandidate, ...], str]:
-        """Return the backups to remove, and a message about those that are kept because of their origin."""
+        """Return the backups to remove, and a message about those that the rules are not applied to."""
         locations = (
             self._rules.apply_to(context.backup_locations) if self._rules else context.backup_locations
         )
         view = context.refresh_backup_listings(LISTING_TIMEOUT)
         require_clocks_in_sync(view, locations)
-        exempt_note = describe_exempt_backups(apply_retention_rules(view, locations, context.now()))
+        _require_local_listing(view)
+        exempt_note = _describe_kept_backups(view, locations, context.now())
         return list_removable_backups(view, locations, context.now()), exempt_note
 
 

@@ -9,6 +9,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
+from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Condition, Gate, StepContext
@@ -35,8 +36,10 @@ def check_fresh_backup(cluster: ClusterAccess) -> CheckResult:
 
 def _check_available(view: ClusterView, max_age: float) -> CheckResult:
     result = _check_age(drop_unavailable_locations(view), max_age)
-    if result.allowed or not _check_age(view, max_age).allowed:
+    if result.allowed:
         return result
+    if not (known_result := _check_age(view, max_age)).allowed:
+        return known_result  # it names the locations that were not listed
     return CheckResult(
         False,
         "The location of the last verified backup is unavailable. Try again when it is back, or take "
@@ -49,9 +52,10 @@ def _check_age(view: ClusterView, max_age: float) -> CheckResult:
     backup = find_latest_verified_backup(view, off_cluster=True)
     hint = f"To take one, {choose_wording('press b or ', '')}run {format_cli_command('backup')}"
     if backup is None:
-        return CheckResult(
-            False, f"There is no verified backup off the cluster. {hint}", code=Refusal.NO_BACKUP
+        missing = qualify_missing_backup(
+            view, "No verified backup was found off the cluster", off_cluster=True
         )
+        return CheckResult(False, f"{missing} {hint}", code=Refusal.NO_BACKUP)
     backup_age = view.now - backup.taken_at if backup.taken_at is not None else None
     if backup_age is None or backup_age > max_age:
         stale = (

@@ -18,7 +18,9 @@ from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.locations import LOCAL_MACHINE
 from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import describe_unknown, list_unknown
 from etcdtui.procedures.engine.item_groups import NoItemToChange
 from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure
 from etcdtui.procedures.planning import PlanContext
@@ -88,6 +90,11 @@ class RecoverRequest:
         """Return the first backup that has the selected objects, and those objects. Raises NotAllowed."""
         stamps = [self.backup] if self.backup else _list_verified_local_stamps(view)
         if not stamps:
+            if gap := list_unknown(find_unlisted_locations(view).get(LOCAL_MACHINE)):
+                message = f"Could not list the backups on {describe_unknown(gap)}."
+                raise NotAllowed(
+                    message, "Check the backup directory, then try again.", code=Refusal.STALE_DATA
+                )
             message = f"No verified backup of {view.name} is on this machine."
             raise NotAllowed(message, f"Download one: {_format_download_hint()}.", code=Refusal.NO_BACKUP)
         for stamp in stamps:

@@ -16,6 +16,7 @@ from etcdtui.guidance.current_hints import (
     format_key_hint,
 )
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, LocationKind
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.backups.revision_bump import format_revision_count
@@ -25,7 +26,9 @@ from etcdtui.model.cluster.surviving_data import (
     find_newest_survivor,
     format_backup_label,
     has_comparable_revisions,
+    list_unread_survivors,
 )
+from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.monitoring.saved_inventory import get_inventory_path
 from etcdtui.openshift.restore_scripts import (
@@ -60,7 +63,7 @@ def find_backup(view: ClusterView, stamp: str | None) -> Backup:
             newest = next(unknown_origin_backups, None)
         if newest is None:
             raise NotAllowed(
-                f"No verified backup of {view.name} was found.",
+                qualify_missing_backup(view, f"No verified backup of {view.name} was found"),
                 f"List all backups with {format_cli_command('backups')}. "
                 "Downloading one from its host verifies "
                 "it. For a backup kept elsewhere: "
@@ -71,7 +74,7 @@ def find_backup(view: ClusterView, stamp: str | None) -> Backup:
     matches = [backup for backup in view.known_backups if backup.stamp == stamp]
     if not matches:
         raise NotAllowed(
-            f"There is no backup called {stamp}.",
+            qualify_missing_backup(view, f"No backup called {stamp} was found"),
             f"Give a time stamp as shown by {format_cli_command('backups')}, or a directory, "
             "archive or file on "
             "this machine.",
@@ -472,12 +475,13 @@ def describe_data_loss(backup: Backup, survey: Survey) -> str:
         or not has_comparable_revisions(backup, newest_survivor)
     ):
         return period_text
+    bound = "at least " if list_unread_survivors(survey.survivors, assess_cluster(survey.view).health) else ""
     survivor_has_only_part = backup.revision < survivor_revision < highest_revision
     if newest_survivor is None or not survivor_has_only_part:
         lost_text = format_revision_count(highest_revision - backup.revision)
-        return f"{lost_text}: {period_text}"
+        return f"{bound}{lost_text}: {period_text}"
     survivor_text = (
-        f"{format_revision_count(survivor_revision - backup.revision)} that {newest_survivor.name} has"
+        f"{bound}{format_revision_count(survivor_revision - backup.revision)} that {newest_survivor.name} has"
     )
     return (
         f"{survivor_text}, and {format_number(highest_revision - survivor_revision)} more seen earlier: "

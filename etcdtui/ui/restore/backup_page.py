@@ -137,7 +137,7 @@ class RestoreBackupScreen(RestorePage):
         backup_offer = self.table.current
         if backup_offer is None:
             hint = "Nothing can be restored. The previous page shows what to do instead."
-            self.show_refusal(NotAllowed("No backup is known.", hint))
+            self.show_refusal(NotAllowed("No backup was found in the locations that could be listed.", hint))
             return
         self.message_bar.set_builder(lambda width: render_backup_offer(backup_offer, width))
         title = f"Backup {format_distinct_time(backup_offer, self.offer)}"

@@ -8,6 +8,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind, RestoreNeed
 from etcdtui.model.backups.revision_bump import includes_revision_bump
 from etcdtui.model.cluster.surviving_data import Survivor
+from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
 from etcdtui.procedures.plan_lines import TextLine
 from etcdtui.procedures.restore.decision import NEWER_DATA_RISK
 from etcdtui.procedures.restore.options import BackupOption, HostOption, RestoreOptions
@@ -177,7 +178,10 @@ def _render_alternative(alternative: Alternative) -> list[Paragraph]:
 def _render_backup_losses(offer: RestoreOptions, max_rows: int) -> list[Paragraph]:
     """Render the backups with what restoring each would lose, restorable ones first."""
     if not offer.backups:
-        return [Paragraph(()), Paragraph(plain_line("No backup was found."))]
+        return [
+            Paragraph(()),
+            Paragraph(plain_line(qualify_missing_backup(offer.survey.view, "No backup was found"))),
+        ]
     title = "Restore a backup" if offer.advice.recommends_restore else "Restore a backup anyway"
     paragraphs = [
         Paragraph(()),
@@ -229,7 +233,8 @@ def format_loss_cell(backup_offer: BackupOption) -> Span:
     if gap.revisions is not None and gap.revisions <= 0:
         return "nothing", Role.GOOD
     if gap.revisions is not None and not includes_revision_bump(gap.revisions):
-        return format_large_count(gap.revisions, "revision"), Role.PLAIN
+        bound = "≥" if gap.is_lower_bound else ""
+        return f"{bound}{format_large_count(gap.revisions, 'revision')}", Role.PLAIN
     backup_age = gap.describe_age()
     return (backup_age, Role.PLAIN) if backup_age else ("?", Role.MUTED)
 

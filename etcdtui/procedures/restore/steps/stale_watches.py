@@ -118,7 +118,9 @@ def describe_loss(decision: RestoreDecision, last_revision: int) -> str:
     period_text = f"everything written since {decision.backup.when}"
     if not decision.counted or last_revision <= decision.backup.revision:
         return period_text
-    return f"{format_revision_count(last_revision - decision.backup.revision)}: {period_text}"
+    # Without quorum, a host that is off may have been ahead of the others.
+    bound = "at least " if decision.powered_off_others and not decision.had_quorum else ""
+    return f"{bound}{format_revision_count(last_revision - decision.backup.revision)}: {period_text}"
 
 
 def make_test_watch_step(decision: RestoreTargets) -> Step:

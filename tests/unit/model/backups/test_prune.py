@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import PartialFile, lock_directory
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.listing import ManifestReading, build_backup_copies, is_manifest
@@ -325,6 +326,48 @@ def test_location_that_cannot_be_listed_is_not_pruned(cluster: FakePruneContext,
     _, _, confirmation = run_prune(cluster, tmp_path, UserAnswer(UserChoice.PROCEED))
     assert "share" not in confirmation
     assert cluster.remaining_stamps["share"] == STAMPS
+
+
+def change_listing(view: ClusterView, location: Location, **changes: object) -> ClusterView:
+    if location.is_host:
+        return replace(view, hosts=tuple(replace(h, facts=replace(h.facts, **changes)) for h in view.hosts))
+    listings = (
+        replace(listing, copies=replace(listing.copies, **changes))
+        if listing.location == location
+        else listing
+        for listing in view.locations
+    )
+    return replace(view, locations=tuple(listings))
+
+
+@pytest.mark.parametrize(("location", "key"), [(SHARE, "share"), (NODE2_LOCATION, "host")])
+def test_location_that_does_not_answer_in_time_is_not_pruned_by_its_old_listing(
+    cluster: FakePruneContext, tmp_path: Path, location: Location, key: str
+) -> None:
+    read_at = NOW - prune_steps.LISTING_TIMEOUT - 1
+    cluster.refresh_backup_listings = lambda timeout: change_listing(
+        cluster.view(), location, read_at=read_at
+    )
+    _, _, confirmation = run_prune(cluster, tmp_path, UserAnswer(UserChoice.PROCEED))
+    assert f"not pruned: {location.label}" in confirmation
+    assert cluster.remaining_stamps[key] == STAMPS and cluster.remaining_stamps["here"] == STAMPS[:3]
+
+
+def test_nothing_is_pruned_without_the_local_records_of_rehearsals(
+    cluster: FakePruneContext, tmp_path: Path
+) -> None:
+    view = change_listing(cluster.view(), LOCAL_MACHINE, value=None, read_at=None)
+    cluster.refresh_backup_listings = lambda timeout: view
+    ending, _, _ = run_prune(cluster, tmp_path, UserAnswer(UserChoice.STOP))
+    assert ending is not Ending.DONE
+    assert cluster.remaining_stamps == dict.fromkeys(("host", "here", "share"), STAMPS)
+
+
+def test_prune_by_age_is_refused_while_no_host_clock_is_known(cluster: FakePruneContext) -> None:
+    locations = replace(cluster.backup_locations, rule=RetentionRule(days=1))
+    with pytest.raises(NotAllowed) as refusal:
+        prune_plan.plan_prune(cluster.view(), locations, procedure_id="prune-1")
+    assert refusal.value.code is Refusal.STALE_DATA
 
 
 def test_backup_that_appears_after_the_list_was_shown_is_kept(

@@ -1,0 +1,230 @@
+"""No wait of a restore ends, and no plan gets bolder, because a source was not read."""
+
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.errors import Forbidden, NotAllowed, RequestTimedOut
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.restore_advice import advise_restore
+from etcdtui.model.backups.locations import Location, LocationKind, LocationView
+from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import UnknownReason
+from etcdtui.openshift.api_objects import ETCD_PATH
+from etcdtui.procedures.backup.download_plan import DownloadRequest
+from etcdtui.procedures.backup.fetch_plan import find_backup_by_stamp
+from etcdtui.procedures.backup.recent_backup import check_fresh_backup
+from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, WARNING_FACT
+from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
+from etcdtui.procedures.restore.selection import find_backup
+from etcdtui.procedures.restore.steps import final_checks, running_rollout
+from etcdtui.procedures.restore.steps.running_rollout import WAIT_STEP_KEY
+from etcdtui.procedures.restore.steps.stale_watches import describe_loss
+from etcdtui.procedures.states import StepState, UserChoice
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.faults import inject, start_rollout
+from tests.sim.user import User
+from tests.support.clusters.api_facts import without_parts
+from tests.support.procedures.fakes import FakeContext
+from tests.support.restore.simulated import back_up, lose_quorum
+
+pytestmark = pytest.mark.tier("ci")
+
+
+def plan_restore(cluster, etcdtui):
+    back_up(cluster, etcdtui)
+    return etcdtui.plan_restore(host=NODE_1)
+
+
+def expire_api(view):
+    return replace(view, api=replace(view.api, read_at=view.now - 40))
+
+
+def withhold(etcdtui, change):
+    read_view = etcdtui.monitor.view
+    etcdtui.monitor.view = lambda: change(read_view())
+
+
+def make_rollout_checks(etcdtui):
+    """Return the wait, and the check before the first stop once the wait has passed."""
+    decision, monitor = etcdtui.prepared.decision, etcdtui.monitor
+    monitor.get_fact = lambda step, name: name == running_rollout.WAS_IDLE_FACT
+    checks = (
+        running_rollout.make_wait_for_rollout_step(decision).goal.check,
+        running_rollout.check_no_installer(decision, decision.stopped_nodes[0]),
+    )
+    return lambda: [check(monitor) for check in checks]
+
+
+def set_partitioned(cluster, value):
+    for host in cluster.hosts.values():
+        host.is_partitioned = value
+
+
+# -- The rollout before a restore
+
+
+@pytest.mark.parametrize("is_api_outdated", [False, True])
+def test_wait_for_a_rollout_outlasts_an_election_while_the_leader_restarts(simulate, is_api_outdated):
+    cluster, etcdtui = simulate(plan_restore)
+    start_rollout(cluster)
+    states = []
+
+    def hold_election():
+        cluster.advance_until(lambda: not cluster.hosts[NODE_1].is_etcd_listening)
+        assert not cluster.operators.rollout.is_done
+        if is_api_outdated:
+            withhold(etcdtui, expire_api)
+        set_partitioned(cluster, True)
+        cluster.advance(20)  # longer than the time between two polls
+        set_partitioned(cluster, False)
+        cluster.advance(20)
+        vars(etcdtui.monitor).pop("view", None)
+
+    user = User().answers(WAIT_STEP_KEY, *[UserChoice.WAIT] * 30)
+    user.at(WAIT_STEP_KEY, StepState.VERIFYING, lambda: etcdtui.runtime.start_thread("fault", hold_election))
+    user.at(WAIT_STEP_KEY, StepState.DONE, lambda: states.append(cluster.operators.rollout.is_done))
+    etcdtui.run(etcdtui.prepared, user.leave_at(WAIT_STEP_KEY, StepState.DONE))
+    assert states == [True] and any("was rolling out" in message for message in user.awaited)
+
+
+@pytest.mark.tier("quick")
+def test_rollout_that_was_seen_blocks_while_the_api_is_down_until_the_loss_of_quorum_lasts(simulate):
+    cluster, etcdtui = simulate(plan_restore)
+    run_checks = make_rollout_checks(etcdtui)
+    for host in cluster.hosts.values():
+        host.kubelet = "inactive"  # so no installer starts
+    start_rollout(cluster)
+    etcdtui.wait(0)
+    cluster.api.is_unreachable = True
+    etcdtui.wait(120)
+    assert not any(result.allowed for result in run_checks())
+    set_partitioned(cluster, True)
+    etcdtui.wait(5)
+    assert not any(result.allowed for result in run_checks())
+    etcdtui.wait(running_rollout.LASTING_QUORUM_LOSS_SECONDS)
+    assert all(result.allowed for result in run_checks())
+
+
+def test_api_failure_without_a_known_rollout_is_waited_out_and_then_named(simulate):
+    cluster, etcdtui = simulate(plan_restore)
+    run_checks = make_rollout_checks(etcdtui)
+    cluster.api.is_unreachable = True
+    etcdtui.wait(5)
+    assert not any(result.allowed for result in run_checks())
+    etcdtui.wait(running_rollout.LASTING_API_FAILURE_SECONDS)
+    wait, precheck = run_checks()
+    assert wait.allowed and precheck.allowed and "Could not check the etcd operator's status" in wait.reason
+
+
+@pytest.mark.parametrize("reason", [UnknownReason.PENDING, UnknownReason.OUTDATED])
+def test_late_status_of_the_operator_ends_no_wait_for_a_rollout(simulate, reason):
+    _, etcdtui = simulate(plan_restore)
+    withhold(etcdtui, lambda view: without_parts(view, ApiPart.ETCD_OPERATOR, reason=reason))
+    assert not any(result.allowed for result in make_rollout_checks(etcdtui)())
+
+
+def test_host_that_does_not_answer_ends_no_wait_for_an_installer(simulate):
+    cluster, etcdtui = simulate(plan_restore)
+    inject(cluster, "off", NODE_3, settle_seconds=0)
+    wait = running_rollout.make_wait_for_rollout_step(etcdtui.prepared.decision).goal.check
+    assert not wait(etcdtui.monitor).allowed
+
+
+# -- The waits at the end
+
+
+def check_settled(etcdtui):
+    etcdtui.wait(0)
+    return check_control_plane_settled(etcdtui.monitor, etcdtui.monitor.get_api_client().get(ETCD_PATH))
+
+
+@pytest.mark.parametrize("part", [ApiPart.PODS, ApiPart.OPERATORS])
+def test_control_plane_has_not_settled_while_a_part_of_the_api_is_late(simulate, part):
+    _, etcdtui = simulate(plan_restore)
+    assert check_settled(etcdtui).allowed
+    withhold(etcdtui, lambda view: without_parts(view, part))
+    result = check_settled(etcdtui)
+    assert not result.allowed and part.subject in result.reason
+    view = etcdtui.monitor.view()
+    assert part.subject in final_checks.describe_unready_pods_and_operators(etcdtui.prepared.decision, view)
+
+
+def test_failed_list_of_operators_is_waited_for_and_a_forbidden_one_is_named(simulate):
+    cluster, etcdtui = simulate(plan_restore)
+    cluster.api.errors["list", "clusteroperators"] = RequestTimedOut("No answer.")
+    assert not check_settled(etcdtui).allowed
+    cluster.api.errors["list", "clusteroperators"] = Forbidden("Forbidden.")
+    result = check_settled(etcdtui)
+    assert result.allowed and "the cluster operators" in result.facts[WARNING_FACT]
+
+
+def test_last_page_says_that_the_operator_was_not_read(simulate):
+    view = simulate(plan_restore)[1].monitor.view()
+    assert not build_open_item_facts(view)
+    (step,) = build_open_item_facts(without_parts(view, ApiPart.ETCD_OPERATOR))[NEXT_STEPS_FACT]
+    assert "the etcd operator's status" in step
+
+
+# -- Losses
+
+
+def advise(etcdtui):
+    survey = etcdtui.operations.survey_for_restore()
+    return advise_restore(survey.view, survey.survivors, survey.view.known_backups)
+
+
+def test_loss_is_a_lower_bound_while_a_host_without_quorum_is_not_read(simulate):
+    _, etcdtui = simulate(lose_quorum)
+    (gap,) = advise(etcdtui).gaps
+    decision = etcdtui.plan_restore().decision
+    for loss in (gap.loss, decision.lost, describe_loss(decision, decision.highest_revision)):
+        assert loss.startswith("at least ")
+    assert any("Newest known data" in line for line in advise(etcdtui).survivor_descriptions)
+
+
+def test_backup_that_is_ahead_of_the_only_readable_member_has_an_unknown_loss(simulate):
+    cluster, etcdtui = simulate()
+    cluster.hosts[NODE_1].is_partitioned = True
+    etcdtui.wait(60)
+    back_up(cluster, etcdtui)
+    inject(cluster, "off", NODE_2, NODE_3, settle_seconds=0)
+    etcdtui.wait(60)
+    (gap,) = advise(etcdtui).gaps
+    assert (gap.loss, gap.revisions) == ("an unknown number of writes", None)
+    assert f"{NODE_2} and {NODE_3} may have more" in gap.description
+
+
+def test_loss_is_exact_with_quorum_although_a_host_is_not_read(simulate):
+    cluster, etcdtui = simulate(plan_restore)
+    inject(cluster, "off", NODE_3, settle_seconds=0)
+    etcdtui.wait(60)
+    assert "at least" not in advise(etcdtui).gaps[0].loss + etcdtui.plan_restore().decision.lost
+
+
+# -- Listings
+
+
+@pytest.mark.tier("quick")
+def test_missing_backup_is_reported_with_the_store_that_was_not_listed(simulate):
+    _, etcdtui = simulate()
+    view = etcdtui.monitor.view()
+    assert advise_restore(view, (), ()).backup_descriptions == ("No backup is known.",)
+    view = replace(view, locations=(*view.locations, LocationView(Location(LocationKind.STORE, "nas"))))
+    advice = advise_restore(view, (), ())
+    messages = [advice.reason, *advice.backup_descriptions, check_fresh_backup(FakeContext(view)).reason]
+    for find, stamp in ((find_backup, None), (find_backup, "1"), (find_backup_by_stamp, "1")):
+        with pytest.raises(NotAllowed) as refusal:
+            find(view, stamp)
+        messages.append(refusal.value.message)
+    assert [message for message in messages if "nas could not be listed" not in message] == []
+
+
+def test_download_does_not_call_a_backup_gone_from_a_host_that_was_not_read(simulate):
+    _, etcdtui = simulate()
+    view = etcdtui.wait(20)
+    view = replace(view, hosts=tuple(replace(host, facts=Reading()) for host in view.hosts))
+    with pytest.raises(NotAllowed) as refusal:
+        etcdtui.operations.plan(DownloadRequest("2026-09-21_020000", NODE_1), view)
+    assert refusal.value.code is Refusal.STALE_DATA
