@@ -18,6 +18,7 @@ from etcdtui.cli.session import (
     find_member,
     open_cluster,
     print_refusal,
+    print_unread_sources,
     run_to_completion,
 )
 from etcdtui.errors import NotAllowed, NothingToDo
@@ -26,6 +27,7 @@ from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
+    from etcdtui.model.cluster.view import ClusterView
     from etcdtui.monitoring import Cluster
     from etcdtui.procedures.planning import PlanRequest
 
@@ -130,10 +132,10 @@ def plan_and_run(
         try:
             procedure = operations.plan(make_request(cluster))
         except NothingToDo as outcome:
-            _print_nothing_to_do(outcome, as_json)
+            _print_nothing_to_do(outcome, cluster.view(), as_json)
             return EXIT_OK
         except NotAllowed as refusal:
-            print_refusal(refusal, as_json)
+            print_refusal(refusal, cluster.view(), as_json)
             return EXIT_FAILED
         if dry_run:
             print_plan(procedure, as_json=as_json)
@@ -145,16 +147,19 @@ def plan_and_run(
         return run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
 
 
-def _print_nothing_to_do(outcome: NothingToDo, as_json: bool) -> None:
+def _print_nothing_to_do(outcome: NothingToDo, view: ClusterView, as_json: bool) -> None:
     """Report that the goal is already reached. In JSON, this is the event that ends a successful run."""
     from etcdtui.cli.runs.headless import item_groups_to_json
+    from etcdtui.cli.status_text import unread_to_json
     from etcdtui.procedures.engine.item_groups import NoItemToChange
 
     if as_json:
         event: dict[str, object] = {"event": "finished", "procedure": "", "ending": "done"}
         event["sentence"] = outcome.message
+        event["not_read"] = unread_to_json(view)
         if isinstance(outcome, NoItemToChange):
             event["objects"] = item_groups_to_json(outcome.item_groups)
         print(json.dumps(event))
     else:
         print(wrap_for_terminal(sanitize(str(outcome), 4000)))
+        print_unread_sources(view)

@@ -13,6 +13,7 @@ from etcdtui.cli.runs.dry_run import (
     EXIT_REFUSED,
     EXIT_RISK_TO_ACCEPT,
     add_dry_run_options,
+    dry_run_to_json,
     print_dry_run,
     refusal_to_json,
     steps_to_json,
@@ -80,10 +81,10 @@ def _run_replace_command(options: argparse.Namespace) -> int:
             request = ReplaceRequest(node.member_id, node=node.name, exchange=options.exchange, server=server)
             procedure = operations.plan(request)
         except NotAllowed as refusal:
-            _print_replace_refusal(refusal, options.json)
+            _print_replace_refusal(refusal, cluster.view(), options.json)
             return EXIT_REFUSED
     if options.json:
-        print(json.dumps({"plan": _plan_to_json(procedure, node), "refused": None}, indent=2))
+        print(json.dumps(dry_run_to_json(procedure, _plan_to_json(procedure, node)), indent=2))
     else:
         print_dry_run(procedure, steps=options.steps)
         print(f"\n{wrap_for_terminal(_advise_running(node.name, options.exchange))}")
@@ -107,7 +108,7 @@ def _advise_running(node: str, is_exchange: bool) -> str:
     return f"To run it, start {format_cli_command()} and type {command} there."
 
 
-def _print_replace_refusal(refusal: NotAllowed, as_json: bool) -> None:
+def _print_replace_refusal(refusal: NotAllowed, view: ClusterView, as_json: bool) -> None:
     from etcdtui.procedures.replace.bare_metal.server import ServerRequired
 
     if isinstance(refusal, ServerRequired):
@@ -115,9 +116,9 @@ def _print_replace_refusal(refusal: NotAllowed, as_json: bool) -> None:
         hint = f"Choose a server with {' or '.join(choices)}, or enter one in the dashboard."
         refusal = NotAllowed(refusal.message, hint, code=refusal.code)
     if as_json:
-        print(json.dumps(refusal_to_json(refusal), indent=2))
+        print(json.dumps(refusal_to_json(refusal, view), indent=2))
     else:
-        print_refusal(refusal, as_json=False)
+        print_refusal(refusal, view, as_json=False)
 
 
 def _plan_to_json(procedure: Procedure, node: ClusterNode) -> dict[str, Any]:

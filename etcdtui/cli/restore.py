@@ -16,6 +16,7 @@ from etcdtui.cli.runs.dry_run import (
     EXIT_REFUSED,
     EXIT_RISK_TO_ACCEPT,
     add_dry_run_options,
+    dry_run_to_json,
     print_dry_run,
     print_lines,
     refusal_to_json,
@@ -30,6 +31,7 @@ from etcdtui.terminal_output import print_wrapped
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.model.advice.restore_advice import RestoreAdvice
+    from etcdtui.model.cluster.view import ClusterView
     from etcdtui.procedures.engine.procedure import Procedure
 
 
@@ -134,7 +136,7 @@ def show_restore_plan(
             else:
                 procedure = operations.plan(RestoreRequest(survey, backup, host))
         except NotAllowed as refusal:
-            _print_restore_refusal(advice, refusal, as_json)
+            _print_restore_refusal(advice, refusal, survey.view, as_json)
             return EXIT_REFUSED
         if as_json:
             print(json.dumps(_plan_to_json(advice, procedure), indent=2))
@@ -151,14 +153,18 @@ def _print_advice(advice: RestoreAdvice, *, details: bool = False) -> None:
     print()
 
 
-def _print_restore_refusal(advice: RestoreAdvice, refusal: NotAllowed, as_json: bool) -> None:
+def _print_restore_refusal(
+    advice: RestoreAdvice, refusal: NotAllowed, view: ClusterView, as_json: bool
+) -> None:
+    from etcdtui.cli.session import print_unread_sources
     from etcdtui.procedures.plan_lines import format_refusal_lines
 
     if as_json:
-        print(json.dumps(refusal_to_json(refusal) | _advice_to_json(advice), indent=2))
+        print(json.dumps(refusal_to_json(refusal, view) | _advice_to_json(advice), indent=2))
     else:
         _print_advice(advice)
         print_lines(format_refusal_lines(refusal))
+        print_unread_sources(view)
 
 
 def _advice_to_json(advice: RestoreAdvice) -> dict[str, Any]:
@@ -210,4 +216,4 @@ def _plan_to_json(advice: RestoreAdvice, procedure: Procedure) -> dict[str, Any]
         "lost": decision.lost,
         "steps": steps_to_json(procedure),
     }
-    return {"plan": plan, "refused": None, **_advice_to_json(advice)}
+    return dry_run_to_json(procedure, plan) | _advice_to_json(advice)

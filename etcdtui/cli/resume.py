@@ -76,7 +76,7 @@ def resume_procedure(
     """
     from etcdtui.procedures.engine.procedure import uncover_gates
 
-    with open_cluster(config) as (_, operations):
+    with open_cluster(config) as (cluster, operations):
         try:
             # An adopted run that cannot be resumed needs nothing more.
             if run_id and adopt and operations.adopt(run_id) and not operations.can_resume(run_id):
@@ -98,7 +98,7 @@ def resume_procedure(
             (interruption,) = interrupted
             procedure = uncover_gates(operations.resume(interruption))
         except NotAllowed as refusal:
-            print_refusal(refusal, as_json)
+            print_refusal(refusal, cluster.view(), as_json)
             return EXIT_FAILED
         if not as_json:
             print_wrapped(sanitize(f"{interruption.message} {interruption.current_state}".strip(), 4000))

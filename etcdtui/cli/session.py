@@ -14,6 +14,7 @@ from etcdtui.cli.options import suggest_log_file
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.sources.wait_limits import STORES_GRACE_SECONDS
 from etcdtui.terminal_output import ColouredText, Tone, print_wrapped, wrap_for_terminal
 from etcdtui.text import join_with_and, sanitize
 
@@ -39,6 +40,7 @@ def open_cluster(config: ClusterConfig) -> Iterator[tuple[Cluster, Operations]]:
     """Open the cluster and wait for its sources."""
     from etcdtui.config.user import get_state_directory
     from etcdtui.monitoring.first_view import wait_before_deciding
+    from etcdtui.monitoring.readiness import are_locations_listed
     from etcdtui.procedures.service import Operations
 
     cluster = make_cluster(config)
@@ -46,6 +48,7 @@ def open_cluster(config: ClusterConfig) -> Iterator[tuple[Cluster, Operations]]:
     cluster.start()
     try:
         wait_before_deciding(cluster)
+        cluster.wait(are_locations_listed, STORES_GRACE_SECONDS)
         yield cluster, operations
     finally:
         operations.close()
@@ -131,19 +134,26 @@ def run_to_completion(
     return EXIT_FAILED
 
 
-def print_refusal(refusal: NotAllowed, as_json: bool) -> None:
-    """Print a refusal, as an event in JSON mode."""
+def print_refusal(refusal: NotAllowed, view: ClusterView, as_json: bool) -> None:
+    """Print a refusal and what was not read, as an event in JSON mode."""
+    from etcdtui.cli.status_text import unread_to_json
+
     logging.getLogger(__name__).info("refused (%s): %s", refusal.code, refusal.message)
     if as_json:
-        print(
-            json.dumps(
-                {"event": "refused", "sentence": refusal.message, "hint": refusal.hint, "code": refusal.code}
-            )
-        )
+        event = {"event": "refused", "sentence": refusal.message, "hint": refusal.hint, "code": refusal.code}
+        print(json.dumps({**event, "not_read": unread_to_json(view)}))
     else:
         log_hint = suggest_log_file() if refusal.code in _CONNECTION_REFUSALS else ""
         message = f"{sanitize(str(refusal), 4000)} {log_hint}".rstrip()
         print(wrap_for_terminal(ColouredText(("refused   ", Tone.BAD), message)))
+        print_unread_sources(view)
+
+
+def print_unread_sources(view: ClusterView) -> None:
+    from etcdtui.model.cluster.unread_sources import describe_unread_sources
+
+    if unread := describe_unread_sources(view):
+        print(wrap_for_terminal(ColouredText(("not read  ", Tone.WARN), sanitize(unread, 2000))))
 
 
 def check_names(kind: str, requested: Iterable[str], known_names: Sequence[str]) -> None:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from dataclasses import replace
 from typing import Any
 
@@ -15,7 +15,7 @@ from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, 
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.invariants.checks import InvariantState
 from etcdtui.model.cluster.topology import describe_fault_tolerance
-from etcdtui.model.cluster.unread_sources import list_unread_sources
+from etcdtui.model.cluster.unread_sources import UnreadSource, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_cause
@@ -127,6 +127,10 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
 
 
 def unread_to_json(view: ClusterView) -> list[dict[str, Any]]:
+    return unread_sources_to_json(list_unread_sources(view))
+
+
+def unread_sources_to_json(sources: Iterable[UnreadSource]) -> list[dict[str, Any]]:
     return [
         {
             "source": source.kind.value,
@@ -134,7 +138,7 @@ def unread_to_json(view: ClusterView) -> list[dict[str, Any]]:
             "reason": source.unknown.reason.value,
             "sentence": describe_unknown([source.unknown]),
         }
-        for source in list_unread_sources(view)
+        for source in sources
     ]
 
 

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar, Protocol
 
+from etcdtui.model.cluster.unread_sources import list_unread_sources, merge_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import make_run_id
@@ -51,4 +52,7 @@ def make_plan(request: PlanRequest, context: PlanContext) -> Procedure:
     """Make the plan for a request, unless it would write to a read-only cluster. Raises NotAllowed."""
     if context.view.read_only and get_kind(request.kind).writes:
         raise make_read_only_error(context.view.name)
-    return request.plan(context)
+    procedure = request.plan(context)
+    return replace(
+        procedure, unread=merge_unread_sources(procedure.unread, list_unread_sources(context.view))
+    )

@@ -49,6 +49,7 @@ class Operations(RestoreOperations):
         remaining_seconds = view.started + FIRST_POLL_TIMEOUT - view.now
         if remaining_seconds > 0 and not is_view_complete(view):
             view = cluster.wait(is_view_complete, remaining_seconds)
+        view = self._wait_out_election(view)
         return make_plan(request, PlanContext(cluster, view, self._journal, cluster.now()))
 
     def list_guard_reminders(self) -> Sequence[GuardReminder]:

@@ -1,9 +1,13 @@
 """No wait of a restore ends, and no plan gets bolder, because a source was not read."""
 
+import json
 from dataclasses import replace
 
 import pytest
 
+from etcdtui.cli.runs.dry_run import dry_run_to_json, refusal_to_json
+from etcdtui.cli.runs.plan_text import make_plan_event
+from etcdtui.cli.session import print_refusal
 from etcdtui.errors import Forbidden, NotAllowed, RequestTimedOut
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.restore_advice import advise_restore
@@ -12,11 +16,13 @@ from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import UnknownReason
 from etcdtui.openshift.api_objects import ETCD_PATH
+from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.backup.download_plan import DownloadRequest
 from etcdtui.procedures.backup.fetch_plan import find_backup_by_stamp
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup
 from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, WARNING_FACT
 from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
+from etcdtui.procedures.plan_lines import format_plan_lines
 from etcdtui.procedures.restore.selection import find_backup
 from etcdtui.procedures.restore.steps import final_checks, running_rollout
 from etcdtui.procedures.restore.steps.running_rollout import WAIT_STEP_KEY
@@ -27,7 +33,7 @@ from tests.sim.faults import inject, start_rollout
 from tests.sim.user import User
 from tests.support.clusters.api_facts import without_parts
 from tests.support.procedures.fakes import FakeContext
-from tests.support.restore.simulated import back_up, lose_quorum
+from tests.support.restore.simulated import RESTORED, back_up, lose_quorum, plan_undo
 
 pytestmark = pytest.mark.tier("ci")
 
@@ -228,3 +234,48 @@ def test_download_does_not_call_a_backup_gone_from_a_host_that_was_not_read(simu
     with pytest.raises(NotAllowed) as refusal:
         etcdtui.operations.plan(DownloadRequest("2026-09-21_020000", NODE_1), view)
     assert refusal.value.code is Refusal.STALE_DATA
+
+
+# -- Plans
+
+
+def test_plan_of_a_cluster_that_was_read_in_full_has_no_line_about_it(simulate):
+    _, etcdtui = simulate(plan_restore)
+    for plan in (etcdtui.prepared, etcdtui.plan(BackupRequest())):
+        assert not plan.unread_summary and make_plan_event(plan)["not_read"] == []
+
+
+@pytest.mark.parametrize("part", ApiPart)
+def test_backup_and_restore_plans_name_a_part_of_the_api_that_was_not_read(simulate, part):
+    _, etcdtui = simulate(plan_restore)
+    withhold(etcdtui, lambda view: without_parts(view, part))
+    for plan in (etcdtui.plan_restore(), etcdtui.plan(BackupRequest())):
+        assert [line for line in format_plan_lines(plan) if line.text.startswith(f"Not read  {part.subject}")]
+        assert [item["name"] for item in dry_run_to_json(plan, {})["not_read"]] == [part.value]
+
+
+def test_both_restores_name_the_api_and_the_host_that_were_not_read(simulate):
+    _, etcdtui = simulate(lose_quorum, release="4.19")
+    for plan in (etcdtui.plan_restore(), etcdtui.plan_quorum_restore()):
+        unread = [(item["source"], item["name"]) for item in make_plan_event(plan)["not_read"]]
+        assert unread == [("api", None), ("host", NODE_3)]
+        assert not plan.decision.lost.startswith("nothing")
+
+
+def test_undo_names_the_host_that_was_not_read(simulate):
+    cluster, etcdtui = simulate(RESTORED)
+    inject(cluster, "off", NODE_3, settle_seconds=0)
+    etcdtui.wait(60)
+    assert NODE_3 in [source.name for source in plan_undo(etcdtui, etcdtui.prepared.plan).unread]
+
+
+def test_refusal_lists_what_was_not_read(simulate, capsys):
+    view = without_parts(simulate()[1].wait(20), ApiPart.NODES)
+    refusal = NotAllowed("No.")
+    print_refusal(refusal, view, as_json=True)
+    for report in (json.loads(capsys.readouterr().out), refusal_to_json(refusal, view)):
+        assert [(item["name"], item["reason"]) for item in report["not_read"]] == [
+            ("nodes", "not-answered-yet")
+        ]
+    print_refusal(refusal, view, as_json=False)
+    assert "not read  the nodes (no answer yet)" in capsys.readouterr().out

@@ -23,9 +23,6 @@ from etcdtui.cli.session import (
 )
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
-from etcdtui.model.sources.wait_limits import (
-    STORES_GRACE_SECONDS,
-)
 from etcdtui.terminal_output import print_warning, print_wrapped, wrap_for_terminal
 
 if TYPE_CHECKING:
@@ -146,7 +143,6 @@ def take_backup(
     verified backup.
     """
     from etcdtui.cli.backup import prometheus_metrics
-    from etcdtui.monitoring.readiness import are_locations_listed
     from etcdtui.procedures.backup.backup_plan import BackupRequest, find_store_problems
 
     configured_stores = [store.name for store in config.stores]
@@ -158,15 +154,14 @@ def take_backup(
             hosts = [host_state.name for host_state in cluster.view().hosts]
             if host and hosts:
                 check_names("host", [host], hosts)
-            view = cluster.wait(are_locations_listed, STORES_GRACE_SECONDS)
-            for problem in find_store_problems(view, stores or configured_stores):
+            for problem in find_store_problems(cluster.view(), stores or configured_stores):
                 print_warning(f"a store is failing: {problem}")
             procedure = operations.plan(BackupRequest(host, stores, second_node))
             exit_code = run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
             if second_node and not procedure.decision.second:
                 exit_code = max(exit_code, EXIT_PARTIAL)  # no other node could take the copy
         except NotAllowed as refusal:
-            print_refusal(refusal, as_json)
+            print_refusal(refusal, cluster.view(), as_json)
         finally:  # always, so that the file never keeps the result of an earlier run
             if metrics.path is not None:
                 view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
@@ -234,7 +229,7 @@ def prune_backups(config: ClusterConfig, *, yes: bool, as_json: bool, verbose: b
         try:
             procedure = operations.plan(PruneRequest())
         except NotAllowed as refusal:
-            print_refusal(refusal, as_json)
+            print_refusal(refusal, cluster.view(), as_json)
             return EXIT_FAILED
         console = Console(procedure, yes=yes, as_json=as_json, verbose=verbose)
         finished = run_headless(console, operations.run)

@@ -86,6 +86,6 @@ def fetch_backup(
         try:
             procedure = operations.plan(FetchRequest(stamp, store, identity))
         except NotAllowed as refusal:
-            print_refusal(refusal, as_json)
+            print_refusal(refusal, cluster.view(), as_json)
             return EXIT_FAILED
         return run_to_completion(procedure, operations, yes=False, as_json=as_json, verbose=verbose)

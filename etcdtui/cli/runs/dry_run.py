@@ -10,6 +10,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.terminal_output import ColouredText, Tone, apply_colours, wrap_for_terminal
 
 if TYPE_CHECKING:
+    from etcdtui.model.cluster.view import ClusterView
     from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.plan_lines import TextLine
 
@@ -49,8 +50,22 @@ def print_lines(lines: Iterable[TextLine]) -> None:
         print(apply_colours(text) if line.kind is LineKind.COMMAND else wrap_for_terminal(text))
 
 
-def refusal_to_json(refusal: NotAllowed) -> dict[str, Any]:
-    return {"plan": None, "refused": refusal.message, "hint": refusal.hint, "code": refusal.code}
+def refusal_to_json(refusal: NotAllowed, view: ClusterView) -> dict[str, Any]:
+    from etcdtui.cli.status_text import unread_to_json
+
+    return {
+        "plan": None,
+        "refused": refusal.message,
+        "hint": refusal.hint,
+        "code": refusal.code,
+        "not_read": unread_to_json(view),
+    }
+
+
+def dry_run_to_json(procedure: Procedure, plan: dict[str, Any]) -> dict[str, Any]:
+    from etcdtui.cli.status_text import unread_sources_to_json
+
+    return {"plan": plan, "refused": None, "not_read": unread_sources_to_json(procedure.unread)}
 
 
 def steps_to_json(procedure: Procedure) -> list[dict[str, Any]]:

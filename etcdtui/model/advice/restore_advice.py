@@ -198,6 +198,8 @@ def _assess_need(
             f"{manager.reason[:1].upper()}{manager.reason[1:]}.",
             (Alternative(manager.hint.rstrip(".")),),
         )
+    if health.is_electing:
+        return RestoreNeed.UNKNOWN, health.summary, (Alternative("Check again in a few seconds"),)
     if health.level is HealthLevel.UNKNOWN:
         alternative = Alternative("Check the hosts and the network", health.summary)
         first = next(iter(assess_cluster(view).problems), None)

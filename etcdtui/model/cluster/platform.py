@@ -270,6 +270,10 @@ class PodFacts:
     etcd_error: str = ""  # the last output or the exit code of that container's last run, if it failed
     ready_changed_at: float = field(default=0.0, compare=False)
 
+    @property
+    def is_ready(self) -> bool:
+        return 0 < self.containers <= self.ready
+
 
 CONTROL_PLANE_OPERATORS: Final = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 """The operators that roll out the control plane's static pods."""

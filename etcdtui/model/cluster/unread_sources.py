@@ -43,6 +43,15 @@ def describe_unread_sources(view: ClusterView) -> str:
     return describe_unknown((source.unknown for source in list_unread_sources(view)), brief=True)
 
 
+def merge_unread_sources(*groups: Iterable[UnreadSource]) -> tuple[UnreadSource, ...]:
+    """Return each source once, with the reason from the first group that has it."""
+    merged: dict[tuple[SourceKind, str], UnreadSource] = {}
+    for group in groups:
+        for source in group:
+            merged.setdefault((source.kind, source.name), source)
+    return tuple(merged.values())
+
+
 def list_late_locks(view: ClusterView) -> tuple[Unknown, ...]:
     """Return the hosts that may yet answer with the lock of a running procedure."""
     return select_late(view.observe_lock(host) for host in _list_cluster_hosts(view))

@@ -7,7 +7,6 @@ from enum import IntEnum, auto
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.member_return import is_pod_ready
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.departures import find_departures
@@ -99,7 +98,7 @@ def require_backup_possible(view: ClusterView) -> None:
     if not view.query_host and (advice := advise_on_api_access(view)):
         message = f"Cannot back up {view.name}: this login has no access to etcd."
         raise NotAllowed(message, advice, code=Refusal.NO_ACCESS)
-    if health.level is HealthLevel.UNKNOWN:
+    if health.level is HealthLevel.UNKNOWN or health.is_electing:
         raise NotAllowed(
             f"It is unknown whether {view.name} is healthy: {health.summary}",
             "Wait until its members are shown, then try again.",
@@ -328,7 +327,7 @@ def _describe_instability(view: ClusterView, health: MemberHealth, offset: float
     platform = view.platform
     if any(departure.node == name for departure in find_departures(get_seen(platform.nodes, ()))):
         return "its node is about to go down"
-    if get_seen(platform.find_pod_on_node(name), None) and is_pod_ready(platform, name) is False:
+    if (pod := get_seen(platform.find_pod_on_node(name), None)) and not pod.is_ready:
         return "its etcd pod is not ready yet"
     lag = health.lag or 0
     if lag > MAX_LAG_ENTRIES:

@@ -16,6 +16,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import CancelEvent, TransferProgress
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import describe_unknown
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange, filter_recorded_changes
 from etcdtui.procedures.engine.history import RunHistory, StepHistory
@@ -30,6 +31,7 @@ from etcdtui.text import format_count
 if TYPE_CHECKING:
     from etcdtui.model.cluster.database_usage import SpaceUsage
     from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.cluster.unread_sources import UnreadSource
 
 
 class KubernetesApi(Protocol):
@@ -439,6 +441,7 @@ class Procedure:
     # A clause about what remains incomplete even when the run is done.
     incomplete: str = field(default="", compare=False)
     warning: str = field(default="", compare=False)  # a reason not to run it at all
+    unread: tuple[UnreadSource, ...] = field(default=(), compare=False)  # when the plan was made
     alternative_command: ManualCommand | None = field(default=None, compare=False)  # to run in its place
     action: str = field(default="Start", compare=False)  # label of the Enter key on the plan
     noun: str = field(default="procedure", compare=False)  # as in "Stop the …"
@@ -457,6 +460,12 @@ class Procedure:
         """Whether it may change anything other than this machine. Any command on a host counts."""
         runs_commands = any(isinstance(step.action, HostCommand | HostJob) for step in self.steps)
         return get_kind(self.kind).writes or runs_commands
+
+    @property
+    def unread_summary(self) -> LabelledLines:
+        """The line that names what the plan was made without, or no line if everything was read."""
+        description = describe_unknown(source.unknown for source in self.unread)
+        return (("Not read", description),) if description else ()
 
     def make_header(self) -> RunHeader:
         parameters = asdict(self.decision) | {"debug_pods": self.debug_pods}

@@ -7,7 +7,6 @@ from typing import Any
 
 from etcdtui.errors import Forbidden, NotFound
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.advice.member_return import is_pod_ready
 from etcdtui.model.cluster.open_items import find_restore_pods, is_revision_pending, list_open_items
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Fault
@@ -115,11 +114,10 @@ def _describe_unready_pods(view: ClusterView, rollout: OperatorRollout) -> str:
     platform = view.platform
     if isinstance(platform.pods, Unknown):
         return f"Waiting for {describe_unknown([platform.pods])}."
+    ready_nodes = {pod.node for pod in platform.pods if pod.is_ready}
     if restoring := find_restore_pods(view):
         return f"The restore pod is still running on {join_with_and(list(map(sanitize, restoring)))}."
-    if unready := [
-        sanitize(node.name) for node in rollout.nodes if is_pod_ready(platform, node.name) is not True
-    ]:
+    if unready := [sanitize(node.name) for node in rollout.nodes if node.name not in ready_nodes]:
         return f"The etcd pod is not ready on {join_with_and(unready)}."
     return ""
 

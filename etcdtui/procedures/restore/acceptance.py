@@ -46,7 +46,7 @@ def _find_quorum_risk(view: ClusterView) -> AcceptableRisk | None:
     health = assess_cluster(view).health
     if health.level is HealthLevel.NO_QUORUM:
         return None
-    if health.level is HealthLevel.UNKNOWN:
+    if health.level is HealthLevel.UNKNOWN or health.is_electing:
         key = QUORUM_UNKNOWN_RISK
         title = "Accept that quorum is unknown"
         quorum_text = "It is unknown whether etcd has quorum"

@@ -84,7 +84,7 @@ def check_quorum_as_accepted(context: StepContext, decision: RestoreTargets) -> 
         return CheckResult(True, f"etcd has no quorum. {health.summary}")
     if context.get_accepted(QUORUM_ACCEPTED):
         return CheckResult(True, f"You accepted that {decision.cluster} may have quorum. {health.summary}")
-    if health.level is not HealthLevel.UNKNOWN:
+    if health.level is not HealthLevel.UNKNOWN and not health.is_electing:
         return CheckResult(
             False,
             f"Quorum has returned. {health.summary} Abandon this run, and plan again if it is still needed.",

@@ -119,7 +119,11 @@ def plan_restore(
     )
     advice = advise_restore(view, survey.survivors, (selected_backup,), survey.hosts_with_quorum_restore)
     warning = format_restore_warning(survey, decision, advice)
-    return replace(build(procedure_id, view.name, decision, (*reasons, decision.raising)), warning=warning)
+    return replace(
+        build(procedure_id, view.name, decision, (*reasons, decision.raising)),
+        warning=warning,
+        unread=survey.unread_sources,
+    )
 
 
 def make_restore_decision(

@@ -89,6 +89,12 @@ def plan_quorum_restore(
     view = survey.view
     require_restore_possible(view, survey.has_pacemaker)
     health = assess_cluster(view).health
+    if health.is_electing:
+        raise NotAllowed(
+            f"It is unknown whether {view.name} has quorum. {health.summary}",
+            "Plan again in a few seconds.",
+            code=Refusal.STALE_DATA,
+        )
     if health.level is HealthLevel.UNKNOWN:
         raise NotAllowed(
             f"It is unknown whether {view.name} has quorum. If it has, a quorum restore would "
@@ -135,7 +141,9 @@ def plan_quorum_restore(
     require_client_url(decision.recovery)
     advice = advise_restore(view, survey.survivors, view.known_backups, survey.hosts_with_quorum_restore)
     warning = format_restore_warning(survey, decision, advice)
-    return replace(build(procedure_id, view.name, decision, reasons), warning=warning)
+    return replace(
+        build(procedure_id, view.name, decision, reasons), warning=warning, unread=survey.unread_sources
+    )
 
 
 # -- decisions

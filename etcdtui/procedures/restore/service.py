@@ -13,6 +13,7 @@ from etcdtui.monitoring import Cluster
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
+    from etcdtui.model.cluster.view import ClusterView
     from etcdtui.procedures.journal.ownership import ClusterJournal
     from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.restore.options import RestoreOptions
@@ -47,6 +48,7 @@ class RestoreOperations:
         report_progress(SurveyProgress("", "Listing the backups in all locations."))
         self._cluster.refresh_backup_listings(BACKUP_LISTING_TIMEOUT)
         report_progress(SurveyProgress("", "Listed the backups in all locations.", finished=True))
+        self._wait_out_election(self._cluster.view())
         return survey.survey_hosts(self._cluster, report_progress)
 
     def load_restore_options(self, on_progress: SurveyProgressCallback) -> RestoreOptions:
@@ -109,6 +111,16 @@ class RestoreOperations:
             return format_change_report(self._journal.read_run(run_id))
         except JournalError:
             return ()
+
+    def _wait_out_election(self, view: ClusterView) -> ClusterView:
+        """Return ``view``, or a later one if it shows neither quorum nor its loss yet."""
+        from etcdtui.model.assessment.assessment import assess_cluster
+        from etcdtui.monitoring.readiness import ELECTION_WAIT_TIMEOUT
+
+        def is_decided(view: ClusterView) -> bool:
+            return not assess_cluster(view).health.is_electing
+
+        return view if is_decided(view) else self._cluster.wait(is_decided, ELECTION_WAIT_TIMEOUT)
 
     def _list_cluster_runs(self) -> Sequence[RunRecord]:
         return self._journal.list_runs(self._cluster.name)

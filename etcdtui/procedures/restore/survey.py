@@ -10,7 +10,15 @@ from urllib.parse import urlsplit
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.surviving_data import Survivor
+from etcdtui.model.cluster.unread_sources import (
+    SourceKind,
+    UnreadSource,
+    list_unread_sources,
+    merge_unread_sources,
+)
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.openshift.host.host_output import make_script_error
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import (
@@ -53,6 +61,16 @@ class Survey:
         ]
         on_disk = [data.position.revision for data in self.survivors if data.is_usable and data.position]
         return max([*reported, *on_disk], default=0)
+
+    @property
+    def unread_sources(self) -> tuple[UnreadSource, ...]:
+        """What the view lacks, and the hosts that answer but could not be surveyed."""
+        unsurveyed = (
+            UnreadSource(SourceKind.HOST, host, Unknown.from_problem(host, Problem(Fault.SILENT, reason)))
+            for host, reason in self.reports.items()
+            if isinstance(reason, str)
+        )
+        return merge_unread_sources(list_unread_sources(self.view), unsurveyed)
 
     @property
     def has_pacemaker(self) -> bool:

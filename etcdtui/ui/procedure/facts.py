@@ -4,10 +4,19 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from rich.cells import cell_len
+
 from etcdtui.procedures.engine.item_groups import ItemGroup
-from etcdtui.procedures.engine.procedure import Gate, LabelledLines, ManualCommand, ManualTask, Step
+from etcdtui.procedures.engine.procedure import (
+    Gate,
+    LabelledLines,
+    ManualCommand,
+    ManualTask,
+    Procedure,
+    Step,
+)
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
-from etcdtui.text import format_shell_command, sanitize
+from etcdtui.text import format_shell_command, join_with_and, sanitize
 from etcdtui.ui.procedure.banner import REASON_PROMPTS, is_waiting_for_manual_step, render_command_lines
 from etcdtui.ui.procedure.commands import MAX_COMMAND_LINES, format_exact_command, render_gate_commands
 from etcdtui.ui.procedure.run_state import COMPLETED_STATES, DisplayedRun, DisplayedStep
@@ -17,7 +26,7 @@ from etcdtui.ui.procedure.timing import (
     render_step_progress,
     render_step_time,
 )
-from etcdtui.ui.rendering.styled_text import Line, Role, muted_line, truncate_lines, wrap_line
+from etcdtui.ui.rendering.styled_text import Line, Role, fit_to_width, muted_line, truncate_lines, wrap_line
 
 MAX_NAMES_PER_GROUP = 6
 LABEL_WIDTH = 9  # cells
@@ -133,19 +142,34 @@ def _render_plan_summary(run: DisplayedRun, width: int) -> list[Line]:
         confirmed_step = run.step_to_confirm_with_plan
         gate_facts = confirmed_step.gate.facts if confirmed_step else ()
         facts = dict.fromkeys((*procedure.summary, *gate_facts))
-        return render_labelled_facts((*facts, *time_rows, *phrase_rows), width)
+        return _render_plan_facts(procedure, (*facts, *time_rows, *phrase_rows), width)
     # The banner already shows the warning.
     other_reasons = [reason for reason in procedure.reasons if reason != procedure.warning][:3]
     reasons = [
         line for reason in other_reasons for line in wrap_line(((sanitize(reason, 400), Role.PLAIN),), width)
     ]
-    return [*reasons, *render_labelled_facts((*time_rows, *phrase_rows), width)]
+    return [*reasons, *_render_plan_facts(procedure, (*time_rows, *phrase_rows), width)]
+
+
+def _render_plan_facts(procedure: Procedure, facts: LabelledLines, width: int) -> list[Line]:
+    """Render the facts, then one line for what was not read. It omits the reasons if they do not fit."""
+    if not procedure.unread:
+        return render_labelled_facts(facts, width)
+    ((label, description),) = procedure.unread_summary
+    spare_width = width - _measure_label_column((*facts, (label, description)))
+    if cell_len(description) > spare_width:
+        description = join_with_and([source.unknown.subject for source in procedure.unread])
+    shortened = fit_to_width(sanitize(description, 1000), spare_width).rstrip()
+    return render_labelled_facts((*facts, (label, shortened)), width)
+
+
+def _measure_label_column(facts: LabelledLines) -> int:
+    return max([LABEL_WIDTH, *(len(label) + 2 for label, _ in facts)])
 
 
 def render_labelled_facts(facts: LabelledLines, width: int) -> list[Line]:
     """Render each fact in at most two lines, with its label in a separate column."""
-    label_widths = [len(label) + 2 for label, _ in facts]
-    indent = max([LABEL_WIDTH, *label_widths])
+    indent = _measure_label_column(facts)
     lines: list[Line] = []
     for label, text in facts:
         line = ((f"{label:<{indent}}", Role.MUTED), (sanitize(text, 1000), Role.PLAIN))

@@ -9,7 +9,6 @@ from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.advice.member_return import is_pod_ready
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.key_hashes import HashVerdict
@@ -204,7 +203,7 @@ def describe_unready_pods_and_operators(decision: RestoreTargets, view: ClusterV
     unready_pods = []
     for name in sorted(get_expected_node_names(decision)):
         pod = get_seen(facts.find_pod_on_node(name), None)
-        if is_pod_ready(facts, name) is not True:
+        if pod is None or not pod.is_ready:
             unready_pods.append(f"{name} {pod.ready}/{pod.containers}" if pod else f"{name} none")
     if unready_pods:
         return f"etcd pods not ready: {join_with_and(unready_pods)}."

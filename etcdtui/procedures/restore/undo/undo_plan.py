@@ -175,7 +175,9 @@ def _plan_undo(context: PlanContext, run: RunRecord) -> Procedure:
     second_restore, reasons = decide_second_restore(context, survey, old_data, undo.since or run.started_at)
     procedure = build(procedure_id, run.cluster, replace(decision, second_restore=second_restore))
     warning = f"{procedure.warning} {warn_about_foreign_pods(survey, second_restore)}".strip()
-    return replace(procedure, reasons=(*procedure.reasons, *reasons), warning=warning)
+    return replace(
+        procedure, reasons=(*procedure.reasons, *reasons), warning=warning, unread=survey.unread_sources
+    )
 
 
 def _has_started_moving_files(steps: Sequence[Step], history: RunHistory) -> bool:

@@ -71,7 +71,7 @@ class FakePruneContext(FakeContext):
         )
         self.stamps_before_restore: set[str] = set()  # stamps of the backups that were taken before a restore
         self.share_is_down = False
-        self.clock_offset: float | None = None  # offset of the host's clock
+        self.clock_offset: float | None = 0.0  # offset of the host's clock
 
     def write_backups(self, stamps: list[str], **changes: object) -> None:
         """Write the same backups to all three locations."""
@@ -324,7 +324,7 @@ def test_backups_of_another_cluster_are_kept(cluster: FakePruneContext, tmp_path
 def test_location_that_cannot_be_listed_is_not_pruned(cluster: FakePruneContext, tmp_path: Path) -> None:
     cluster.share_is_down = True
     _, _, confirmation = run_prune(cluster, tmp_path, UserAnswer(UserChoice.PROCEED))
-    assert "share" not in confirmation
+    assert "share: " not in confirmation and "not pruned: share" in confirmation
     assert cluster.remaining_stamps["share"] == STAMPS
 
 
@@ -364,6 +364,7 @@ def test_nothing_is_pruned_without_the_local_records_of_rehearsals(
 
 
 def test_prune_by_age_is_refused_while_no_host_clock_is_known(cluster: FakePruneContext) -> None:
+    cluster.clock_offset = None
     locations = replace(cluster.backup_locations, rule=RetentionRule(days=1))
     with pytest.raises(NotAllowed) as refusal:
         prune_plan.plan_prune(cluster.view(), locations, procedure_id="prune-1")
