@@ -98,7 +98,7 @@ def find_local_backup_directory(backup_lab: BackupLab) -> str:
         (no_fault, "verify DIR", 0, "is good"),
         (no_fault, "verify STAMP", 0, "is good"),
         (no_fault, "fetch STAMP", 0, "is already on this machine and verified."),
-        (no_fault, "fetch 2020-01-01_000000", 2, "No backup is called 2020-01-01_000000."),
+        (no_fault, "fetch 2020-01-01_000000", 2, "No backup called 2020-01-01_000000 was found."),
         (
             no_fault,
             "fetch --store nosuch STAMP",

@@ -150,21 +150,22 @@ def _is_managed_elsewhere(view: ClusterView, locations: BackupLocations, copy: B
 
 
 def require_clocks_in_sync(view: ClusterView, locations: BackupLocations) -> None:
-    """Raise NotAllowed if a rule counts days and a host's clock differs from the local one, or none is known.
+    """Raise NotAllowed if a rule counts days and a host's clock differs from the local one, or none was read.
 
     With a wrong clock, every backup could look too old.
     """
     if not any(rule.days for rule in locations.rules):
         return
-    offsets = [host.facts.value.clock_offset if host.facts.value else None for host in view.hosts]
-    if offsets and all(offset is None for offset in offsets):
+    if view.hosts and all(host.facts.value is None for host in view.hosts):
         raise NotAllowed(
             "No host's clock could be compared with this machine's. The age of backups is uncertain, so "
             "none are removed.",
             "Try again when a host answers.",
             code=Refusal.STALE_DATA,
         )
-    for host, offset in zip(view.hosts, offsets, strict=True):
+    for host in view.hosts:
+        # A slow answer has no offset, unless it shows that the clock is wrong.
+        offset = host.facts.value.clock_offset if host.facts.value else None
         if offset is not None and abs(offset) > MAX_CLOCK_OFFSET_SECONDS:
             direction = "ahead of" if offset > 0 else "behind"
             raise NotAllowed(

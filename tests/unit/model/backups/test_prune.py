@@ -71,7 +71,7 @@ class FakePruneContext(FakeContext):
         )
         self.stamps_before_restore: set[str] = set()  # stamps of the backups that were taken before a restore
         self.share_is_down = False
-        self.clock_offset: float | None = 0.0  # offset of the host's clock
+        self.clock_offset: float | None = None  # offset of the host's clock
 
     def write_backups(self, stamps: list[str], **changes: object) -> None:
         """Write the same backups to all three locations."""
@@ -364,10 +364,10 @@ def test_nothing_is_pruned_without_the_local_records_of_rehearsals(
 
 
 def test_prune_by_age_is_refused_while_no_host_clock_is_known(cluster: FakePruneContext) -> None:
-    cluster.clock_offset = None
+    view = change_listing(cluster.view(), NODE2_LOCATION, value=None, read_at=None)
     locations = replace(cluster.backup_locations, rule=RetentionRule(days=1))
     with pytest.raises(NotAllowed) as refusal:
-        prune_plan.plan_prune(cluster.view(), locations, procedure_id="prune-1")
+        prune_plan.plan_prune(view, locations, procedure_id="prune-1")
     assert refusal.value.code is Refusal.STALE_DATA
 
 

@@ -134,7 +134,7 @@ def test_fetch_is_refused_for_a_backup_that_is_local_unknown_or_in_no_store(stor
     run_fetch(store_only)
     with pytest.raises(NotAllowed, match="is already on this machine and verified"):
         run_fetch(store_only)
-    with pytest.raises(NotAllowed, match="No backup is called 2026-01-01_000000"):
+    with pytest.raises(NotAllowed, match="No backup called 2026-01-01_000000 was found"):
         fetch_plan.find_backup_by_stamp(make_view_without_hosts(store_only), "2026-01-01_000000")
     (backup,) = make_view_without_hosts(store_only).known_backups
     only_here = replace(backup, copies=tuple(c for c in backup.copies if c.location != SHARE))
