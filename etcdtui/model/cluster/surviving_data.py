@@ -100,14 +100,14 @@ def find_newest_survivor(survivors: Iterable[Survivor]) -> Survivor | None:
 
 
 def list_unread_survivors(survivors: Iterable[Survivor], health: ClusterHealth) -> tuple[str, ...]:
-    """Name the members whose data was not read and may be the newest. A quorum has every write."""
+    """Name the members whose data could not be read and may be the newest. A quorum has every write."""
     candidates = tuple(survivors)
     if health.quorum.has_majority and any(survivor.running for survivor in candidates):
         return ()
     return tuple(
         survivor.name
         for survivor in candidates
-        if survivor.position is None and (survivor.unreadable or not survivor.host)
+        if survivor.position is None and not (survivor.foreign or survivor.has_no_data)
     )
 
 

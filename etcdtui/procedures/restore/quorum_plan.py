@@ -17,7 +17,11 @@ from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.model.cluster.surviving_data import Survivor, find_newest_survivor, rank_survivors
+from etcdtui.model.cluster.surviving_data import (
+    Survivor,
+    find_newest_survivor,
+    list_unread_survivors,
+)
 from etcdtui.openshift.restore_scripts import can_restore_quorum
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
@@ -217,11 +221,7 @@ def _assess_data_loss(survey: Survey, survivor: Survivor) -> tuple[str, tuple[Ac
                     f"lose {lost_revisions} revisions",
                 )
             )
-    unreadable_members = [
-        member_data.name
-        for member_data in rank_survivors(survey.survivors)
-        if member_data.position is None and not (member_data.foreign or member_data.has_no_data)
-    ]
+    unreadable_members = list_unread_survivors(survey.survivors, assess_cluster(survey.view).health)
     if unreadable_members:
         message = f"The data of {join_with_and(unreadable_members)} cannot be read, and may be newer."
         losses.append(f"what only {join_with_and(unreadable_members)} may have")

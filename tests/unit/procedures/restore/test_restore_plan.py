@@ -79,7 +79,7 @@ def test_backup_that_is_unverified_incomplete_remote_or_from_another_cluster_is_
 def test_plan_is_refused_if_there_is_no_backup_or_the_named_backup_does_not_exist() -> None:
     with pytest.raises(NotAllowed, match="No verified backup"):
         make_restore_plan(make_restore_survey())
-    with pytest.raises(NotAllowed, match="No backup called .* was found"):
+    with pytest.raises(NotAllowed, match="No backup called 2020-01-01_000000 was found"):
         make_restore_plan(make_restore_survey(make_backup_copy()), backup="2020-01-01_000000")
 
 
