@@ -263,7 +263,7 @@ async def test_newest_verified_backup_is_proposed_and_the_others_show_their_draw
         await driver.press("enter")
         table = driver.app.screen.query_one("#offers")
         assert table.current.proposed  # type: ignore[attr-defined]
-        assert "lacks 100 revisions" in driver.text and "You will confirm" not in driver.text
+        assert "lacks at least 100 revisions" in driver.text and "You will confirm" not in driver.text
         for key, expected in (
             ("k", "was never verified"),
             ("G", "is only in nexus"),
