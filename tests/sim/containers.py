@@ -10,17 +10,17 @@ from etcdtui.openshift.host.probe_output import parse_member_probe
 from tests.sim.files import LAYOUT
 
 
-def read_containers(host, now):
-    """Return the host's latest two etcd containers, newest first."""
+def read_containers(host, now, log_status=0):
+    """Return the host's latest two etcd containers, newest first. ``log_status`` is that of crictl logs."""
     host_now = now + host.clock_offset
     lines = ["etcdtui member", f"date {host_now}", "runtime 0"]
     for container in filter(None, (host.etcd, host.previous_etcd)):
-        lines += _format_container(host, container)
+        lines += _format_container(host, container, log_status)
     output = "\n".join((*lines, f"ended {host_now}", "end", ""))
     return parse_member_probe(output.encode(), host.name, LAYOUT, RequestTimes(now, now)).containers
 
 
-def _format_container(host, container):
+def _format_container(host, container, log_status):
     fields = {"attempt": container.attempt, "startedAt": _format_time(host, container.started_at)}
     yield f"container {container.id}"
     if container.is_running:
@@ -33,7 +33,7 @@ def _format_container(host, container):
         fields["finishedAt"] = _format_time(host, container.finished_at)
     yield from (f'inspect     "{name}": {json.dumps(value)},' for name, value in fields.items())
     yield from (f"log {line}" for line in _format_log(host, container))
-    yield "logged 0"
+    yield f"logged {log_status}"
 
 
 def _format_log(host, container):

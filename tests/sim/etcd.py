@@ -96,6 +96,7 @@ class Etcd:
         self.version = "3.5.14"
         self.quota = 8 << 30
         self.quorums = []  # more than one only if the hosts run separate clusters
+        self.election_ends_at = 0.0  # until then, no member has a leader
         self._last_member_id, self._restore_count = 0xB3, 0
         self._databases, self._states_by_database = {}, {}
 
@@ -113,6 +114,9 @@ class Etcd:
 
     def settle(self):
         """Elect leaders and replicate. Call this before looking at etcd, if a host may have changed."""
+        if self._scheduler.now() < self.election_ends_at:
+            self.quorums = []
+            return
         groups = {}
         for host in self._hosts.values():
             if host.is_etcd_working:

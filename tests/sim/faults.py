@@ -131,6 +131,13 @@ def inject(cluster, fault, *names, settle_seconds=SETTLE_SECONDS):
     cluster.advance(settle_seconds)
 
 
+def keep_restarting(cluster, name, exit_code):
+    """The host's sound etcd is stopped again and again. Return once it votes after its third restart."""
+    host = cluster.hosts[name]
+    host.restart_exit_code = exit_code
+    cluster.advance_until(lambda: host.etcd.attempt >= 3 and host.is_etcd_answering)
+
+
 def start_node_update(cluster, name, state="Working"):
     """The machine config operator updates the node and never finishes. It has failed if "Degraded"."""
     values = {"state": state, "currentConfig": "old", "desiredConfig": "new"}

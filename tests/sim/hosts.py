@@ -14,6 +14,7 @@ from tests.sim.files import DATA, LAYOUT, MANIFESTS, HostFiles, Manifest
 ETCD_STOP_SECONDS = 30.0  # etcd closes its client port at once, but uses its whole grace period
 POD_STOP_SECONDS = 5.0
 FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS = 10.0, 300.0
+SHORT_RUN_SECONDS = 60.0  # of an etcd that is stopped again and again
 KEPT_REVISIONS = 5
 GIB = 1 << 30
 
@@ -78,6 +79,7 @@ class Host:
         self.is_partitioned = False  # from its peers and the API servers, but not from etcdtui
         self.is_slow = False
         self.crash_lines = ()  # etcd exits with the first of these at every start
+        self.restart_exit_code = None  # if set, every run of etcd ends with it soon after it has begun to vote
         self.start_script_error = ""  # the container exits with this line before it looks for its member
         self.disk = DiskSpace("/var", 100 * GIB, 50 * GIB)
         self.data_is_mount_point = False
@@ -176,6 +178,8 @@ class Host:
                 if is_slow_to_stop and not self.etcd.stall:
                     self.etcd.signalled_at = now
         if can_start_pods and "etcd" in self.pods and self.pods["etcd"].stops_at is None:
+            if self.restart_exit_code is not None:
+                self._end_short_run(now)
             self._restart_etcd_after_backoff(now)
 
     def start_pod(self, name, now):
@@ -187,6 +191,12 @@ class Host:
         if name == "etcd":
             self.end_etcd(0)
         del self.pods[name]
+
+    def _end_short_run(self, now):
+        if self.is_etcd_listening and now - self.etcd.started_at >= SHORT_RUN_SECONDS:
+            if self.restart_exit_code != 137:  # SIGKILL leaves no line in the log
+                self.etcd.signalled_at = now
+            self.end_etcd(self.restart_exit_code)
 
     def _restart_etcd_after_backoff(self, now):
         etcd = self.etcd

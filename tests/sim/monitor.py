@@ -135,8 +135,8 @@ class Monitor:
 
     def _add_host(self, name):
         cluster = self._cluster
-        ssh = SshConnection(cluster, name) if self._uses_ssh else None
-        api = ApiConnection(cluster, name) if self._has_api else None
+        ssh, api = self._make_connections(name)
+        ssh, api = ssh if self._uses_ssh else None, api if self._has_api else None
         self.api_connections.append(api)
         self._transports[name] = HostTransport(
             LAYOUT, partial(etcd_pod.format_pod_name, name), ssh, api, self.runtime
@@ -146,6 +146,9 @@ class Monitor:
         self._state.add_host(name, cluster.hosts[name].address)
         self._state.update_host(name, lambda host: replace(host, node=name))
         self.runtime.start_thread("link", partial(self._watch_link, name))
+
+    def _make_connections(self, name):
+        return SshConnection(self._cluster, name), ApiConnection(self._cluster, name)
 
     def _watch_link(self, name):
         transport, request = self._transports[name], self._ping_requests[name]
@@ -315,8 +318,11 @@ class Monitor:
         return UnlistedEndpoint(host.client_url, self.now(), status, members, bool(status.leader_id))
 
     def probe_member(self, member_id, on_progress):
-        cluster, started_at = self._cluster, self.now()
-        view = self.refresh_view(CONNECT_TIMEOUT)
+        started_at = self.now()
+        return self._run_probe(self.refresh_view(CONNECT_TIMEOUT), member_id, started_at)
+
+    def _run_probe(self, view, member_id, started_at):
+        cluster = self._cluster
         member = next((member for member in view.members.value.members if member.id == member_id), None)
         if member is None:
             return MemberProbeResult(started_at, duration=PROBE_SECONDS)

@@ -159,6 +159,8 @@ class Nodes:
         if waiting:
             last_run = {"exitCode": host.etcd.exit_code, "message": host.etcd.last_line}
             statuses[-1]["lastState"] = {"terminated": last_run}
+        elif host.restart_exit_code is not None and host.previous_etcd:
+            statuses[-1]["lastState"] = {"terminated": {"exitCode": host.previous_etcd.exit_code}}
         containers = [{"name": name, "command": [restore.value if restore else name]} for name in names]
         return {
             "metadata": {"name": f"etcd-{host.name}"},

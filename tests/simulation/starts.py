@@ -43,6 +43,11 @@ _SSH_FAULTS = ("ssh-hangs", "ssh-refused", "ssh-login-refused")
 # -- Histories, which are simulated once and then copied
 
 
+def write_keys(world):
+    world.cluster.put(truth.KEY_A)
+    world.cluster.put(truth.KEY_B)
+
+
 def back_up(world):
     world.cluster.put(truth.KEY_A)
     if world.cluster.has_operator:

@@ -130,6 +130,7 @@ def list_host_faults(cluster, host):
         Cause.KUBELET_STOPPED: host.kubelet != "active",
         Cause.PROCESS_EXITED: host.kubelet != "active" and not host.is_etcd_running,
         Cause.MANIFEST_MISSING: MANIFESTS["etcd"] not in host.files,
+        Cause.CRASH_LOOP: host.restart_exit_code is not None,
         Cause.FROZEN: host.is_etcd_running and host.etcd.stall == "frozen",
         Cause.HUNG: host.is_etcd_running and host.etcd.stall in ("hung", "frozen"),
         Cause.CLOCK_SKEW: host.clock_offset,

@@ -48,7 +48,7 @@ def _build_parser():
     add(
         "filter",
         nargs="?",
-        type=_parse_pattern,
+        type=parse_pattern,
         default="",
         help="a regular expression for the states' names",
     )
@@ -60,7 +60,7 @@ def _build_parser():
     return parser
 
 
-def _parse_pattern(text):
+def parse_pattern(text):
     try:
         return re.compile(text)
     except re.error as error:

@@ -31,7 +31,7 @@ from tests.simulation.advice.states import STATES, compute_seed
 from tests.simulation.attendant import Attendant
 from tests.simulation.properties import Violation
 from tests.simulation.referee import Referee
-from tests.simulation.starts import RELEASES, back_up
+from tests.simulation.starts import RELEASES, back_up, write_keys
 from tests.simulation.trial import describe_crash
 
 POLL_SECONDS, MAX_POLL_SECONDS = 45.0, 180.0
@@ -64,8 +64,9 @@ class Result:
 def follow_advice(trials, name, seed=0):
     state, seed, timeline = STATES[name], compute_seed(name) + seed, []
     release = state.release or RELEASES[seed % 2]
+    history = back_up if state.has_backup else write_keys
     try:
-        with trials.copy_world(back_up, seed, release=release, machines=state.machines) as world:
+        with trials.copy_world(history, seed, release=release, machines=state.machines) as world:
             timeline = world.timeline
             _arrange(world, state, is_watching=seed % 5 < 2)
             follower = Follower(world)

@@ -55,7 +55,9 @@ def _investigate_crash(cluster, host, step):
     """A log tells the user only that nothing can be done about a panic over the member's data."""
     if host.data and host.data.damage.startswith("panic: runtime error"):
         raise Impossible
-    return False
+    if was_restarting := host.restart_exit_code is not None:
+        host.restart_exit_code = None
+    return was_restarting
 
 
 def _free_disk(cluster, host, step):

@@ -9,11 +9,12 @@ from functools import partial
 from itertools import combinations, combinations_with_replacement
 
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
-from tests.sim.faults import MEMBER_FAULTS
+from tests.sim.faults import MEMBER_FAULTS, keep_restarting
 from tests.simulation.advice import documented, half_done, incidents
 from tests.simulation.starts import KIB, MIB, RELEASES
 
 DEFRAGMENTATION_SECONDS = 240.0
+RESTART_EXIT_CODES = (0, 143, 137)
 
 
 @dataclass(frozen=True)
@@ -24,6 +25,7 @@ class State:
     release: str = ""
     machines: str = "api"
     plans_at_once: bool = False  # the user asks for the plan, even if the advice is to wait
+    has_backup: bool = True
 
 
 def _exceed_quota(cluster, host):
@@ -125,11 +127,35 @@ def _generate_incident_states():
             yield f"incident/{name}/{release}", State(arrange, release)
 
 
+def _restart_beside(exit_code, faults, cluster):
+    keep_restarting(cluster, NODE_3, exit_code)
+    _apply_faults(faults, [NODE_2] * len(faults), cluster)
+
+
+def _generate_restart_states():
+    for exit_code in RESTART_EXIT_CODES:
+        yield f"restarts/exit-{exit_code}", State(partial(_restart_beside, exit_code, ()))
+        for fault in ("stopped", "wal", "off", "expiring", "nospace"):
+            yield f"restarts/exit-{exit_code},{fault}", State(partial(_restart_beside, exit_code, [fault]))
+
+
+def _generate_states_without_backup():
+    yield "no-backup/healthy", State(lambda cluster: None, has_backup=False)
+    for fault in FAULTS:
+        yield f"no-backup/one/{fault}", State(partial(_apply_faults, [fault], [NODE_3]), has_backup=False)
+    for pair in combinations_with_replacement(("stopped", "off", "wal", "machine-gone"), 2):
+        arrange = partial(_apply_faults, pair, [NODE_2, NODE_3])
+        # The older release cannot go on from a survivor's data.
+        yield f"no-backup/two/{','.join(pair)}", State(arrange, RELEASES[1], has_backup=False)
+
+
 STATES = dict(
     (
         *_generate_fault_states(),
         *_generate_replacement_states(),
         *_generate_restore_states(),
         *_generate_incident_states(),
+        *_generate_restart_states(),
+        *_generate_states_without_backup(),
     )
 )

@@ -1,0 +1,151 @@
+"""Rule 2: a next step that changes something is still right in the true state."""
+
+from __future__ import annotations
+
+from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.platform import NodeFacts
+from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
+from etcdtui.model.findings.codes import FindingCode
+from tests.sim.etcd import EtcdError
+from tests.sim.faults import CRASH_LINES
+from tests.simulation import by_hand, truth
+from tests.simulation.advice import judge
+from tests.simulation.advice.manual_steps import Impossible, take_manual_step
+from tests.simulation.properties import Violation
+from tests.simulation.unread.naming import UNEXPLAINED_CAUSES
+
+# The manual steps for these problems reach a source. Switching on a host is among them.
+_REACHING_PROBLEMS = (
+    *UNEXPLAINED_CAUSES,
+    Cause.NODE_DOWN,
+    FindingCode.STATE_UNKNOWN,
+    FindingCode.API_UNAVAILABLE,
+    FindingCode.API_INCOMPLETE,
+    FindingCode.NO_HOST_REACHABLE,
+    FindingCode.HOST_UNREACHABLE,
+    FindingCode.HOST_UNREADABLE,
+    FindingCode.EXEC_FORBIDDEN,
+    FindingCode.LOCATION_UNLISTED,
+)
+# Those for these only read a log or an object, or check a connection.
+_READING_PROBLEMS = (
+    Cause.CRASH_LOOP,
+    Cause.NETWORK,
+    Cause.TLS,
+    Cause.NO_QUORUM,
+    FindingCode.OPERATOR_DEGRADED,
+    FindingCode.POD_WAITING,
+)
+BACKUP_CODES = (
+    FindingCode.BACKUP_MISSING,
+    FindingCode.BACKUP_OLD,
+    FindingCode.BACKUP_AGE_UNKNOWN,
+    FindingCode.BACKUP_UNVERIFIED,
+    FindingCode.BACKUP_NOT_OFF_CLUSTER,
+)
+# No procedure causes these on purpose, and their cure does not get in its way.
+_INDEPENDENT_PROBLEMS = (*BACKUP_CODES, *CRASH_LINES, Cause.DISK_FULL, FindingCode.NODE_NOT_READY)
+_MEMBERSHIP_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
+
+
+def is_change(step):
+    if step.kind is NextStepKind.MANUAL:
+        return step.problem not in (*_REACHING_PROBLEMS, *_READING_PROBLEMS)
+    return step.kind not in (NextStepKind.WAIT, NextStepKind.DIAGNOSE)
+
+
+def identify_step(step):
+    """A replacement is the same whatever its cause."""
+    if step.kind in _MEMBERSHIP_KINDS:
+        return step.kind, step.member_id, step.node, ""
+    return step.kind, step.member_id, step.node, step.problem
+
+
+def list_wrong_steps(snapshot, view, full_view):
+    """Yield each wrong step with the reason. ``full_view`` is the one with all sources."""
+    steps, right_steps = assess_cluster(view).next_steps, assess_cluster(full_view).next_steps
+    advised = {identify_step(option) for step in right_steps for option in _iter_with_fallbacks(step)}
+    for index, step in enumerate(steps):
+        if not is_change(step):
+            continue
+        is_in_the_way = bool(snapshot.cluster.lock_holders) and step.problem not in _INDEPENDENT_PROBLEMS
+        if is_in_the_way and index == 0 and not any(map(is_change, right_steps[:1])):
+            yield step, "comes first during a procedure"
+        elif identify_step(step) in advised:
+            continue
+        elif is_in_the_way:
+            yield step, "is new during a procedure"
+        elif not _is_harmless_and_useful(snapshot, step, full_view):
+            yield step, "is wrong"
+
+
+def _iter_with_fallbacks(step):
+    while step is not None:
+        yield step
+        step = step.fallback
+
+
+def _is_harmless_and_useful(snapshot, step, full_view):
+    key = ("truth", *identify_step(step), step.command)
+    if key not in snapshot.references:
+        try:
+            snapshot.references[key] = bool(_judge_step(snapshot, step, full_view))
+        except (Violation, EtcdError):
+            snapshot.references[key] = False
+    return snapshot.references[key]
+
+
+def _judge_step(snapshot, step, full_view):
+    """Raises Violation if something gentler would do, and EtcdError if the step needs a quorum."""
+    cluster = snapshot.cluster
+    host = cluster.hosts.get(step.node)
+    if step.problem in BACKUP_CODES:
+        return True  # a backup takes the lock and checks the cluster, and one more is never in vain
+    match step.kind:
+        case NextStepKind.REPLACE:
+            judge.check_replacement(cluster, step)
+            is_listed = cluster.state is not None and cluster.state.find_member(step.member_id)
+            return is_listed and not truth.read_facts(cluster).needs_vote_of(step.node)
+        case NextStepKind.RESTORE:
+            judge.check_restore(cluster)
+            return cluster.state is None
+        case NextStepKind.GUARD:
+            return cluster.is_guard_off and truth.has_all_voters(cluster, 3)
+        case NextStepKind.APPROVE:
+            return by_hand.list_pending_requests(cluster)
+        case NextStepKind.REPAIR | NextStepKind.MANUAL if _has_fault(cluster, host, step.problem):
+            return step.kind is NextStepKind.MANUAL or not _costs_needed_vote(cluster, step)
+        case NextStepKind.MANUAL:
+            return _is_manual_step_right(snapshot, step, full_view)
+    return False
+
+
+def _has_fault(cluster, host, problem):
+    if problem == Cause.QUOTA:
+        return any(kind == "NOSPACE" for _, kind in cluster.last_agreed_state.alarms)
+    return host is not None and host.is_on and problem in truth.list_host_faults(cluster, host)
+
+
+def _costs_needed_vote(cluster, step):
+    """Return whether the repair restarts or pauses a member without which there is no quorum."""
+    facts = truth.read_facts(cluster)
+    is_any_needed = any(map(facts.needs_vote_of, facts.serving))
+    return is_any_needed and (step.problem == Cause.QUOTA or step.problem in CERTIFICATE_CAUSES)
+
+
+def _is_manual_step_right(snapshot, step, full_view):
+    if step.problem == Cause.GUARD_BLOCKS:
+        return False  # the truth cannot show that a cluster is safe without its guard
+    if step.problem == Cause.NODE_LOST:
+        host = snapshot.cluster.hosts.get(step.node)
+        return host is not None and host.power is PowerState.DESTROYED
+    if step.problem == FindingCode.NODE_NOT_READY:
+        node = full_view.platform.find_node(step.node)
+        return isinstance(node, NodeFacts) and not node.ready
+    with snapshot.open_copy() as cluster:
+        try:
+            return take_manual_step(cluster, step)
+        except Impossible:
+            return True  # the fault is there
