@@ -48,6 +48,7 @@ def _run_maintenance_command(options: argparse.Namespace) -> int:
 
 def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int:
     """Print whether the node can be taken down now. Return 0 if it can, 1 if not, and 3 if unknown."""
+    from etcdtui.cli.status_text import unread_to_json
     from etcdtui.model.advice.node_maintenance import check_take_down
     from etcdtui.monitoring.diagnoses import diagnose_members
 
@@ -57,23 +58,32 @@ def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int
         member_list = cluster.view().members.value
         member_ids = [member.id for member in member_list.members] if member_list else []
         view = diagnose_members(cluster, DIAGNOSIS_TIMEOUT, member_ids, on_error=print_probe_error)
+        not_read = unread_to_json(view)
         try:
             member = find_member(view, node)
         except NotAllowed as refusal:
-            _print_verdict(str(refusal), as_json, allowed=False, reasons=[])
+            _print_verdict(str(refusal), as_json, allowed=False, reasons=[], not_read=not_read)
             return EXIT_UNKNOWN
         verdict = check_take_down(view, member.id)
         reasons = [
             {"weight": reason.weight.value, "sentence": reason.message, "code": reason.code}
             for reason in verdict.reasons
         ]
-        _print_verdict(verdict.message, as_json, allowed=verdict.allowed, reasons=reasons)
+        _print_verdict(verdict.message, as_json, allowed=verdict.allowed, reasons=reasons, not_read=not_read)
         return EXIT_OK if verdict.allowed else EXIT_PARTIAL
 
 
-def _print_verdict(message: str, as_json: bool, *, allowed: bool, reasons: list[dict[str, Any]]) -> None:
+def _print_verdict(
+    message: str,
+    as_json: bool,
+    *,
+    allowed: bool,
+    reasons: list[dict[str, Any]],
+    not_read: list[dict[str, Any]],
+) -> None:
     if as_json:
-        print(json.dumps({"allowed": allowed, "sentence": message, "reasons": reasons}, indent=2))
+        verdict = {"allowed": allowed, "sentence": message, "reasons": reasons, "not_read": not_read}
+        print(json.dumps(verdict, indent=2))
         return
     print(wrap_for_terminal(ColouredText((sanitize(message, 2000), Tone.GOOD if allowed else Tone.BAD))))
     for reason in reasons:

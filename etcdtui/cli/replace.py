@@ -88,7 +88,7 @@ def _run_replace_command(options: argparse.Namespace) -> int:
     else:
         print_dry_run(procedure, steps=options.steps)
         print(f"\n{wrap_for_terminal(_advise_running(node.name, options.exchange))}")
-    return EXIT_RISK_TO_ACCEPT if procedure.warning else EXIT_PLAN_READY
+    return EXIT_RISK_TO_ACCEPT if procedure.warning or procedure.decision.accept else EXIT_PLAN_READY
 
 
 def _find_unnamed_node(view: ClusterView) -> ClusterNode:

@@ -2,34 +2,29 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Mapping
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE
+from etcdtui.model.sources.unknown import Unknown, describe_unknown
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
-from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import Check, StepContext
+from etcdtui.procedures.engine.deferred import precheck
+from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.text import join_with_and
-
-CONNECTION_ADVICE = "Check the connection to the hosts, then try again."
 
 
 def advise_new_plan() -> str:
     return f"Plan again. If this run is unfinished, abandon it first ({format_key(WriteKey.ABANDON)})."
 
 
-def refuse_if_only_unknown(members: Iterable[MemberHealth]) -> CheckResult | None:
-    """Return an unknown result if some of these members could not be queried, and none has failed."""
-    doubtful = [row for row in members if not row.is_voting and row.state is not MemberState.LEARNER]
-    if not doubtful or any(row.state is not MemberState.UNKNOWN for row in doubtful):
-        return None
-    names = join_with_and([row.member.label for row in doubtful])
-    return refuse_as_unknown(f"The state of {names} is unknown. {CONNECTION_ADVICE}")
+def describe_api_wait(*parts: Unknown) -> str:
+    return f"Waiting for the API to show {describe_unknown(parts)}."
 
 
 def refuse_unconfirmed_member_list(view: ClusterView) -> CheckResult:
@@ -41,22 +36,6 @@ def refuse_unconfirmed_member_list(view: ClusterView) -> CheckResult:
             Refusal.NO_QUORUM,
         )
     return refuse_as_unknown(f"The member list cannot be confirmed now. {CONNECTION_ADVICE}")
-
-
-@deferred
-def distinguish_unknown_members(context: StepContext, check: Check) -> CheckResult:
-    """Run a check of the members' health. Its refusal counts as unknown if it may rest on missing data."""
-    before = context.view()  # a reading may arrive or expire during the check
-    result = check(context)
-    if result.allowed:
-        return result
-    for view in (before, context.view()):
-        members = assess_cluster(view).health.members
-        if not members:
-            return refuse_unconfirmed_member_list(view)
-        if unknown := refuse_if_only_unknown(members):
-            return unknown
-    return result
 
 
 @precheck(Refusal.STATE_CHANGED)

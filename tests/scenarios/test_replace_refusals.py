@@ -306,9 +306,10 @@ def test_removal_is_refused_if_the_cluster_changes_during_the_last_probe(simulat
     cluster, etcdtui = simulate(planned(OFF))
     probe = etcdtui.monitor.probe_member
 
-    def probe_and_change(*args):
-        result = probe(*args)
-        change(cluster, etcdtui)
+    def probe_and_change(member_id, on_progress):
+        result = probe(member_id, on_progress)
+        if member_id == 0xA3:  # the other members are probed before it
+            change(cluster, etcdtui)
         return result
 
     etcdtui.monitor.probe_member = probe_and_change

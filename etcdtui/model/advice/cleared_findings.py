@@ -9,6 +9,7 @@ from etcdtui.model.cluster.measurements.prometheus_data import ALERTS_MAX_AGE_SE
 from etcdtui.model.cluster.view import METRICS_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
+from etcdtui.model.sources.unknown import UnknownReason
 
 # While one of these is reported, any other fault may be hidden.
 _CLUSTER_UNOBSERVED_CODES = frozenset(
@@ -93,8 +94,10 @@ def _lacks_readings(view: ClusterView, health: ClusterHealth, gone: Finding) -> 
         return False
     if gone.code is FindingCode.ALERT_FIRING:
         return view.prometheus.alerts.get_if_fresh(view.now, ALERTS_MAX_AGE_SECONDS) is None
-    is_api_stale = view.api_configured and view.current_api_facts is None
-    if gone.code in _CODES_FROM_API and is_api_stale:
+    unread = (unknown.reason for _, unknown in view.platform.iter_unknown_parts())
+    # A part that this login cannot read was not the source of the finding.
+    is_api_stale = view.api_gap is not None or any(reason is not UnknownReason.FORBIDDEN for reason in unread)
+    if gone.code in _CODES_FROM_API and view.api_configured and is_api_stale:
         return True
     rows = [row for row in health.members if gone.member_id in (None, row.member.id)]
     if gone.member_id is not None and not any(row.is_healthy for row in rows):

@@ -6,9 +6,10 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
-from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.platform import NodeFacts, PodFacts
 from etcdtui.model.cluster.quorum import Quorum, compute_quorum
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import describe_unknown, list_unknown
 from etcdtui.text import format_count, join_with_and
 
 DOWN_STATES = frozenset({MemberState.DOWN, MemberState.UNRESPONSIVE})
@@ -46,27 +47,23 @@ def check_member_recovered(view: ClusterView, member_id: int) -> CheckResult:
         return CheckResult(False, f"{name} is catching up with the leader.")
     state = "healthy, but slow" if row.state is MemberState.SLOW else row.state.value
     etcd_state = f"{state}, {format_count(row.lag, 'entry', 'entries')} behind the leader"
-    facts = view.current_api_facts
-    if facts is None:
-        unchecked_note = (
-            " Its node and pod could not be checked: the API is not responding."
-            if view.api_configured
-            else ""
-        )
-        return CheckResult(True, f"{name} is {etcd_state}.{unchecked_note}")
+    facts = view.platform
+    pod, node = facts.find_pod_on_node(row.member.name), facts.find_node(row.member.name)
     evidence = [etcd_state]
-    pod = facts.find_pod_on_node(row.member.name)
-    if pod is not None:
-        if not is_pod_ready(facts, row.member.name):
+    if isinstance(pod, PodFacts):
+        if not pod.is_ready:
             containers = f"{pod.ready}/{pod.containers} ready"
             return CheckResult(False, f"etcd on {name} is healthy, but its pod is not ready ({containers}).")
         evidence.append(f"pod {pod.ready}/{pod.containers}")
-    node = next((candidate for candidate in facts.nodes if candidate.name == row.member.name), None)
-    if node is not None:
+    if isinstance(node, NodeFacts):
         if not node.ready:
             return CheckResult(False, f"etcd on {name} is healthy, but its node is not Ready yet.")
         evidence.append("node Ready")
-    return CheckResult(True, f"{name} is {join_with_and(evidence)}.")
+    unread = list_unknown(node, pod) if view.api_configured else ()
+    if any(part.is_late for part in unread):
+        return CheckResult(False, f"etcd on {name} is healthy. Waiting for {describe_unknown(unread)}.")
+    unchecked_note = f" Not checked: {describe_unknown(unread)}." if unread else ""
+    return CheckResult(True, f"{name} is {join_with_and(evidence)}.{unchecked_note}")
 
 
 def describe_other_unhealthy_members(view: ClusterView, member_id: int) -> str:
@@ -101,9 +98,3 @@ def describe_failure_tolerance(quorum: Quorum) -> str:
     if not quorum.fault_tolerance:
         return "no further failure is tolerated"
     return f"{format_count(quorum.fault_tolerance, 'further failure')} tolerated"
-
-
-def is_pod_ready(facts: ApiFacts, node: str) -> bool:
-    """Return whether all containers of the etcd pod on this node are ready."""
-    pod = facts.find_pod_on_node(node)
-    return pod is not None and pod.containers > 0 and pod.ready >= pod.containers

@@ -1,7 +1,7 @@
 """Decides from the state of all other members whether a member can be taken down now. Pure.
 
-Unknown counts as no, so only recent readings can allow it. The exception is a cluster without a configured
-API: what only the API could show is reported as unknown, but does not block.
+Only recent readings can allow it, and a source that is late blocks. What a login or a configuration cannot
+show, such as anything from an API that is not configured, is named but does not block.
 """
 
 from __future__ import annotations
@@ -12,30 +12,46 @@ from dataclasses import dataclass, replace
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.departures import check_departing_nodes
-from etcdtui.model.advice.member_return import DOWN_STATES, describe_failure_tolerance, is_pod_ready
-from etcdtui.model.advice.reasons import Weight, WeightedReason, make_blocker, make_ok_reason, make_warning
+from etcdtui.model.advice.member_return import DOWN_STATES, describe_failure_tolerance
+from etcdtui.model.advice.reasons import (
+    Weight,
+    WeightedReason,
+    make_blocker,
+    make_ok_reason,
+    make_unknown_blocker,
+    make_warning,
+)
 from etcdtui.model.advice.recent_backup import check_recent_backup
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState, describe_member_state
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
+from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.open_items import (
     advise_enabling_quorum_guard,
     describe_restore_pod,
     find_restore_pods,
     is_revision_pending,
 )
-from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, ApiFacts
-from etcdtui.model.cluster.quorum import Quorum, compute_quorum
+from etcdtui.model.cluster.platform import (
+    CONTROL_PLANE_OPERATORS,
+    NodeFacts,
+    OperatorFacts,
+)
+from etcdtui.model.cluster.platform_facts import PlatformFacts
+from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.topology import find_external_manager
+from etcdtui.model.cluster.unread_sources import list_late_locks, select_late
 from etcdtui.model.cluster.view import (
-    ETCDCTL_MAX_AGE_SECONDS,
-    HOST_MAX_AGE_SECONDS,
     ClusterView,
 )
 from etcdtui.model.diagnosis.next_leader import choose_next_leader
-from etcdtui.text import format_count, format_duration, format_number, join_with_and, sanitize
+from etcdtui.model.obstacles.obstacle import Action, Obstacle, ObstacleKind
+from etcdtui.model.obstacles.table import list_obstacles
+from etcdtui.model.obstacles.votes import compute_dependable_quorum
+from etcdtui.model.sources.unknown import Unknown, describe_unknown, get_seen, list_unknown
+from etcdtui.text import format_count, format_duration, join_with_and, sanitize
 
 # The etcd operator's lease lasts 137 s, so a longer time without a renewal is suspicious.
 OPERATOR_SILENCE_SECONDS = 180.0
@@ -56,6 +72,12 @@ class MaintenanceVerdict:
     reasons: tuple[WeightedReason, ...]
     remaining_quorum: Quorum | None = None
 
+    @property
+    def is_unknown(self) -> bool:
+        """Whether it is refused only because data is missing."""
+        blockers = [reason for reason in self.reasons if reason.weight is Weight.BLOCKER]
+        return bool(blockers) and all(reason.is_unknown for reason in blockers)
+
     def get_messages(self, weight: Weight) -> tuple[str, ...]:
         """Return the messages of all reasons that have this weight."""
         return tuple(reason.message for reason in self.reasons if reason.weight is weight)
@@ -69,16 +91,18 @@ def check_take_down(
     ``leadership_moves`` means that leadership is moved to another member first.
     """
     health = assess_cluster(view).health
-    row = health.find_member(member_id)
-    if row is None:
+    row, node = health.find_member(member_id), find_member_node(view, member_id)
+    if row is None or node is None:
         message = f"Do not take {member_id:x} down: it is not in the member list."
-        return MaintenanceVerdict(False, message, (WeightedReason(Weight.BLOCKER, message),))
+        reason = WeightedReason(Weight.BLOCKER, message, is_unknown=not health.members)
+        return MaintenanceVerdict(False, message, (reason,))
     name = row.member.label
     if row.state in DOWN_STATES or row.state is MemberState.UNSTARTED:
         problem = assess_cluster(view).find_problem(member_id)
         message = f"{problem.summary if problem else name}. Take no other node down until it is healthy."
         return MaintenanceVerdict(False, message, (_make_unhealthy_member_reason(view, row),))
-    case = _MaintenanceCase(view, health, row, leadership_moves)
+    obstacles = list_obstacles(view, Action.TAKE_DOWN, node)
+    case = _MaintenanceCase(view, health, row, obstacles, leadership_moves)
     reasons = tuple(_check_external_manager(case))
     if not reasons:  # the rules only apply if etcd is not managed externally
         reasons = tuple(reason for rule in _RULES for reason in rule(case))
@@ -180,6 +204,7 @@ class _MaintenanceCase:
     view: ClusterView
     health: ClusterHealth
     row: MemberHealth
+    obstacles: Sequence[Obstacle]
     leadership_moves: bool = False
 
     @property
@@ -199,54 +224,40 @@ class _MaintenanceCase:
     @property
     def remaining_quorum(self) -> Quorum:
         """The quorum while the member is down."""
-        members = [row.member for row in self.health.members]
-        return compute_quorum(
-            members,
-            [row.member.id for row in self.other_voters if row.is_voting and not self.is_about_to_fail(row)],
+        return compute_dependable_quorum(self.view, without=self.row.member.id)
+
+
+def _report_obstacles(case: _MaintenanceCase) -> Iterator[WeightedReason]:
+    """Word what blocks. An unhealthy member is described by its diagnosis and its next step."""
+    for obstacle in filter(lambda obstacle: obstacle.is_blocking, case.obstacles):
+        is_about_member = obstacle.member_ids and obstacle.code is not Refusal.QUORUM_AT_RISK
+        row = case.health.find_member(obstacle.member_ids[0]) if is_about_member else None
+        reason = (
+            _make_unhealthy_member_reason(case.view, row)
+            if row
+            else make_blocker(obstacle.message, obstacle.code)
         )
-
-    def is_about_to_fail(self, row: MemberHealth) -> bool:
-        problems = assess_cluster(self.view).problems
-        return any(problem.endangers_vote and problem.node.member_id == row.member.id for problem in problems)
+        yield replace(reason, is_unknown=obstacle.kind is ObstacleKind.UNKNOWN)
 
 
-def _check_quorum(case: _MaintenanceCase) -> Iterator[WeightedReason]:
-    """Check that the member list is current, and that quorum holds while the member is down."""
-    member_list = case.view.members
-    if member_list.get_if_fresh(case.view.now, ETCDCTL_MAX_AGE_SECONDS) is None or not case.row.member.listed:
-        if member_list.read_at:
-            state = f"is {format_duration(member_list.age(case.view.now))} old"
-        else:
-            state = "is still unknown"
-        yield make_blocker(f"The member list {state}.", Refusal.STALE_DATA)
+def _describe_quorum(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     remaining = case.remaining_quorum
-    healthy_count = (
-        f"{remaining.healthy} of {format_count(remaining.voters, 'member')} healthy without {case.name}"
-    )
-    if remaining.voters == 1 and not case.row.member.learner:
-        yield make_blocker(
-            f"{case.name} is the only member: the whole cluster stops while it is down.",
-            Refusal.QUORUM_AT_RISK,
-        )
-    elif not remaining.has_majority:
-        failing = join_with_and([row.member.label for row in case.other_voters if case.is_about_to_fail(row)])
-        message = f"Quorum would be lost: {healthy_count}, {remaining.needed} needed."
-        if failing:
-            message = f"Quorum would depend on {failing}, which may fail at any moment."
-        yield make_blocker(message, Refusal.QUORUM_AT_RISK)
-    elif case.row.member.learner:
+    if not remaining.has_majority:
+        return
+    if case.row.member.learner:
         yield make_ok_reason(f"{case.name} is a learner: the quorum does not change.")
     else:
         yield make_ok_reason(
-            f"Quorum holds: {healthy_count}, {remaining.needed} needed; "
-            f"{describe_failure_tolerance(remaining)}."
+            f"Quorum holds: {remaining.healthy} of {format_count(remaining.voters, 'member')} healthy "
+            f"without {case.name}, {remaining.needed} needed; {describe_failure_tolerance(remaining)}."
         )
 
 
 def _check_target_member(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     state = case.row.state
     if state in {MemberState.UNKNOWN, MemberState.FOREIGN}:
-        yield make_blocker(f"{case.name} {describe_member_state(state)}.", Refusal.MEMBER_UNHEALTHY)
+        blocker = make_blocker(f"{case.name} {describe_member_state(state)}.", Refusal.MEMBER_UNHEALTHY)
+        yield replace(blocker, is_unknown=state is MemberState.UNKNOWN)
     elif state not in {MemberState.HEALTHY, MemberState.LEARNER}:
         yield make_warning(f"{case.name} {describe_member_state(state)} already.")
 
@@ -261,33 +272,23 @@ def _make_unhealthy_member_reason(view: ClusterView, row: MemberHealth) -> Weigh
     return WeightedReason(Weight.BLOCKER, message, Refusal.MEMBER_UNHEALTHY, problem.step)
 
 
-def _check_other_members(case: _MaintenanceCase) -> Iterator[WeightedReason]:
-    """Check that the other voters are healthy and caught up, and report any other learner."""
+def _describe_other_members(case: _MaintenanceCase) -> Iterator[WeightedReason]:
+    """Describe the members that are no obstacle."""
+    obstructing_ids = {member_id for obstacle in case.obstacles for member_id in obstacle.member_ids}
     healthy_members = []
-    for row in case.other_voters:
+    for row in case.health.members:
         name = row.member.label
-        if not row.is_healthy or not row.is_current or case.is_about_to_fail(row):
-            yield _make_unhealthy_member_reason(case.view, row)
-        elif row.lag is None:
-            yield make_blocker(f"The lag of {name} is unknown.", Refusal.STALE_DATA)
-        elif row.lag > MAX_LAG_ENTRIES:
-            yield make_blocker(
-                f"{name} is {format_number(row.lag)} entries behind. Wait until it has caught up.",
-                Refusal.MEMBER_UNHEALTHY,
-            )
+        if row is case.row or row.member.id in obstructing_ids:
+            continue
+        if row.member.learner:
+            yield make_warning(f"{name} is a learner, so a membership change is in progress.")
         elif row.state is MemberState.SLOW:
             yield make_warning(f"{name} is slow and will get more load while {case.name} is down.")
-        else:
+        elif row.lag is not None and row.lag <= MAX_LAG_ENTRIES:
             healthy_members.append(f"{name} ({format_count(row.lag, 'entry', 'entries')} behind)")
     if healthy_members:
         verb = "is" if len(healthy_members) == 1 else "are"
         yield make_ok_reason(f"{join_with_and(healthy_members)} {verb} healthy.")
-    for row in case.health.members:
-        if row.member.learner and row.member.id != case.row.member.id:
-            if row.member.started:
-                yield make_warning(f"{row.member.label} is a learner, so a membership change is in progress.")
-            else:
-                yield _make_unhealthy_member_reason(case.view, row)
 
 
 def _check_leadership(case: _MaintenanceCase) -> Iterator[WeightedReason]:
@@ -298,7 +299,7 @@ def _check_leadership(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     if len(leader_ids) > 1:
         yield make_blocker("The members report different leaders. Wait for the election.", Refusal.NO_LEADER)
     elif leader is None:
-        yield make_blocker("The leader is unknown.", Refusal.NO_LEADER)
+        yield make_unknown_blocker("The leader is unknown.", Refusal.NO_LEADER)
     elif not case.other_voters:
         return
     elif leader.member.id != case.row.member.id:
@@ -332,11 +333,11 @@ def _check_invariants(case: _MaintenanceCase) -> Iterator[WeightedReason]:
 def _check_platform(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     """Check what only the API shows: departing nodes, rollouts, the etcd operator, and nodes and pods."""
     view = case.view
-    facts = view.current_api_facts
+    facts = view.platform
     if not view.api_configured:
         yield make_warning("Rollouts and nodes were not checked: no API is configured.")
         return
-    if facts is None:
+    if view.api_gap is not None:
         problem = view.api.problem
         if problem:
             api_state = f"is not responding: {sanitize(problem.message).rstrip('.')}"
@@ -344,12 +345,24 @@ def _check_platform(case: _MaintenanceCase) -> Iterator[WeightedReason]:
             api_state = "has not responded yet"
         else:
             api_state = "is not responding"
-        yield make_blocker(f"Rollouts and nodes cannot be checked: the API {api_state}.", Refusal.NO_API)
+        message = f"Rollouts and nodes cannot be checked: the API {api_state}."
+        yield make_unknown_blocker(message, Refusal.NO_API)
         return
-    yield from check_departing_nodes(facts, case.row.member.name)
-    yield from _check_rollouts(view, facts)
+    nodes, pods, operators = facts.nodes, facts.pods, facts.operators
+    # A login with the permissions for monitoring cannot read all of these, so they block only while late.
+    optional = (facts.etcd_operator, facts.topology, facts.pools, facts.revision_voters)
+    if awaited := (*list_unknown(nodes, pods, operators), *select_late(optional)):
+        message = f"Rollouts and nodes cannot be checked without {describe_unknown(awaited)}."
+        yield make_unknown_blocker(message, Refusal.NO_API)
+    elif unread := list_unknown(facts.etcd_operator, facts.topology):
+        yield make_warning(f"Not checked: {describe_unknown(unread)}.")
+    if not isinstance(nodes, Unknown):
+        yield from check_departing_nodes(nodes, facts.pools, case.row.member.name)
+    if not isinstance(operators, Unknown):
+        yield from _check_rollouts(view, operators)
     yield from _check_etcd_operator(view, facts)
-    yield from _check_nodes(case, facts)
+    if not isinstance(nodes, Unknown):
+        yield from _check_nodes(case, nodes)
 
 
 def _check_restore_pods(case: _MaintenanceCase) -> Iterator[WeightedReason]:
@@ -358,15 +371,16 @@ def _check_restore_pods(case: _MaintenanceCase) -> Iterator[WeightedReason]:
         yield make_blocker(f"{item.state}. {item.next_step}", Refusal.ROLLOUT_RUNNING)
 
 
-def _check_etcd_operator(view: ClusterView, facts: ApiFacts) -> Iterator[WeightedReason]:
+def _check_etcd_operator(view: ClusterView, facts: PlatformFacts) -> Iterator[WeightedReason]:
     """Check that the quorum guard is on, and that the etcd operator is still renewing its lease."""
-    if facts.quorum_guard_off:
+    if facts.seen_etcd_operator.quorum_guard_off:
         yield make_blocker(
             "The quorum guard is off, so a rollout could stop a second member. "
             f"{advise_enabling_quorum_guard(view, assess_cluster(view).health)}",
             Refusal.QUORUM_AT_RISK,
         )
-    silence = view.now - facts.lease_renewed if facts.lease_renewed is not None else 0.0
+    renewed_at = get_seen(facts.lease_renewed, None)
+    silence = view.now - renewed_at if renewed_at is not None else 0.0
     # Only a warning, because the local clock is compared with the cluster's
     if silence > OPERATOR_SILENCE_SECONDS:
         yield make_warning(
@@ -375,19 +389,20 @@ def _check_etcd_operator(view: ClusterView, facts: ApiFacts) -> Iterator[Weighte
         )
 
 
-def _check_rollouts(view: ClusterView, facts: ApiFacts) -> Iterator[WeightedReason]:
+def _check_rollouts(view: ClusterView, operators: Sequence[OperatorFacts]) -> Iterator[WeightedReason]:
     """Check that no rollout that restarts the control plane is running or pending. Others only warn."""
+    facts = view.platform
     # The ClusterOperator follows the etcd operator's own resource with a delay.
     progressing = [
         operator.name
-        for operator in facts.operators
-        if operator.progressing or (operator.name == "etcd" and facts.nodes_behind)
+        for operator in operators
+        if operator.progressing or (operator.name == "etcd" and facts.seen_etcd_operator.nodes_behind)
     ]
     blocking = [
         name for name in progressing if name in CONTROL_PLANE_OPERATORS or name == MACHINE_CONFIG_OPERATOR
     ]
     missing = [
-        name for name in CONTROL_PLANE_OPERATORS if all(operator.name != name for operator in facts.operators)
+        name for name in CONTROL_PLANE_OPERATORS if all(operator.name != name for operator in operators)
     ]
     if blocking:
         subject = "operator is" if len(blocking) == 1 else "operators are"
@@ -399,8 +414,8 @@ def _check_rollouts(view: ClusterView, facts: ApiFacts) -> Iterator[WeightedReas
         yield make_blocker(
             f"The rollout state of {join_with_and(missing)} could not be read from the API.", Refusal.NO_API
         )
-    if facts.updating:
-        version = sanitize(facts.version, 40)
+    if (cluster_version := get_seen(facts.version, None)) and cluster_version.updating:
+        version = sanitize(cluster_version.version, 40)
         yield make_warning(
             f"OpenShift is being updated to {version}, so operators will restart etcd and reboot nodes."
         )
@@ -408,24 +423,25 @@ def _check_rollouts(view: ClusterView, facts: ApiFacts) -> Iterator[WeightedReas
     if other_operators:
         names = join_with_and(other_operators[:MAX_NAMED_OPERATORS])
         yield make_warning(f"Other operators are rolling out: {names}.")
-    if not blocking and is_revision_pending(view, facts.revision_voters):
+    if not blocking and is_revision_pending(view, get_seen(facts.revision_voters, None)):
         yield make_blocker("An etcd rollout is pending. Wait until it has finished.", Refusal.ROLLOUT_RUNNING)
-    elif not blocking and facts.revision_voters_error:
+    elif not blocking and isinstance(facts.revision_voters, Unknown):
         # This only warns, because a login with the permissions for monitoring cannot read ConfigMaps.
         yield make_warning(
-            f"It is unknown whether an etcd rollout is pending. {facts.revision_voters_error}. "
+            f"It is unknown whether an etcd rollout is pending. "
+            f"Not read: {describe_unknown([facts.revision_voters])}. "
             "If a member was added or removed recently, check again with a login that can read it."
         )
-    elif not blocking and not missing:
+    elif not blocking and not missing and not isinstance(facts.etcd_operator, Unknown):
         yield make_ok_reason("No rollout is running.")
 
 
-def _check_nodes(case: _MaintenanceCase, facts: ApiFacts) -> Iterator[WeightedReason]:
+def _check_nodes(case: _MaintenanceCase, nodes: Sequence[NodeFacts]) -> Iterator[WeightedReason]:
     """Check that all nodes and etcd pods are ready, and that nodes and members correspond."""
-    target_name = case.row.member.name
-    all_ready = True
-    nodes_by_name = {node.name: node for node in facts.nodes}
-    for node in facts.nodes:
+    facts, target_name = case.view.platform, case.row.member.name
+    all_ready = not isinstance(facts.pods, Unknown)
+    nodes_by_name = {node.name: node for node in nodes}
+    for node in nodes:
         if not node.ready:
             all_ready = False
             node_state = f"The node {sanitize(node.name, 100)} is not Ready"
@@ -441,10 +457,10 @@ def _check_nodes(case: _MaintenanceCase, facts: ApiFacts) -> Iterator[WeightedRe
         if name not in nodes_by_name:
             all_ready = False
             yield make_blocker(f"The API has no node {row.member.label}.", Refusal.NODE_NOT_READY)
-        if not is_pod_ready(facts, name):
+        pod = facts.find_pod_on_node(name)
+        if not isinstance(pod, Unknown) and not (pod and pod.is_ready):
             all_ready = False
-            pod = facts.find_pod_on_node(name)
-            readiness = f"{pod.ready}/{pod.containers} ready" if pod else "unknown"
+            readiness = f"{pod.ready}/{pod.containers} ready" if pod else "missing"
             pod_state = f"The etcd pod on {row.member.label} is {readiness}"
             if name == target_name and pod:
                 yield make_warning(f"{pod_state} already.")
@@ -460,13 +476,15 @@ def _check_procedure_locks(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     """Check the locks on the hosts for running or interrupted procedures that change the cluster."""
     locks: dict[str, Lock] = {}
     for host in case.view.hosts:
-        facts = host.facts.get_if_fresh(case.view.now, HOST_MAX_AGE_SECONDS)
-        if facts is not None and facts.lock is not None:
-            lock = facts.lock.advance_by(host.facts.age(case.view.now) or 0.0)
+        lock = case.view.observe_lock(host)
+        if isinstance(lock, Lock):
             # A run may hold a lock on several hosts. Keep the one that was refreshed last.
             known_lock = locks.get(lock.run)
             if known_lock is None or lock.seconds_since_refresh < known_lock.seconds_since_refresh:
                 locks[lock.run] = lock
+    if late := list_late_locks(case.view):
+        message = f"It is unknown whether a procedure is running. Waiting for {describe_unknown(late)}."
+        yield make_unknown_blocker(message, Refusal.STALE_DATA)
     for lock in locks.values():
         if lock.end_reason or lock.is_stale:
             yield make_warning(f"A procedure was interrupted: {lock.description}")
@@ -484,7 +502,7 @@ def _check_running_jobs(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     all_hosts_checked = True
     for host in view.hosts:
         is_target = target_host is not None and host.name == target_host.name
-        facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
+        facts = get_seen(view.observe_host(host), None)
         jobs = facts.running_jobs if facts else ()
         if any(job.startswith("backup-") for job in jobs):
             backup_hosts.add(host.name)
@@ -496,7 +514,10 @@ def _check_running_jobs(case: _MaintenanceCase) -> Iterator[WeightedReason]:
             )
         if facts is None and not is_target:
             all_hosts_checked = False
-            yield make_warning(f"{host.name} is unreachable, so it was not checked for running backups.")
+            yield make_warning(
+                f"{host.name} is unreachable, so it was not checked for running backups, "
+                "locks or a full disk."
+            )
     api_only_hosts = [
         other_host.name
         for other_host in view.hosts
@@ -505,7 +526,7 @@ def _check_running_jobs(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     if api_only_hosts:
         all_hosts_checked = False
         yield make_warning(
-            f"Running backups cannot be detected on {join_with_and(api_only_hosts)}: "
+            f"Running backups and locks cannot be detected on {join_with_and(api_only_hosts)}: "
             "only API access is available."
         )
     if backup_hosts:
@@ -513,8 +534,8 @@ def _check_running_jobs(case: _MaintenanceCase) -> Iterator[WeightedReason]:
             f"A backup is running on {join_with_and(sorted(backup_hosts))}. Wait for it to finish.",
             Refusal.BUSY,
         )
-    if target_host is None or target_host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS) is None:
-        yield make_blocker(
+    if target_host is None or isinstance(view.observe_host(target_host), Unknown):
+        yield make_unknown_blocker(
             f"The host of {case.name} is unreachable, so it was not checked for running backups.",
             Refusal.STALE_DATA,
         )
@@ -529,9 +550,10 @@ def _check_external_manager(case: _MaintenanceCase) -> Iterator[WeightedReason]:
 
 
 _RULES: tuple[Callable[[_MaintenanceCase], Iterator[WeightedReason]], ...] = (
-    _check_quorum,
+    _report_obstacles,
+    _describe_quorum,
     _check_target_member,
-    _check_other_members,
+    _describe_other_members,
     _check_leadership,
     _check_invariants,
     _check_restore_pods,

@@ -23,6 +23,7 @@ class WeightedReason:
     message: str
     code: Refusal | None = None  # only set for a blocker
     next_step: NextStep | None = None
+    is_unknown: bool = False  # the blocker rests on missing data, and may pass when that arrives
 
 
 def make_ok_reason(message: str) -> WeightedReason:
@@ -35,3 +36,7 @@ def make_warning(message: str) -> WeightedReason:
 
 def make_blocker(message: str, code: Refusal) -> WeightedReason:
     return WeightedReason(Weight.BLOCKER, message, code)
+
+
+def make_unknown_blocker(message: str, code: Refusal) -> WeightedReason:
+    return WeightedReason(Weight.BLOCKER, message, code, is_unknown=True)

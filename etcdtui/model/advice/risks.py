@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import dataclass
 
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate
-from etcdtui.model.cluster.view import ClusterView
-from etcdtui.text import sanitize
+from etcdtui.model.obstacles.obstacle import Obstacle
 
 
 @dataclass(frozen=True, slots=True)
@@ -24,44 +23,12 @@ class AcceptableRisk:
     node: str = ""  # set if several nodes can have this risk
 
 
-def list_restart_risks(view: ClusterView, node: str = "") -> tuple[AcceptableRisk, ...]:
-    """Return a risk for each update, deletion or rollout that may restart a member and may never finish.
-
-    With ``node``, return only the update or deletion of that node.
-    """
-    facts = view.current_api_facts
-    if facts is None:
-        return ()
-    busy_nodes = [
-        candidate
-        for candidate in facts.nodes
-        if (candidate.update or candidate.deleting) and node in ("", candidate.name)
-    ]
-    risks = tuple(map(_make_node_risk, busy_nodes))
-    progressing = any(operator.name == "etcd" and operator.progressing for operator in facts.operators)
-    if node or not (progressing or facts.nodes_behind):
-        return risks
-    description = "The etcd operator is rolling out a change, and may restart a member."
-    rollout_risk = AcceptableRisk(
-        Refusal.ROLLOUT_RUNNING, "Accept a stuck rollout", description, "rollout is stuck"
-    )
-    return (rollout_risk, *risks)
-
-
-def _make_node_risk(node: NodeFacts) -> AcceptableRisk:
-    name = sanitize(node.name, 100)
-    if node.deleting:
-        code, operation, state = Refusal.NODE_DELETING, "deletion", "is being deleted, and may go down"
-    elif node.update is NodeUpdate.FAILED:
-        code, operation, state = Refusal.UPDATE_RUNNING, "update", "failed to update, and may reboot"
-    else:
-        code, operation, state = Refusal.UPDATE_RUNNING, "update", "is being updated, and may reboot"
-    return AcceptableRisk(
-        key=code,
-        title=f"Accept the stuck {operation} of {name}",
-        sentence=f"{name} {state}.",
-        phrase=f"{name} is stuck",
-        node=name,
+def list_risks(obstacles: Iterable[Obstacle]) -> tuple[AcceptableRisk, ...]:
+    """Return the obstacles that the user can accept, in the form in which a decision stores them."""
+    return tuple(
+        AcceptableRisk(obstacle.code, acceptance.title, obstacle.sentence, acceptance.phrase, acceptance.node)
+        for obstacle in obstacles
+        if (acceptance := obstacle.acceptance)
     )
 
 

@@ -80,7 +80,7 @@ def _report_states(situation: Situation, rows: Iterable[MemberHealth]) -> Iterat
             hint = f"A rollout is restarting it. Wait a few minutes, or diagnose it ({diagnose})."
             yield Obstacle(Refusal.ROLLOUT_RUNNING, state, hint, ids)
         else:
-            yield Obstacle(Refusal.MEMBER_UNHEALTHY, state, f"Repair or replace it first ({diagnose}).", ids)
+            yield Obstacle(Refusal.MEMBER_UNHEALTHY, state, f"Deal with that first ({diagnose}).", ids)
 
 
 def require_no_learner(situation: Situation) -> Iterator[Obstacle]:

@@ -62,10 +62,10 @@ def require_quorum_without_hung_target(situation: Situation) -> Iterator[Obstacl
         reason = f"the state of {join_labels(unknown)} is unknown"
         yield Obstacle.from_missing_data(reason, CONNECTION_ADVICE, list_ids(unknown))
     elif voting_count:
-        reason = (
-            f"only {voting_count} of {quorum.voters} members are voting without it ({quorum.needed} needed)"
-        )
-        hint = f"{describe_states(failed)}. Repair that first." if failed else ""
+        reason = f"only {voting_count} of {quorum.voters} members vote without it ({quorum.needed} needed)"
+        if failed:
+            reason = f"{describe_states(failed)}, so {reason}"
+        hint = "Repair that first." if failed else "Wait until another member has joined."
         yield Obstacle(Refusal.QUORUM_AT_RISK, reason, hint, list_ids(failed))
 
 

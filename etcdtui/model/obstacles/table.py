@@ -38,7 +38,7 @@ from etcdtui.model.obstacles.membership_rules import (
     require_settled_connections,
     require_surplus_removed_first,
 )
-from etcdtui.model.obstacles.obstacle import Action, Obstacle
+from etcdtui.model.obstacles.obstacle import Action, Obstacle, ObstacleKind
 from etcdtui.model.obstacles.quorum_rules import (
     require_dependable_quorum_without_target,
     require_quorum,
@@ -152,6 +152,10 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     ),
 }
 
+_PROBED_RULES_BY_KIND: Mapping[ObstacleKind, Collection[Rule]] = {
+    ObstacleKind.FAULT: (require_dependable_peers, require_dependable_target),
+    ObstacleKind.RISK: (accept_failing_peers, require_quorum_without_hung_target),
+}
 _REPAIR_ACTION_BY_CAUSE = {
     **dict.fromkeys(CERTIFICATE_CAUSES, Action.RENEW_INVALID_CERTIFICATE),
     Cause.CERTIFICATE_EXPIRING: Action.RENEW_EXPIRING_CERTIFICATE,
@@ -177,6 +181,11 @@ def list_obstacles(
     """
     situation = Situation(view, node, excused, view.now if now is None else max(now, view.now))
     return [obstacle for rule in RULES_BY_ACTION[action] for obstacle in rule(situation)]
+
+
+def needs_probes(action: Action, kind: ObstacleKind) -> bool:
+    """Return whether some of the action's obstacles of this kind show only in probes of the voters."""
+    return any(rule in _PROBED_RULES_BY_KIND.get(kind, ()) for rule in RULES_BY_ACTION[action])
 
 
 def get_repair_action(cause: Cause) -> Action:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
@@ -12,11 +12,11 @@ from etcdtui.etcd.commands import ClientAccess, make_move_leader_command
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.health import MemberHealth, describe_member_state
-from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
+from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.next_leader import choose_next_leader, list_unreachable_followers
-from etcdtui.procedures.cluster_checks import distinguish_unknown_members
+from etcdtui.model.diagnosis.next_leader import choose_next_leader
+from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
+from etcdtui.procedures.cluster_checks import refuse_unconfirmed_member_list
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
@@ -29,9 +29,15 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.obstacle_checks import (
+    Intent,
+    add_probes,
+    observe_for,
+    refuse_for,
+)
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.text import sanitize
 
 KIND = "leadership"
 
@@ -83,7 +89,10 @@ class LeadershipRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         return plan_leadership_transfer(
-            context.view, self.member_id, context.cluster.find_etcdctl, procedure_id=context.make_run_id(KIND)
+            add_probes(context).view,
+            self.member_id,
+            context.cluster.find_etcdctl,
+            procedure_id=context.make_run_id(KIND),
         )
 
 
@@ -110,7 +119,7 @@ def plan_leadership_transfer(
             code=Refusal.NO_LEADER,
         )
     already_leads = leader is member_health
-    new_leader = choose_next_leader(view, member_id) if already_leads else member_health
+    new_leader = choose_dependable_leader(view, member_id) if already_leads else member_health
     if new_leader is None:
         raise NotAllowed(
             f"No other member can lead now, so {leader.member.label} stays leader.",
@@ -186,29 +195,33 @@ def _make_transfer_gate(leader_name: str, transfer: LeadershipTransfer) -> Gate:
 
 def check_can_lead(view: ClusterView, member_id: int, name: str) -> CheckResult:
     """Check that the member can become leader, according to the view."""
-    member_health = assess_cluster(view).health.find_member(member_id)
-    if member_health is not None and not member_health.is_healthy:
-        state = describe_member_state(member_health.state)
-        return CheckResult(False, f"{name} {state}: it cannot become leader.")
-    if member_health is None or member_health.role != "follower":
-        return CheckResult(False, f"{name} is not a follower now: it cannot become leader.")
-    if member_health.lag is None or member_health.lag > MAX_LAG_ENTRIES:
-        return CheckResult(False, f"{name} is too far behind to become leader.")
-    if peer_names := list_unreachable_followers(view, member_id):
-        peers = join_with_and(peer_names)
-        return CheckResult(False, f"As leader, {name} could not reach {peers}. Repair that link first.")
-    return CheckResult(True, f"{name} can become leader.")
+    blocker = find_blocker(Intent(Action.LEAD, member_id, name).list_obstacles(view))
+    if blocker is None:
+        return CheckResult(True, f"{name} can become leader.")
+    message = f"{blocker.sentence.rstrip('.')}: it cannot become leader. {blocker.hint}".rstrip()
+    return refuse_for(blocker, message, Refusal.MEMBER_UNHEALTHY)
+
+
+def choose_dependable_leader(view: ClusterView, leader_id: int) -> MemberHealth | None:
+    """Return the best follower to take over or, if that is about to fail, any other that can."""
+    best = choose_next_leader(view, leader_id)
+    candidates = (best, *assess_cluster(view).health.members) if best else ()
+    return next((row for row in candidates if check_can_lead(view, row.member.id, "").allowed), None)
 
 
 def make_new_leader_condition(transfer: LeadershipTransfer, step_key: str) -> Condition:
-    check = distinguish_unknown_members(_check_new_leader_is_eligible(transfer))
-    return Condition("new leader is eligible", check, frozenset({step_key}))
+    return Condition("new leader is eligible", _check_new_leader_is_eligible(transfer), frozenset({step_key}))
 
 
 @precheck(Refusal.MEMBER_UNHEALTHY)
 def _check_new_leader_is_eligible(context: StepContext, transfer: LeadershipTransfer) -> CheckResult:
-    result = check_can_lead(context.view(), transfer.to, transfer.name)
-    return result if result.allowed else CheckResult(False, f"{result.reason} Make a new plan.")
+    view = observe_for(context, Action.LEAD, ObstacleKind.FAULT)
+    if not assess_cluster(view).health.members:
+        return refuse_unconfirmed_member_list(view)
+    result = check_can_lead(view, transfer.to, transfer.name)
+    return (
+        result if result.allowed else replace(result, reason=f"{result.reason} Otherwise, make a new plan.")
+    )
 
 
 @precheck(Refusal.STATE_CHANGED)

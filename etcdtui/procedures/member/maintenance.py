@@ -23,8 +23,8 @@ from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.next_leader import choose_next_leader
-from etcdtui.procedures.cluster_checks import distinguish_unknown_members
+from etcdtui.model.sources.unknown import Unknown
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import (
     Condition,
@@ -40,6 +40,10 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.member.leadership import EtcdctlProvider, LeadershipTransfer
+from etcdtui.procedures.obstacle_checks import (
+    add_probes,
+    probe_voters,
+)
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration
@@ -72,7 +76,10 @@ class MaintenanceRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         return plan_maintenance(
-            context.view, self.member_id, context.cluster.find_etcdctl, procedure_id=context.make_run_id(KIND)
+            add_probes(context).view,
+            self.member_id,
+            context.cluster.find_etcdctl,
+            procedure_id=context.make_run_id(KIND),
         )
 
 
@@ -93,9 +100,12 @@ def plan_maintenance(
         )
     move, transfer_obstacles = _prepare_leadership_transfer(view, member_health, etcdctl)
     verdict = check_take_down(view, member_id, leadership_moves=move is not None)
-    api_facts = view.current_api_facts
     member_name = member_health.member.name
-    is_api_node = api_facts and any(api_node.name == member_name for api_node in api_facts.nodes)
+    nodes = view.last_platform.nodes
+    # A node that was not seen yet must be drained all the same.
+    is_api_node = (
+        view.api_configured if isinstance(nodes, Unknown) else any(n.name == member_name for n in nodes)
+    )
     node = member_name if is_api_node else ""
     host = member_health.host.name if member_health.host else member_name
     decision = MaintenanceDecision(member_id, member_health.member.label, host, node, move)
@@ -113,7 +123,7 @@ def _prepare_leadership_transfer(
     """
     if member_health.role != "leader":
         return None, ()
-    new_leader = choose_next_leader(view, member_health.member.id)
+    new_leader = leadership.choose_dependable_leader(view, member_health.member.id)
     if view.read_only:
         return None, (f"{view.name} is open read-only, so leadership will not be moved first.",)
     if new_leader is None:
@@ -200,8 +210,9 @@ def build(
             skippable=False,
         ),
     ]
-    check_take_down_safe = distinguish_unknown_members(tracker.check_can_still_take_down)
-    conditions = [Condition("member can go down", check_take_down_safe, frozenset({"move", "down"}))]
+    conditions = [
+        Condition("member can go down", tracker.check_can_still_take_down, frozenset({"move", "down"}))
+    ]
     if decision.move is not None:
         conditions.append(leadership.make_new_leader_condition(decision.move, "move"))
         # Leadership moves between the check and the reboot.
@@ -259,18 +270,23 @@ def _make_leadership_step(decision: MaintenanceDecision, move: LeadershipTransfe
 # -- checks
 
 
+def _observe_for_take_down(context: StepContext) -> ClusterView:
+    probes = probe_voters(context).probes
+    return replace(context.refresh_backup_listings(BACKUP_LISTING_TIMEOUT), probes=probes)
+
+
 @precheck(Refusal.QUORUM_AT_RISK)
 def _check_can_take_down(context: StepContext, decision: MaintenanceDecision) -> CheckResult:
     leadership_moves = decision.move is not None
     verdict = check_take_down(
-        context.refresh_backup_listings(BACKUP_LISTING_TIMEOUT),
-        decision.member,
-        leadership_moves=leadership_moves,
+        _observe_for_take_down(context), decision.member, leadership_moves=leadership_moves
     )
     if verdict.allowed:
         reasons = _list_reasons(verdict)
     else:
         reasons = (verdict.message, *_list_further_objections(verdict))
+    if verdict.is_unknown:
+        return refuse_as_unknown(" ".join(reasons))
     return CheckResult(verdict.allowed, " ".join(reasons))
 
 
@@ -349,9 +365,7 @@ class _OutageTracker:
         duration_text = (
             f" after {format_duration(self.outage_seconds)}" if self.outage_seconds is not None else ""
         )
-        next_verdict = check_take_down_any(
-            context.refresh_backup_listings(BACKUP_LISTING_TIMEOUT), done=(decision.member,)
-        )
+        next_verdict = check_take_down_any(_observe_for_take_down(context), done=(decision.member,))
         back_check = check_member_recovered(context.view(), decision.member)
         status_text = f"{decision.name} is back{duration_text}." if back_check.allowed else back_check.reason
         return CheckResult(True, f"{status_text} {next_verdict.message}")

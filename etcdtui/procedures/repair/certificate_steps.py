@@ -151,19 +151,22 @@ def make_certificate_steps(decision: RepairDecision) -> tuple[Step, ...]:
 
 
 def make_certificate_conditions(decision: RepairDecision, keys: frozenset[str]) -> tuple[Condition, ...]:
+    """A deletion ends the cause and starts a rollout. All other conditions hold until the last one."""
+
+    def until_deletion(condition: Condition) -> Condition:
+        return replace(condition, check=_check_unless_deletion_started(decision.secrets, condition.check))
+
     conditions = [
-        *member_checks.make_common_conditions(decision, keys),
+        member_checks.make_risk_condition(decision, keys),
+        until_deletion(member_checks.make_cause_condition(decision, keys)),
         Condition(
             "others are healthy", member_checks.check_other_members_healthy(decision), keys, may_recover=True
         ),
-        Condition("operator can issue", _check_operator_can_issue, keys),
+        until_deletion(Condition("operator can issue", _check_operator_can_issue, keys)),
     ]
     if decision.guard:
         conditions.append(Condition("quorum guard is off", check_guard_still_off, frozenset({"secrets"})))
-    return tuple(
-        replace(condition, check=_check_unless_deletion_started(decision.secrets, condition.check))
-        for condition in conditions
-    )
+    return tuple(conditions)
 
 
 def _make_delete_secrets_step(decision: RepairDecision, secrets: Mapping[str, str]) -> Step:
@@ -194,10 +197,7 @@ def _make_delete_secrets_step(decision: RepairDecision, secrets: Mapping[str, st
 def _check_unless_deletion_started(
     context: StepContext, secrets: Mapping[str, str], check: Check
 ) -> CheckResult:
-    """Run ``check`` unless this run has already deleted a secret.
-
-    By then the rollout has started, and may have removed the cause that the check looks for.
-    """
+    """Run ``check`` unless this run has already deleted a secret."""
     if not context.get_step_history("secrets").has_started:
         return check(context)
     deleted_count = len(secrets) - len(list_remaining_secrets(context, secrets))

@@ -17,15 +17,20 @@ from etcdtui.model.advice.defragmentation import (
     get_database_size,
     order_for_defragmentation,
 )
-from etcdtui.model.advice.risks import AcceptableRisk, list_restart_risks, make_version_defect_risk
+from etcdtui.model.advice.risks import (
+    AcceptableRisk,
+    list_risks,
+    make_version_defect_risk,
+)
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import advise_on_api_access
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.obstacle import Action
 from etcdtui.model.sources.problems import ACCESS_FAULTS
 from etcdtui.openshift.operators import DISABLE_DEFRAG_PATH
-from etcdtui.procedures.accept_steps import check_no_new_disturbance, make_accept_risk_step, summarise_risks
+from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup, make_backup_conditions
-from etcdtui.procedures.engine.conditions import refuse_as_unknown, select_steps
+from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
@@ -37,6 +42,12 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.obstacle_checks import (
+    Intent,
+    add_probes,
+    check_no_new_risk,
+    find_awaited_source,
+)
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps
 from etcdtui.procedures.repair.defragment_steps import DefragmentTarget
@@ -45,6 +56,7 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_count, format_size, join_with_and
 
 KIND = "defragment"
+_INTENT = Intent(Action.DEFRAGMENT)
 
 
 @dataclass(frozen=True, slots=True)
@@ -62,7 +74,7 @@ class DefragmentRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         procedure = plan_defragmentation(
-            context.view, context.cluster, procedure_id=context.make_run_id(KIND)
+            add_probes(context).view, context.cluster, procedure_id=context.make_run_id(KIND)
         )
         return add_debug_pod_steps(procedure, context.view)
 
@@ -110,11 +122,12 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
             f"No member would free enough space: {sizes}.",
             f"At least {format_size(MIN_GAIN_BYTES)} must be reclaimable.",
         )
-    first_member = worthwhile_members[0].member
-    verdict = check_defragmentation(view, first_member.id)
-    if not verdict.allowed:
-        raise NotAllowed(verdict.reason, code=verdict.code)
-    risks = list_restart_risks(view)
+    for member_health in worthwhile_members:
+        verdict = check_defragmentation(view, member_health.member.id)
+        if not verdict.allowed:
+            raise NotAllowed(verdict.reason, code=verdict.code)
+    obstacles = _INTENT.list_obstacles(view)
+    risks = list_risks(obstacles)
     defect = " ".join(describe_known_defects(health, view.hints))
     if defect:  # this etcd version may lose data, so a fresh backup is required
         backup_check = check_fresh_backup(cluster)
@@ -133,14 +146,14 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
         f"Databases: {sizes}.",
         *_describe_automatic_defragmentation(view, cluster),
     )
-    has_api = view.current_api_facts is not None
+    awaited = find_awaited_source(obstacles, expects_api=True)
+    has_api = view.api_gap is None and (awaited is None or awaited.is_late)
     return build(procedure_id, view.name, DefragmentDecision(targets, risks, has_api), reasons)
 
 
 def _describe_automatic_defragmentation(view: ClusterView, cluster: ClusterAccess) -> tuple[str, ...]:
     """Return a note on the etcd operator's automatic defragmentation, if the operator has that feature."""
-    facts = view.last_api_facts
-    if facts is None or not facts.has_auto_defrag:
+    if not view.last_platform.is_auto_defrag_seen:
         return ()
     try:
         cluster.get_api_client().get(DISABLE_DEFRAG_PATH)
@@ -218,17 +231,15 @@ def _make_conditions(decision: DefragmentDecision, steps: tuple[Step, ...]) -> t
     return (
         *conditions,
         *defragment_steps.make_member_conditions(decision.turns, steps, "check"),
-        Condition("no new disturbance", _check_undisturbed(decision), select_steps(steps, first="check")),
+        Condition("no new risk", _check_undisturbed(decision), select_steps(steps, first="check")),
     )
 
 
 @deferred
 def _check_undisturbed(context: StepContext, decision: DefragmentDecision) -> CheckResult:
-    view = context.view()
-    if decision.has_api and view.current_api_facts is None:
-        return refuse_as_unknown(
-            "The API does not answer, so it is unknown whether a rollout is about to restart a member. "
-            "Try again when it is back. A plan that is made without the API does without this check.",
-            Refusal.NO_API,
-        )
-    return check_no_new_disturbance(decision.accept)(context)
+    result = check_no_new_risk(_INTENT, decision.accept, expects_api=decision.has_api)(context)
+    if result.code is not Refusal.NO_API:
+        return result
+    return replace(
+        result, reason=f"{result.reason} A plan that is made without the API does without this check."
+    )

@@ -19,11 +19,12 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
+from etcdtui.model.obstacles.votes import find_imminent_failure
 from etcdtui.openshift.etcd_pod import has_exec_prefix
 from etcdtui.procedures.cluster_checks import (
     advise_new_plan,
     check_members_listed,
-    distinguish_unknown_members,
 )
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
@@ -40,6 +41,9 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.member.leadership import LeadershipTransfer
+from etcdtui.procedures.obstacle_checks import (
+    observe_for,
+)
 from etcdtui.procedures.states import StepState
 from etcdtui.text import format_size, join_with_and, sanitize
 
@@ -111,6 +115,7 @@ def list_defragment_targets(
             for candidate in (health.leader, *ordered_members)
             if candidate is not None and candidate is not member_health
         ]
+        candidates.sort(key=lambda candidate: find_imminent_failure(view, candidate) is not None)
         hand_over = None
         if candidates:
             hand_over = leadership.prepare_transfer(member_health, candidates[0], lambda: (host, access))
@@ -215,22 +220,30 @@ def make_member_conditions(
     """Return the conditions on the members. ``gate_key`` is the step at which the user confirms the run."""
     changing_keys = {step.key for step in steps if step.changes or step.argv}
     check_members = check_members_listed({target.member: target.name for target in targets})
+    targets_by_keys = {
+        frozenset({gate_key}): targets,
+        **{frozenset({target.leadership_key, target.key}): [target] for target in targets},
+    }
     pause_conditions = (
-        Condition(
-            "member can pause",
-            distinguish_unknown_members(_check_can_pause(target, out_of_space)),
-            frozenset({gate_key, target.leadership_key, target.key}),
-            may_recover=True,
-        )
-        for target in targets
+        Condition("member can pause", _check_all_can_pause(due_targets, out_of_space), keys, may_recover=True)
+        for keys, due_targets in targets_by_keys.items()
     )
     return Condition("same members", check_members, frozenset({gate_key, *changing_keys})), *pause_conditions
 
 
 @precheck(Refusal.STATE_CHANGED)
-def _check_can_pause(context: StepContext, target: DefragmentTarget, out_of_space: bool) -> CheckResult:
+def _check_all_can_pause(
+    context: StepContext, targets: Sequence[DefragmentTarget], out_of_space: bool
+) -> CheckResult:
+    view = observe_for(
+        context, Action.CLEAR_NOSPACE if out_of_space else Action.DEFRAGMENT, ObstacleKind.FAULT
+    )
+    results = [_check_can_pause(view, target, out_of_space) for target in targets]
+    return next((result for result in results if not result.allowed), results[0])
+
+
+def _check_can_pause(view: ClusterView, target: DefragmentTarget, out_of_space: bool) -> CheckResult:
     """Check that the cluster can do without the member, and that its disk has space for a new database."""
-    view = context.view()
     result = check_defragmentation(view, target.member, out_of_space=out_of_space)
     has_spare_vote = assess_cluster(view).health.quorum.voters >= MIN_VOTERS_FOR_PAUSE
     # Earlier releases did not record it, and announced no outage for a cluster of several members.

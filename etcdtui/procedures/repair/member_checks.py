@@ -6,19 +6,23 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_return import check_member_recovered
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.health import MemberState, describe_member_state
-from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, ObstacleKind, find_blocker
+from etcdtui.model.obstacles.table import get_repair_action
+from etcdtui.model.obstacles.votes import compute_dependable_quorum
 from etcdtui.openshift.host.repair_scripts import StaticPodState, build_state_script, parse_state
-from etcdtui.procedures import accept_steps
-from etcdtui.procedures.cluster_checks import CONNECTION_ADVICE, refuse_if_only_unknown
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, StepContext
+from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, StepContext, refuse_during_rollout
 from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
+from etcdtui.procedures.obstacle_checks import (
+    Intent,
+    check_no_new_risk,
+    observe_for,
+    refuse_for,
+)
 from etcdtui.procedures.repair.member_decision import RepairDecision
-from etcdtui.text import join_with_and
 
 HOST_QUERY_TIMEOUT = 20.0  # seconds for one request to a host
 
@@ -57,13 +61,17 @@ def make_cause_condition(decision: RepairDecision, keys: frozenset[str]) -> Cond
     return Condition("same cause", check_cause_unchanged(decision), keys)
 
 
-def make_common_conditions(decision: RepairDecision, keys: frozenset[str]) -> tuple[Condition, ...]:
-    """Return the conditions that the node is not being updated or deleted, and has the planned fault.
+def make_intent(decision: RepairDecision) -> Intent:
+    return Intent(get_repair_action(decision.cause), decision.member, decision.name)
 
-    They do not need the API, which may be down until this member is repaired.
-    """
-    no_disturbance = accept_steps.check_no_new_disturbance(decision.accept, decision.name)
-    return Condition("no new disturbance", no_disturbance, keys), make_cause_condition(decision, keys)
+
+def make_risk_condition(decision: RepairDecision, keys: frozenset[str]) -> Condition:
+    """It does not need the API, which may be down until this member is repaired."""
+    return Condition("no new risk", check_no_new_risk(make_intent(decision), decision.accept), keys)
+
+
+def make_common_conditions(decision: RepairDecision, keys: frozenset[str]) -> tuple[Condition, ...]:
+    return make_risk_condition(decision, keys), make_cause_condition(decision, keys)
 
 
 def is_member_listed(view: ClusterView, member_id: int) -> bool | None:
@@ -96,70 +104,31 @@ def check_quorum_holds_without_member(context: StepContext, decision: RepairDeci
 
 def check_can_stop_etcd(view: ClusterView, member_id: int, cause: Cause) -> CheckResult:
     """Check that stopping this member's etcd now would not lose quorum."""
-    members = assess_cluster(view).health.members
-    other_voters = [
-        member_health
-        for member_health in members
-        if member_health.member.id != member_id and not member_health.member.learner
-    ]
-    voting = [
-        member_health
-        for member_health in other_voters
-        if member_health.is_voting and member_health.is_current
-    ]
-    remaining_quorum = compute_quorum(
-        [member_health.member for member_health in members],
-        [member_health.member.id for member_health in voting],
-    )
-    vote_summary = (
-        f"{len(voting)} of {remaining_quorum.voters} members are voting without it "
-        f"({remaining_quorum.needed} needed)"
-    )
-    if remaining_quorum.has_majority:
-        return CheckResult(True, f"{vote_summary}.")
-    if cause is Cause.FROZEN:
-        return CheckResult(True, f"{vote_summary}; a frozen process does not vote.")
-    # A member that could not be queried may be part of a quorum that needs this one.
-    if unknown := refuse_if_only_unknown(row for row in other_voters if row.state is MemberState.UNKNOWN):
-        return unknown
-    if not voting:
-        return CheckResult(True, "There is no quorum to lose.")
-    unavailable_text = join_with_and(
-        [
-            f"{member_health.member.label} {describe_member_state(member_health.state)}"
-            for member_health in other_voters
-            if member_health not in voting
-        ]
-    )
-    return CheckResult(
-        False,
-        f"Its container cannot be stopped now: only {vote_summary}. {unavailable_text}. Repair that first.",
-        code=Refusal.QUORUM_AT_RISK,
+    if blocker := find_blocker(Intent(get_repair_action(cause), member_id).list_obstacles(view)):
+        return refuse_for(
+            blocker, f"Its container cannot be stopped now: {blocker.reason}. {blocker.hint}".rstrip()
+        )
+    return CheckResult(True, f"{describe_remaining_votes(view, member_id)}.")
+
+
+def describe_remaining_votes(view: ClusterView, member_id: int) -> str:
+    remaining = compute_dependable_quorum(view, without=member_id)
+    return (
+        f"{remaining.healthy} of {remaining.voters} members are voting without it ({remaining.needed} needed)"
     )
 
 
 @precheck(Refusal.MEMBER_UNHEALTHY)
 def check_other_members_healthy(context: StepContext, decision: RepairDecision) -> CheckResult:
     """Check that all other members are healthy, as is required before every member is restarted."""
-    other_members = [
-        member_health
-        for member_health in assess_cluster(context.view()).health.members
-        if member_health.member.id != decision.member
-    ]
-    if unknown := refuse_if_only_unknown(other_members):
-        return unknown
-    unhealthy = [
-        f"{member_health.member.label} {describe_member_state(member_health.state)}"
-        for member_health in other_members
-        if not member_health.is_healthy
-    ]
-    if unhealthy:
-        return CheckResult(
-            False,
-            f"Every member would be restarted, but {join_with_and(unhealthy)}. Repair that first.",
-            code=Refusal.QUORUM_AT_RISK,
-        )
-    return CheckResult(True, "All other members are healthy.")
+    intent = make_intent(decision)
+    blocker = find_blocker(intent.list_obstacles(observe_for(context, intent.action, ObstacleKind.FAULT)))
+    if blocker is None:
+        return CheckResult(True, "All other members are healthy.")
+    message = f"Every member would be restarted, but {blocker.reason}. {blocker.hint}"
+    if blocker.code is Refusal.ROLLOUT_RUNNING:
+        return refuse_during_rollout(message)
+    return refuse_for(blocker, message, Refusal.QUORUM_AT_RISK)
 
 
 def read_host_state(cluster: ClusterAccess, decision: RepairDecision) -> StaticPodState | None:

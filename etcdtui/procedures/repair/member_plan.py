@@ -6,21 +6,25 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
-from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.risks import list_restart_risks
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.health import describe_member_state
+from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
 from etcdtui.model.diagnosis.report import DiagnosisReport
+from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
+from etcdtui.model.obstacles.table import get_repair_action, needs_probes
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
+from etcdtui.procedures.obstacle_checks import (
+    Intent,
+    probe_voters,
+)
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
@@ -73,9 +77,13 @@ class RepairRequest:
             if csr_procedure:
                 return csr_procedure
         problem = assess_cluster(view).find_problem(member_id)
+        action = get_repair_action(problem.cause) if problem and problem.cause else Action.REPAIR
+        if action is not Action.CLEAR_NOSPACE and any(needs_probes(action, kind) for kind in ObstacleKind):
+            view = probe_voters(cluster, view).add_probe(member_id, probe)
+            problem = assess_cluster(view).find_problem(member_id)
         if problem is not None and (problem.must_wait or problem.step.fallback):
             # What comes first depends on the other members.
-            view = replace(view, probes={**diagnose_members(cluster).probes, member_id: probe})
+            view = replace(view, probes={**view.probes, **diagnose_members(cluster).probes, member_id: probe})
             problem = assess_cluster(view).find_problem(member_id)
         if problem is None:
             raise NothingToDo(f"{diagnosis.headline}: no repair is needed.")
@@ -87,7 +95,7 @@ class RepairRequest:
             procedure = LeadershipRequest(diagnosis.next_leader_id).plan(context)
             return replace(procedure, summary=(("Cause", diagnosis.headline), *procedure.summary))
         if not should_repair or member_health.host is None:
-            raise _make_refusal(view, diagnosis, next_step)
+            raise _make_refusal(view, member_id, diagnosis, next_step)
         repair = REPAIR_BY_CAUSE[diagnosis.cause]
         host = member_health.host.name
         decision = RepairDecision(
@@ -98,8 +106,7 @@ class RepairRequest:
             diagnosis.headline,
             cluster.get_layout(host),
         )
-        if repair.checks_node_disturbances:
-            decision = replace(decision, accept=list_restart_risks(view, decision.name))
+        decision = replace(decision, accept=member_checks.make_intent(decision).list_risks(view))
         try:
             decision = repair.decide(cluster, probe, decision)
         except EtcdTuiError as exc:
@@ -109,8 +116,7 @@ class RepairRequest:
                 f"{diagnosis.name} cannot be repaired now: {exc.message}", exc.hint, code=Refusal.NO_REPAIR
             ) from exc
         procedure = build(context.make_run_id(KIND), view.name, decision, diagnosis.reasons)
-        quorum = member_checks.check_can_stop_etcd(view, member_id, diagnosis.cause)
-        summary = (*procedure.summary, ("Quorum", _format_as_clause(quorum)))
+        summary = (*procedure.summary, ("Quorum", member_checks.describe_remaining_votes(view, member_id)))
         return add_debug_pod_steps(replace(procedure, summary=summary), view)
 
 
@@ -142,15 +148,10 @@ def _find_repair_title(steps: tuple[Step, ...]) -> str:
     return next(step.title for step in steps if step.key != GUARD_OFF_KEY)
 
 
-def _format_as_clause(verdict: CheckResult) -> str:
-    return verdict.reason.rstrip(".")
-
-
 def _plan_csr_approval(context: PlanContext, node_name: str) -> Procedure | None:
     """Plan the approval of certificate requests, if the member is healthy but its node is not Ready."""
-    api_facts = context.view.current_api_facts
-    node = api_facts.find_node(node_name) if api_facts else None
-    if node is None or node.ready:
+    node = context.view.platform.find_node(node_name)
+    if not isinstance(node, NodeFacts) or node.ready:
         return None
     try:
         return CsrRequest(node.name).plan(context)
@@ -158,7 +159,24 @@ def _plan_csr_approval(context: PlanContext, node_name: str) -> Procedure | None
         return None
 
 
-def _make_refusal(view: ClusterView, diagnosis: DiagnosisReport, next_step: NextStep) -> NotAllowed:
+def _describe_awaited_members(view: ClusterView, member_id: int, diagnosis: DiagnosisReport) -> str:
+    """Return the obstacles for which the assessment has put this repair off, as a clause."""
+    action = get_repair_action(diagnosis.cause)
+    obstacles = Intent(action, None if action is Action.CLEAR_NOSPACE else member_id).list_obstacles(view)
+    if diagnosis.next_leader_id is not None:
+        obstacles += Intent(Action.LEAD, diagnosis.next_leader_id).list_obstacles(view)
+    return join_with_and(
+        [
+            "an alarm is raised" if obstacle.code is Refusal.ALARM else obstacle.reason
+            for obstacle in obstacles
+            if obstacle.member_ids and obstacle.kind is not ObstacleKind.RISK
+        ]
+    )
+
+
+def _make_refusal(
+    view: ClusterView, member_id: int, diagnosis: DiagnosisReport, next_step: NextStep
+) -> NotAllowed:
     """Return the error that explains why there is no repair, and what to do instead."""
     evidence = f" Evidence: {diagnosis.reasons[0].rstrip('.')}." if diagnosis.reasons else ""
     if diagnosis.needs_ssh:
@@ -170,22 +188,11 @@ def _make_refusal(view: ClusterView, diagnosis: DiagnosisReport, next_step: Next
     if diagnosis.is_manual and diagnosis.cause in (Cause.CLOCK_SKEW, Cause.NO_TIME_SERVER):
         return NotAllowed(f"{diagnosis.headline}.", code=Refusal.NO_TIME_SERVER, next_step=next_step)
     if diagnosis.is_repairable:
-        unhealthy_members = [
-            member_health
-            for member_health in assess_cluster(view).health.members
-            if not member_health.is_healthy and member_health.member.label != diagnosis.name
-        ]
-        others_text = join_with_and(
-            [
-                f"{member_health.member.label} {describe_member_state(member_health.state)}"
-                for member_health in unhealthy_members
-            ]
-        )
-        facts = view.current_api_facts
-        if others_text:
-            reason, code = f"It cannot be repaired while {others_text}", Refusal.MEMBER_UNHEALTHY
-        elif facts and facts.nodes_behind:
-            nodes = join_with_and([sanitize(node) for node in facts.nodes_behind])
+        nodes_behind = view.platform.seen_etcd_operator.nodes_behind
+        if awaited := _describe_awaited_members(view, member_id, diagnosis):
+            reason, code = f"It cannot be repaired while {awaited}", Refusal.MEMBER_UNHEALTHY
+        elif nodes_behind:
+            nodes = join_with_and([sanitize(node) for node in nodes_behind])
             reason, code = f"The rollout has yet to finish on {nodes}", Refusal.ROLLOUT_RUNNING
         else:
             reason, code = "The repair needs the etcd operator and the member's host", Refusal.NO_REPAIR

@@ -29,7 +29,6 @@ class RepairStrategy:
     make_steps: Callable[[RepairDecision], tuple[Step, ...]]
     # Gets the keys of the steps that change something.
     make_conditions: Callable[[RepairDecision, frozenset[str]], tuple[Condition, ...]]
-    checks_node_disturbances: bool = True  # The repair is risky while the node is being updated or deleted.
 
 
 _KUBELET_REPAIR = RepairStrategy(
@@ -47,10 +46,7 @@ _CLOCK_REPAIR = RepairStrategy(
     clock_steps.decide_clock_repair, clock_steps.make_clock_steps, member_checks.make_common_conditions
 )
 _DISK_REPAIR = RepairStrategy(
-    disk_steps.decide_disk_cleanup,
-    disk_steps.make_disk_steps,
-    disk_steps.make_disk_conditions,
-    checks_node_disturbances=False,
+    disk_steps.decide_disk_cleanup, disk_steps.make_disk_steps, disk_steps.make_disk_conditions
 )
 
 REPAIR_BY_CAUSE: dict[Cause, RepairStrategy] = {

@@ -16,7 +16,7 @@ from etcdtui.model.advice.space_advice import TARGET_QUOTA_RATIO
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.etcd_versions import can_delete_over_quota
 from etcdtui.model.cluster.health import MemberHealth
-from etcdtui.procedures.cluster_checks import CONNECTION_ADVICE
+from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import Gate, Reporter, StepContext

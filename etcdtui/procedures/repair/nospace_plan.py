@@ -24,12 +24,17 @@ from etcdtui.guidance.current_hints import format_help_command, format_key
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.defragmentation import NOSPACE, check_defragmentation, describe_known_defects
-from etcdtui.model.advice.risks import list_restart_risks, make_version_defect_risk
+from etcdtui.model.advice.risks import (
+    AcceptableRisk,
+    list_risks,
+    make_version_defect_risk,
+)
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
@@ -47,6 +52,11 @@ from etcdtui.procedures.engine.procedure import (
     LocalWork,
     Procedure,
     Step,
+)
+from etcdtui.procedures.obstacle_checks import (
+    Intent,
+    add_probes,
+    make_renewable_risk_condition,
 )
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps, nospace_checks
@@ -66,6 +76,7 @@ if TYPE_CHECKING:
     from etcdtui.monitoring import Cluster
 
 KIND = "nospace"
+_INTENT = Intent(Action.CLEAR_NOSPACE)
 TEST_KEY = "etcdtui/test-write"
 INSUFFICIENT_GAIN_WARNING = "This will not free enough space. Delete what you do not need, then plan again."
 NEEDS_SSH_REASON = "it needs SSH, because this alarm prevents creating a debug pod"
@@ -91,6 +102,7 @@ class NospaceDecision:
     gain: LabelledLines = ()  # the prediction, followed by what to delete or what is largest
     measures: bool = False  # a step measures the gain, because planning ran out of time
     reused_backup: str = ""  # describes a recent backup that makes ``backup`` unnecessary
+    accept: tuple[AcceptableRisk, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,7 +113,7 @@ class NospaceRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         return plan_nospace_repair(
-            context.view, context.cluster, procedure_id=context.make_run_id(KIND), now=context.now
+            add_probes(context).view, context.cluster, procedure_id=context.make_run_id(KIND), now=context.now
         )
 
 
@@ -128,7 +140,7 @@ def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: st
             code=Refusal.ALARM,
         )
     voters = [member_health for member_health in health.members if not member_health.member.learner]
-    verdict = check_defragmentation(view, voters[0].member.id, out_of_space=True)
+    verdict = check_defragmentation(view, None, out_of_space=True)
     if not verdict.allowed:
         raise NotAllowed(verdict.reason, code=verdict.code)
     try:
@@ -138,7 +150,10 @@ def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: st
         )
     except EtcdTuiError as exc:
         raise NotAllowed(f"No host can run etcdctl: {exc.message}", exc.hint, code=Refusal.NO_HOST) from exc
-    decision = replace(decision, turns=targets, reused_backup=describe_reused_backup(view))
+    obstacles = _INTENT.list_obstacles(view)
+    decision = replace(
+        decision, turns=targets, reused_backup=describe_reused_backup(view), accept=list_risks(obstacles)
+    )
     reasons = [
         f"Revisions below {format_number(decision.revision)} are discarded. "
         "Every key keeps its current value."
@@ -152,9 +167,8 @@ def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: st
     if prediction.error:
         reasons.append(prediction.error)
     procedure = build(procedure_id, view.name, decision, tuple(reasons))
-    # Only warn about these operations: they cannot store their progress until the alarm is cleared.
-    if disturbances := list_restart_risks(view):
-        return replace(procedure, summary=(*procedure.summary, ("Caution", disturbances[0].sentence)))
+    if caution := next((o.sentence for o in obstacles if o.kind is ObstacleKind.WARNING), ""):
+        return replace(procedure, summary=(*procedure.summary, ("Caution", caution)))
     return procedure
 
 
@@ -215,6 +229,7 @@ def build(
     measure_steps = (make_measure_step(largest_database_bytes),) if decision.measures else ()
     steps = (
         *measure_steps,
+        *map(make_accept_risk_step, decision.accept),
         *make_pre_repair_backup_steps(procedure_id, cluster, decision.backup),
         *_make_compaction_steps(decision, targets, missing_safeguards),
         # Released versions recorded this step under the key "risk".
@@ -231,7 +246,7 @@ def build(
         ("Alarm", f"{NOSPACE}: nothing can be written"),
         ("Database", ", ".join(f"{format_size(target.file)} on {target.name}" for target in targets)),
         *safeguard_rows,
-        *summarise_risks(risks),
+        *summarise_risks((*decision.accept, *risks)),
     )
     title = f"Clear the {NOSPACE} alarm on {cluster}"
     return Procedure(
@@ -254,6 +269,9 @@ def _make_conditions(decision: NospaceDecision, steps: tuple[Step, ...]) -> tupl
     rewriting_keys = frozenset({"compact", *(target.key for target in decision.turns)})
     return (
         *make_optional_backup_conditions(rewriting_keys, has_backup_from_offer),
+        make_renewable_risk_condition(
+            _INTENT, decision.accept, frozenset(target.key for target in decision.turns)
+        ),
         *defragment_steps.make_member_conditions(decision.turns, steps, "compact", out_of_space=True),
         # In between, another alarm makes a member unhealthy, and a defragmentation is useful without any.
         Condition("only NOSPACE", nospace_checks.check_only_nospace_raised, frozenset({"compact", "disarm"})),

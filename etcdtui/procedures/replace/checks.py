@@ -15,18 +15,20 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.advice.member_removal import MAX_VIEW_AGE_SECONDS, assess_member_removal
+from etcdtui.model.advice.member_removal import assess_member_removal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
-from etcdtui.model.cluster.health import HealthLevel, MemberState
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.surplus_member import is_surplus_member
+from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
+from etcdtui.model.obstacles.membership_rules import MAX_VIEW_AGE_SECONDS
+from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Action, ObstacleKind, find_blocker
+from etcdtui.model.sources.unknown import describe_unknown
 from etcdtui.procedures.cluster_checks import (
-    CONNECTION_ADVICE,
     advise_new_plan,
-    refuse_if_only_unknown,
     refuse_unconfirmed_member_list,
 )
 from etcdtui.procedures.engine.conditions import evaluate_check, is_outage, refuse_as_unknown
@@ -39,6 +41,10 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
     keep_ages_current,
     refuse_during_rollout,
+)
+from etcdtui.procedures.obstacle_checks import (
+    Intent,
+    refuse_for,
 )
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.failure_evidence import (
@@ -80,7 +86,11 @@ def check_member_down(context: StepContext, decision: ReplaceDecision) -> CheckR
         probe_evidence = collect_probe_evidence(probe, decision.host)
         # The probe takes up to 25 s, in which the member may have returned.
         evidence = (*collect_view_evidence(context.view(), decision.target), *probe_evidence)
-    return weigh_evidence(decision.name, evidence)
+    result, facts = weigh_evidence(decision.name, evidence), context.view().platform
+    if result.allowed and (late := select_late((facts.etcd_operator, facts.nodes, facts.pods))):
+        message = f"Waiting for {describe_unknown(late)}, which may show that {decision.name} is alive."
+        return refuse_as_unknown(message)
+    return result
 
 
 @precheck(Refusal.STATE_CHANGED)
@@ -110,39 +120,33 @@ def check_complete_without_node(context: StepContext, decision: ReplaceDecision)
     return CheckResult(True, message)
 
 
-@precheck(Refusal.MEMBER_UNHEALTHY)
+def make_rollout_intent(decision: ReplaceDecision) -> Intent:
+    """The members in ``decision.ailing`` had already failed when the plan was made."""
+    return Intent(Action.ROLL_OUT, excused=(decision.target.id, *decision.ailing))
+
+
+@deferred
 def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that no other member has failed since the plan was made. The next steps need all of them."""
-    rows = [
-        row for row in assess_cluster(context.view()).health.members if row.member.id != decision.target.id
-    ]
-    if not rows:
-        return refuse_unconfirmed_member_list(context.view())
-    # The members in decision.ailing had already failed when the plan was made.
-    voters = [row for row in rows if not row.member.learner and row.member.id not in decision.ailing]
-    if unknown := refuse_if_only_unknown(voters):
-        return unknown
-    unhealthy = [
-        row.member.label for row in voters if not row.is_voting and row.state is not MemberState.UNKNOWN
-    ]
-    subject = f"{join_with_and(unhealthy)} {'is' if len(unhealthy) == 1 else 'are'}"
-    if unhealthy and _is_rolling_out_after_removal(context.view(), decision):
+    view = context.view()
+    blocker = find_blocker(make_rollout_intent(decision).list_obstacles(view))
+    if blocker is None:
+        return CheckResult(True, "All other members are healthy.")
+    if blocker.kind is ObstacleKind.UNKNOWN:
+        return refuse_for(blocker)
+    if _is_rolling_out_after_removal(view, decision):
         return refuse_during_rollout(
-            f"{subject} unhealthy "
-            "while the etcd operator restarts the members one by one. "
+            f"{blocker.reason} while the etcd operator restarts the members one by one. "
             "That takes a few minutes. If it does not come back, "
             f"diagnose it ({format_diagnosis_hint('its row')})."
         )
-    if unhealthy:
-        return CheckResult(
-            False,
-            f"{subject} unhealthy too, "
-            f"so the replacement of {decision.name} cannot continue. "
-            f"Bring it back ({format_diagnosis_hint('its row')} shows how), then try again. "
-            f"To repair or replace it with etcdtui, first abandon this run ({format_key(WriteKey.ABANDON)}).",
-            code=Refusal.QUORUM_AT_RISK,
-        )
-    return CheckResult(True, "All other members are healthy.")
+    return CheckResult(
+        False,
+        f"{blocker.reason}, so the replacement of {decision.name} cannot continue. "
+        f"Bring it back ({format_diagnosis_hint('its row')} shows how), then try again. "
+        f"To repair or replace it with etcdtui, first abandon this run ({format_key(WriteKey.ABANDON)}).",
+        code=Refusal.QUORUM_AT_RISK,
+    )
 
 
 def _is_rolling_out_after_removal(view: ClusterView, decision: ReplaceDecision) -> bool:
@@ -150,8 +154,7 @@ def _is_rolling_out_after_removal(view: ClusterView, decision: ReplaceDecision) 
 
     Uses the API's last response, however old, because with two members each restart takes the API down.
     """
-    facts = view.last_api_facts
-    rollout = facts.find_condition("NodeInstallerProgressing") if facts else None
+    rollout = view.last_platform.seen_etcd_operator.find_condition("NodeInstallerProgressing")
     first_removed = (*decision.together, decision.target)[0]
     return (
         rollout is not None
@@ -282,6 +285,19 @@ def check_member_still_removed(context: StepContext, decision: ReplaceDecision) 
     if result.facts.get(_LISTED_FACT):
         return replace(result, reason=f"{result.reason} {advise_new_plan()}")
     return result
+
+
+def check_other_members_unchanged(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
+    """Check that the member list is as planned, apart from the members that this run was to remove."""
+    if view.members.value is None:
+        return refuse_unconfirmed_member_list(view)
+    leaving_ids = {decision.target.id, *(member.id for member in decision.together)}
+    planned = replace(decision, members=tuple(m for m in decision.members if m.id not in leaving_ids))
+    members = tuple(member for member in view.members.value.members if member.id not in leaving_ids)
+    if changed := _describe_membership_changes(planned, members):
+        message = f"The member list has changed since the plan was made: {changed}. {advise_new_plan()}"
+        return CheckResult(False, message, code=Refusal.STATE_CHANGED)
+    return CheckResult(True, f"{decision.name} is already removed, and the other members are as planned.")
 
 
 def check_not_rejoined(decision: ReplaceDecision, view: ClusterView) -> CheckResult:

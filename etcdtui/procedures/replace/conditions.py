@@ -7,12 +7,20 @@ from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
-from etcdtui.procedures.cluster_checks import distinguish_unknown_members
 from etcdtui.procedures.engine.conditions import evaluate_check, select_steps
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Check, Condition, Step, StepContext
+from etcdtui.procedures.obstacle_checks import (
+    check_api_read,
+    make_renewable_risk_condition,
+)
 from etcdtui.procedures.replace import checks, exchange, machine_checks, node_steps, stop_etcd
-from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, ReplacementCase
+from etcdtui.procedures.replace.decision import (
+    MachineReplacement,
+    ReplaceDecision,
+    Replacement,
+    ReplacementCase,
+)
 from etcdtui.procedures.replace.operator_steps import GUARD_OFF_KEY, check_guard_still_off
 from etcdtui.procedures.replace.providers import get_provider
 
@@ -22,11 +30,12 @@ _DISRUPTIVE_KEYS = ("old node", "secrets", "redeploy", "add", "promote")
 _NEW_HOST_KEYS = ("machine old", "machine new", "csr client", "csr serving", "csr late")
 
 
-def make_conditions(decisions: Sequence[ReplaceDecision], steps: Sequence[Step]) -> tuple[Condition, ...]:
+def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Condition, ...]:
     """Return the conditions in the order in which they are checked.
 
     The slow ones come first, because another member can fail while they are checked.
     """
+    decisions = replacement.members
     changing_keys = frozenset(step.key for step in steps if step.changes or step.key.startswith("power off"))
     irreversible_keys = frozenset(
         decision.format_step_key(key) for decision in decisions for key in ("remove", "machine old")
@@ -40,12 +49,17 @@ def make_conditions(decisions: Sequence[ReplaceDecision], steps: Sequence[Step])
         ),
     ]
     for decision in decisions:
+        intent, risky_keys = checks.make_rollout_intent(decision), _select_risky_steps(decision)
+        conditions.append(make_renewable_risk_condition(intent, replacement.accept, risky_keys))
         conditions += get_provider(decision).make_conditions()
         if decision.is_exchange:
             conditions += _make_exchange_conditions(decision)
         else:
             conditions += _make_removal_conditions(decision)
         conditions += _make_rejoin_conditions(decision)
+        if decision.platform.operator:
+            check = _add_restart_advice(decision, check_api_read(intent))
+            conditions.append(Condition("risks are known", check, risky_keys))
     return tuple(
         replace(
             condition,
@@ -57,10 +71,24 @@ def make_conditions(decisions: Sequence[ReplaceDecision], steps: Sequence[Step])
     )
 
 
+def _select_risky_steps(decision: ReplaceDecision) -> frozenset[str]:
+    """Deleting a Node also lets the disruption budget drain another, although only two members may vote."""
+    if decision.is_removal_only:
+        return frozenset()
+    keys = [
+        *_REMOVAL_KEYS,
+        *_DISRUPTIVE_KEYS,
+        *(f"old node {name}" for name in decision.platform.blocking_nodes),
+    ]
+    if decision.is_exchange:
+        keys += ["machine old", *(step.key for step in get_provider(decision).make_provide_steps())]
+    return decision.select_steps(*keys)
+
+
 def _make_removal_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
     def require(name: str, check: Check, *keys: str, may_recover: bool = False) -> Condition:
         return Condition(
-            name, _check_until_removed(decision, check), decision.select_steps(*keys), may_recover
+            name, _add_restart_advice(decision, check), decision.select_steps(*keys), may_recover
         )
 
     yield Condition(
@@ -73,16 +101,15 @@ def _make_removal_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
             "host has no member", _check_not_rejoined(decision), decision.select_steps("aside", "power off")
         )
         return
-    yield require("same members", checks.check_same_member(decision), *_REMOVAL_KEYS)
+    yield require("same members", _check_same_members(decision), *_REMOVAL_KEYS)
     # Before the data is moved, its host is asked directly instead.
-    yield require(
-        "member is down", checks.check_member_down(decision), "power off", "stop", GUARD_OFF_KEY, "remove"
-    )
+    check_down = _check_while_listed(decision, checks.check_member_down(decision))
+    yield require("member is down", check_down, "power off", "stop", GUARD_OFF_KEY, "remove")
     if decision.stops_etcd:
         yield require("data is moved", stop_etcd.check_data_still_moved(decision), GUARD_OFF_KEY, "remove")
     if decision.case is ReplacementCase.SURPLUS:
         yield require("member is surplus", checks.check_still_surplus(decision), "remove")
-    check_quorum = distinguish_unknown_members(checks.check_removal_allowed(decision))
+    check_quorum = _check_while_listed(decision, checks.check_removal_allowed(decision))
     yield require("quorum is kept", check_quorum, *_REMOVAL_KEYS, may_recover=True)
     if (
         decision.case is ReplacementCase.NOT_READY
@@ -104,9 +131,9 @@ def _make_exchange_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
         leaving_keys.append("machine old")
     for name, check in (
         ("member is down", checks.check_member_down(decision)),
-        ("quorum is kept", distinguish_unknown_members(checks.check_removal_allowed(decision))),
+        ("quorum is kept", checks.check_removal_allowed(decision)),
     ):
-        yield Condition(name, _check_until_removed(decision, check), select("remove"), may_recover=True)
+        yield Condition(name, _check_while_listed(decision, check), select("remove"), may_recover=True)
     yield Condition(
         "quorum guard is on", exchange.check_guard_on, select(*provide_keys, "power off", *_NEW_HOST_KEYS)
     )
@@ -131,9 +158,9 @@ def _make_rejoin_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
         yield Condition("complete without it", checks.check_complete_without_node(decision), keys)
     elif decision.is_removal_only:
         node_keys = frozenset(f"old node {name}" for name in decision.platform.blocking_nodes)
-        check_quorum = distinguish_unknown_members(checks.check_removal_allowed(decision))
+        check_quorum = checks.check_removal_allowed(decision)
         yield Condition(
-            "quorum is kept", _check_until_removed(decision, check_quorum), node_keys, may_recover=True
+            "quorum is kept", _check_while_listed(decision, check_quorum), node_keys, may_recover=True
         )
         yield Condition(
             "member is removed", checks.check_member_still_removed(decision), decision.select_steps("secrets")
@@ -181,11 +208,20 @@ def _check_not_rejoined(context: StepContext, decision: ReplaceDecision) -> Chec
 
 
 @deferred
-def _check_until_removed(context: StepContext, decision: ReplaceDecision, check: Check) -> CheckResult:
-    """Run a check for the removal, unless someone else has removed the member already."""
+def _check_same_members(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check the member list against the plan. Somebody else may have removed the member, but no more."""
+    if not checks.check_member_removed(decision)(context).allowed:
+        return checks.check_same_member(decision)(context)
+    result = checks.check_not_rejoined(decision, context.view())
+    return checks.check_other_members_unchanged(decision, context.view()) if result.allowed else result
+
+
+@deferred
+def _check_while_listed(context: StepContext, decision: ReplaceDecision, check: Check) -> CheckResult:
+    """Run a check of the member itself. Once a quorum no longer lists it, its host must have no new one."""
     if checks.check_member_removed(decision)(context).allowed:
         return checks.check_not_rejoined(decision, context.view())
-    return _add_restart_advice(decision, check)(context)
+    return check(context)
 
 
 @deferred

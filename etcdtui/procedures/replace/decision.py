@@ -8,6 +8,7 @@ from dataclasses import dataclass, field, replace
 from enum import StrEnum
 from typing import Any
 
+from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup.decision import BackupDecision
@@ -272,6 +273,7 @@ class Replacement:
 
     members: tuple[ReplaceDecision, ...]
     backup: BackupDecision | None = None
+    accept: tuple[AcceptableRisk, ...] = ()
 
     @property
     def overrides(self) -> Any:

@@ -7,11 +7,13 @@ from dataclasses import replace
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
+from etcdtui.model.sources.unknown import Unknown, list_unknown
 from etcdtui.openshift import machine_api, quorum_guard
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.machine_api import Machine
-from etcdtui.procedures.cluster_checks import advise_new_plan, refuse_if_only_unknown
-from etcdtui.procedures.engine.conditions import CheckState, get_check_state
+from etcdtui.procedures.cluster_checks import advise_new_plan, describe_api_wait
+from etcdtui.procedures.engine.conditions import CheckState, get_check_state, refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (
     OBSTACLES_FACT,
@@ -22,6 +24,10 @@ from etcdtui.procedures.engine.procedure import (
     ManualTask,
     Step,
     StepContext,
+)
+from etcdtui.procedures.obstacle_checks import (
+    Intent,
+    refuse_for,
 )
 from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
@@ -107,10 +113,9 @@ def _check_powered_off(context: StepContext, decision: ReplaceDecision) -> Check
         message = f"Keep {decision.name} running, or start it again. {others.reason}"
         is_certain = get_check_state(others) is CheckState.BROKEN
         return CheckResult(False, message, {OBSTACLES_FACT: ["another member"]} if is_certain else {})
-    facts = view.current_api_facts
-    if facts is None:
-        return CheckResult(False, "The API does not answer; waiting for it.")
-    node = facts.find_node(decision.target.name)
+    node = view.platform.find_node(decision.target.name)
+    if isinstance(node, Unknown):
+        return CheckResult(False, describe_api_wait(node))
     if node and not node.is_kubelet_silent:
         return CheckResult(False, f"The kubelet of {decision.name} is still reporting.")
     evidence = collect_view_evidence(view, decision.target)
@@ -122,13 +127,15 @@ def _check_powered_off(context: StepContext, decision: ReplaceDecision) -> Check
 @precheck(Refusal.MEMBER_UNHEALTHY)
 def check_all_members_healthy(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check the old member too, because the operator adds none while any is unhealthy."""
-    row = assess_cluster(context.view()).health.find_member(decision.target.id)
-    if row is not None and row.is_voting:
-        return checks.check_others_healthy(decision)(context)
-    unknown = refuse_if_only_unknown([row]) if row else None
-    return unknown or CheckResult(
-        False, f"{decision.name} is no longer a healthy member. {advise_new_plan()}"
-    )
+    view, member_id = context.view(), decision.target.id
+    obstacles = Intent(Action.EXCHANGE, member_id, decision.name).list_obstacles(view)
+    blocker = find_blocker(obstacle for obstacle in obstacles if member_id in obstacle.member_ids)
+    if blocker and blocker.kind is ObstacleKind.UNKNOWN:
+        return refuse_for(blocker)
+    health = assess_cluster(view).health
+    if blocker or (health.members and health.find_member(member_id) is None):
+        return CheckResult(False, f"{decision.name} is no longer a healthy member. {advise_new_plan()}")
+    return checks.check_others_healthy(decision)(context)
 
 
 @precheck(Refusal.QUORUM_AT_RISK)
@@ -138,7 +145,10 @@ def check_deletion_is_orderly(context: StepContext, decision: ReplaceDecision) -
     if machine is None or machine.deleting or checks.check_member_removed(decision)(context).allowed:
         return CheckResult(True, f"{decision.name} is already leaving.")
     obstacle = describe_missing_hook(machine)
-    nodes = assess_cluster(context.view()).nodes
+    view = context.view()
+    if unread := list_unknown(view.platform.nodes, view.platform.machines):
+        return refuse_as_unknown(describe_api_wait(*unread), Refusal.NO_API)
+    nodes = assess_cluster(view).nodes
     if others := [node.name for node in nodes if node.row and node.is_being_deleted]:
         obstacle = f"The machine of {join_with_and(sorted(others))} is being deleted. Finish that first."
     elif (

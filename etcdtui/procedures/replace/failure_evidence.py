@@ -13,11 +13,12 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
-from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.probe import ConnectionAttempt, MemberProbeResult, Port
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.text import join_with_and
 
@@ -190,45 +191,44 @@ def _collect_ssh_evidence(view: ClusterView, row: MemberHealth) -> list[FailureE
 
 
 def _collect_api_evidence(view: ClusterView, target: Member) -> list[FailureEvidence]:
-    facts = view.current_api_facts
-    if facts is None:
-        return []
+    facts = view.platform
     # If another member now has this name, its node and pod say nothing about this one.
     by_node = _collect_node_evidence(facts, target.name) if view.is_name_owner(target) else []
     return [*_collect_operator_evidence(view, facts, target), *by_node]
 
 
-def _collect_operator_evidence(view: ClusterView, facts: ApiFacts, target: Member) -> list[FailureEvidence]:
+def _collect_operator_evidence(
+    view: ClusterView, facts: PlatformFacts, target: Member
+) -> list[FailureEvidence]:
     """Return whether the etcd operator reports the member as unhealthy, as a piece of evidence."""
-    if facts.member_report is None or not assess_cluster(view).health.quorum.has_majority:
+    report = facts.seen_etcd_operator.member_report
+    if report is None or not assess_cluster(view).health.quorum.has_majority:
         return []  # without a quorum the operator's conditions are outdated
-    if facts.member_report.is_reported_failed(target):
-        return [
-            FailureEvidence(
-                "the etcd operator", True, f"the etcd operator says “{facts.member_report.message}”"
-            )
-        ]
+    if report.is_reported_failed(target):
+        return [FailureEvidence("the etcd operator", True, f"the etcd operator says “{report.message}”")]
     if target.learner and target.started:
         return []  # only a voter is sure to be named when it fails
-    description = f"the etcd operator says “{facts.member_report.message}” and does not name it"
+    description = f"the etcd operator says “{report.message}” and does not name it"
     row = assess_cluster(view).health.find_member(target.id)
     is_recent = row is not None and row.since is not None and view.now - row.since < MAX_OPERATOR_LAG_SECONDS
     return [FailureEvidence("the etcd operator", False, description, may_lag=is_recent)]
 
 
-def _collect_node_evidence(facts: ApiFacts, name: str) -> list[FailureEvidence]:
+def _collect_node_evidence(facts: PlatformFacts, name: str) -> list[FailureEvidence]:
     """Return what the node's readiness and its etcd pod say about whether the member is down."""
-    if not name or not facts.nodes:
-        return []
     node = facts.find_node(name)
+    if not name or isinstance(node, Unknown) or facts.nodes == ():  # a hosted control plane has no nodes here
+        return []
     if node is None:
         return [FailureEvidence("the nodes", True, f"the API has no node {name}")]
     if not node.ready:
         reason = f" ({node.reason})" if node.reason else ""
         return [FailureEvidence("the nodes", True, f"its node is not Ready{reason}")]
     pod = facts.find_pod_on_node(name)
+    if isinstance(pod, Unknown) or facts.pods == ():
+        return []
     if pod is None:
-        return [FailureEvidence("the kubelet", True, f"{name} has no etcd pod")] if facts.pods else []
+        return [FailureEvidence("the kubelet", True, f"{name} has no etcd pod")]
     count = f"{pod.ready}/{pod.containers}"
     if pod.waiting:
         return [FailureEvidence("the kubelet", True, f"its pod is {count} ready, {pod.waiting}")]

@@ -11,7 +11,9 @@ from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
@@ -132,19 +134,17 @@ def _count_awaited_voters(decision: object) -> int:
 
 def is_guard_back_on(reminder: GuardReminder, view: ClusterView) -> bool:
     """Return whether the API has since shown the quorum guard on, because somebody turned it on by hand."""
-    facts = view.current_api_facts
-    # If there are no conditions, the operator's resource could not be read.
-    if not facts or not facts.conditions or facts.quorum_guard_off:
+    operator = view.platform.etcd_operator
+    if operator is None or isinstance(operator, Unknown) or operator.quorum_guard_off:
         return False
     # A reading from around the time when the guard was turned off may still show the old state.
-    read_time = view.api.read_at or 0.0
+    read_time = view.platform.readings.get(ApiPart.ETCD_OPERATOR, view.api).read_at or 0.0
     return read_time > reminder.since + API_MAX_AGE_SECONDS
 
 
 def find_external_reminders(view: ClusterView) -> tuple[GuardReminder, ...]:
     """Return a reminder that belongs to no run if the API says that the quorum guard is off."""
-    facts = view.current_api_facts
-    if facts is None or not facts.quorum_guard_off:
+    if not view.platform.seen_etcd_operator.quorum_guard_off:
         return ()
     return (GuardReminder(run="", cluster=view.name, title="", who="", since=view.now),)
 

@@ -6,6 +6,8 @@ from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown
+from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Check, Goal, LocalWork, Step, StepContext
 from etcdtui.procedures.replace import csr_steps, machine_checks, node_steps
@@ -109,11 +111,11 @@ def _check_node_ready(context: StepContext, decision: ReplaceDecision) -> CheckR
     """Check that the new node is Ready, and that no NotReady node with the old name holds up the rollout."""
     view = context.view()
     state = check_new_node(decision, view)
-    facts = view.current_api_facts
-    if not state.allowed or facts is None or decision.platform.node_uid is None:
+    nodes = view.platform.nodes
+    if not state.allowed or isinstance(nodes, Unknown) or decision.platform.node_uid is None:
         return state
     # The old host may have registered its node again before it was powered off.
-    other_names = [node.name for node in facts.nodes if node.name != decision.target.name]
+    other_names = [node.name for node in nodes if node.name != decision.target.name]
     obstacle = node_steps.describe_unready_nodes(view, other_names)
     return CheckResult(False, f"{state.reason} {obstacle}") if obstacle else state
 
@@ -125,12 +127,10 @@ def check_new_node(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
         if host is not None and host.link.problem is None and host.link.read_at is not None:
             return CheckResult(True, f"{decision.host} answers {host.access_method.via_phrase}.")
         return CheckResult(False, f"{decision.host or decision.name} does not answer yet.")
-    facts = view.current_api_facts
-    if facts is None:
-        return CheckResult(False, "The API does not answer; waiting for it.")
-    new_nodes = [
-        node for node in facts.nodes if node.name not in decision.other_node_names and not node.deleting
-    ]
+    nodes = view.platform.nodes
+    if isinstance(nodes, Unknown):
+        return CheckResult(False, describe_api_wait(nodes))
+    new_nodes = [node for node in nodes if node.name not in decision.other_node_names and not node.deleting]
     # Members replaced earlier in the same procedure have new nodes, too.
     all_ready_names = [node.name for node in new_nodes if node.ready]
     ready_names = all_ready_names[len(decision.replaced_earlier) :]

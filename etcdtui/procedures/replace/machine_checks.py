@@ -132,8 +132,9 @@ def check_machine_count(context: StepContext, decision: ReplaceDecision) -> Chec
 
 
 def _count_planned_machines(decision: ReplaceDecision, context: StepContext) -> int:
-    facts = context.view().last_api_facts  # another member may have been missing when the plan was made
-    return max(decision.final_voter_count, decision.platform.size, facts.replicas if facts else 0)
+    # Another member may have been missing when the plan was made.
+    replicas = context.view().last_platform.seen_etcd_operator.replicas
+    return max(decision.final_voter_count, decision.platform.size, replicas)
 
 
 def _is_unusable(decision: ReplaceDecision, machine: Machine) -> bool:

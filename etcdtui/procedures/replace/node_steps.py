@@ -15,9 +15,10 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.open_items import advise_on_unready_node
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFacts
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
-from etcdtui.procedures.cluster_checks import advise_new_plan
+from etcdtui.procedures.cluster_checks import advise_new_plan, describe_api_wait
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import (
@@ -159,7 +160,7 @@ def describe_unready_nodes(view: ClusterView, ignored: Collection[str] = ()) -> 
 
     Returns "" if there are none.
     """
-    nodes = view.last_api_facts.nodes if view.last_api_facts else ()
+    nodes = get_seen(view.last_platform.nodes, ())
     names = [node.name for node in nodes if not node.ready and node.name not in ignored]
     if not names:
         return ""
@@ -196,12 +197,13 @@ def _check_static_pods(context: StepContext, kept_names: Collection[str]) -> Che
 
     ``kept_names`` are the nodes that were not replaced.
     """
-    view = context.view()
-    facts = view.current_api_facts
-    if facts is None:
-        return CheckResult(False, "The API does not answer; waiting for it.")
+    facts = context.view().platform
+    if isinstance(facts.nodes, Unknown):
+        return CheckResult(False, describe_api_wait(facts.nodes))
+    if isinstance(facts.operators, Unknown) and facts.operators.reason is not UnknownReason.FORBIDDEN:
+        return CheckResult(False, describe_api_wait(facts.operators))
     new_names = [node.name for node in facts.nodes if node.name not in kept_names]
-    operators = [operator for operator in facts.operators if operator.name in _OTHER_OPERATORS]
+    operators = [operator for operator in get_seen(facts.operators, ()) if operator.name in _OTHER_OPERATORS]
     for operator in operators:
         if not operator.available or operator.progressing or _is_degraded_on(operator, new_names):
             return CheckResult(False, f"Waiting for {operator.name}: {sanitize(operator.message, 200)}")

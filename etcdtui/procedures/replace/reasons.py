@@ -6,8 +6,11 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from etcdtui.model.advice.member_removal import assess_member_removal
+from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.unknown import Unknown
+from etcdtui.procedures.accept_steps import summarise_risks
 from etcdtui.procedures.engine.procedure import LabelledLines
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.backup_steps import describe_reused_backup
@@ -27,7 +30,10 @@ _CAUSE_SUMMARIES = {
 
 
 def build_summary(
-    view: ClusterView, decisions: Sequence[ReplaceDecision], offers_backup: bool
+    view: ClusterView,
+    decisions: Sequence[ReplaceDecision],
+    offers_backup: bool,
+    risks: Sequence[AcceptableRisk],
 ) -> LabelledLines:
     """Return the plan's summary: why each member is replaced, and the effect on quorum, host and backup."""
     first = decisions[0]
@@ -36,16 +42,23 @@ def build_summary(
         *(
             (
                 "Member" if decision.has_member else "Node",
-                f"{decision.name}: {_CAUSE_SUMMARIES.get(decision.case, decision.case.value)}",
+                f"{decision.name}: {_summarize_cause(view, decision)}",
             )
             for decision in decisions
         ),
         ("Done", ", ".join(first.platform.done) if len(decisions) == 1 else ""),
         ("Quorum", _summarize_quorum(view, first)),
+        *summarise_risks(risks),
         ("Host", get_provider(first).summarize()),
         ("Backup", describe_reused_backup(view) or new_backup),
     )
     return tuple((label, text) for label, text in lines if text)
+
+
+def _summarize_cause(view: ClusterView, decision: ReplaceDecision) -> str:
+    if decision.case is ReplacementCase.MACHINE_GONE and isinstance(view.platform.nodes, Unknown):
+        return "its host does not answer"  # only the API could say more
+    return _CAUSE_SUMMARIES.get(decision.case, decision.case.value)
 
 
 def _summarize_quorum(view: ClusterView, decision: ReplaceDecision) -> str:
@@ -58,7 +71,9 @@ def _summarize_quorum(view: ClusterView, decision: ReplaceDecision) -> str:
     return quorum if decision.is_removal_only else f"{quorum}; later, all restart in turn"
 
 
-def list_reasons(view: ClusterView, decision: ReplaceDecision, now: float) -> tuple[str, ...]:
+def list_reasons(
+    view: ClusterView, decision: ReplaceDecision, now: float, *, has_risks: bool
+) -> tuple[str, ...]:
     """Explain one replacement: why the member counts as down, why it may be removed, and the method."""
     if decision.is_exchange or not decision.has_member:
         return f"{decision.label}: {decision.case.value}.", _describe_method(decision)
@@ -72,7 +87,7 @@ def list_reasons(view: ClusterView, decision: ReplaceDecision, now: float) -> tu
     return (
         f"{decision.name}, ID {target.hex_id}, {join_with_and(target.peer_urls)}: {decision.case.value}. "
         f"{evidence[:1].upper()}{evidence[1:]}.",
-        verdict.reason,
+        verdict.member_counts if has_risks else verdict.reason,
         _describe_method(decision),
     )
 

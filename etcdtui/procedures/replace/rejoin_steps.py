@@ -13,13 +13,15 @@ from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import check_member_addition
-from etcdtui.model.advice.member_return import is_pod_ready
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
 from etcdtui.model.cluster.key_hashes import HashVerdict
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.obstacles.obstacle import Action
+from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.procedure import (
@@ -33,6 +35,9 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.member.compare_hashes import compare_hashes
+from etcdtui.procedures.obstacle_checks import (
+    Intent,
+)
 from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace import checks
@@ -226,10 +231,8 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
 
 def _describe_blocking_members(decision: ReplaceDecision, view: ClusterView) -> str:
     """Describe the unhealthy members that keep the operator from adding a new one."""
-    rows = [
-        row for row in assess_cluster(view).health.members if not row.member.learner and not row.is_voting
-    ]
-    names = [f"{row.member.label} {describe_member_state(row.state)}" for row in rows if row.member.listed]
+    obstacles = Intent(Action.ROLL_OUT).list_obstacles(view)
+    names = [obstacle.reason for obstacle in obstacles if obstacle.is_blocking and obstacle.member_ids]
     if not names or not decision.platform.operator:
         return ""
     return f"The etcd operator adds no member while one is unhealthy: {join_with_and(names)}."
@@ -255,17 +258,17 @@ def _format_lag(row: MemberHealth) -> str:
 
 def _describe_api_progress(decision: ReplaceDecision, view: ClusterView) -> str:
     """Describe the new member's progress according to the API: its pod and the rollout."""
-    facts = view.current_api_facts
-    if facts is None:
+    facts = view.platform
+    if isinstance(facts.pods, Unknown):
         expects_api = decision.platform.operator and view.api_configured
-        return "The API does not answer; waiting for it." if expects_api else ""
+        return describe_api_wait(facts.pods) if expects_api else ""
     messages = []
     remaining_names = decision.other_node_names
     for pod in facts.pods:
         if pod.node not in remaining_names:
             waiting = f", {pod.waiting}" if pod.waiting else ""
             messages.append(f"Pod {pod.name} {pod.ready}/{pod.containers}{waiting}.")
-    rollout = facts.find_condition("NodeInstallerProgressing")
+    rollout = facts.seen_etcd_operator.find_condition("NodeInstallerProgressing")
     if rollout is not None and rollout.status == "True":
         messages.append(f"Rollout: {sanitize(rollout.message, 120)}.")
     return " ".join(messages)
@@ -409,14 +412,14 @@ def _describe_unready_pods(decision: ReplaceDecision, view: ClusterView, names: 
     """
     if not decision.platform.operator:
         return ""
-    facts = view.current_api_facts
-    if facts is None:
-        return "The members are healthy; the API does not answer, so the pods are unknown."
-    pods = {name: facts.find_pod_on_node(name) for name in names}
+    facts = view.platform
+    if isinstance(facts.pods, Unknown):
+        return f"The members are healthy. {describe_api_wait(facts.pods)}"
+    pods = {name: get_seen(facts.find_pod_on_node(name), None) for name in names}
     unready = [
         f"{name} {pod.ready}/{pod.containers}" if pod else f"{name} none"
         for name, pod in pods.items()
-        if not is_pod_ready(facts, name)
+        if not (pod and pod.is_ready)
     ]
     return f"etcd pods not ready: {join_with_and(unready)}." if unready else ""
 

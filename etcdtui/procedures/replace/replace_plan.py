@@ -19,8 +19,11 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.surplus_member import is_surplus_member
+from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.membership.members import Member
+from etcdtui.model.obstacles.obstacle import Action
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.openshift.bare_metal.fields import is_same_bmc
 from etcdtui.openshift.json_values import text_at
@@ -33,12 +36,17 @@ from etcdtui.procedures.engine.procedure import (
     Procedure,
 )
 from etcdtui.procedures.move_aside import can_move_data_out, is_data_mount_unknown
+from etcdtui.procedures.obstacle_checks import (
+    Intent,
+    add_probes,
+)
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.replace import (
     node_steps,
 )
 from etcdtui.procedures.replace.bare_metal.secret_steps import supply_secrets
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerRequired
+from etcdtui.procedures.replace.checks import make_rollout_intent
 from etcdtui.procedures.replace.conditions import make_conditions
 from etcdtui.procedures.replace.decision import (
     MANIFEST,
@@ -62,6 +70,7 @@ from etcdtui.text import join_with_and, sanitize
 
 KIND = "replace"
 LEARNERS_SINCE = (3, 4, 0)  # the first etcd version with learners
+LATE_API_TIMEOUT = 15.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -94,9 +103,18 @@ class ReplaceRequest:
                     "Use :resume to continue that run, or to abandon it with a reason.",
                     code=Refusal.BUSY,
                 )
+        context = add_probes(_wait_for_late_api(context))
         view = context.view
         procedure = _plan_replacement(self, context, context.make_run_id(KIND))
         return add_debug_pod_steps(procedure, view, list_reachable_hosts(view))
+
+
+def _wait_for_late_api(context: PlanContext) -> PlanContext:
+    facts = context.view.platform
+    if not select_late((facts.nodes, facts.pods, facts.etcd_operator, facts.machines)):
+        return context
+    view = context.cluster.refresh_view(LATE_API_TIMEOUT)
+    return replace(context, view=view, now=view.now)
 
 
 def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_id: str) -> Procedure:
@@ -106,13 +124,18 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     first = _build_decision(request, context, node, judgement)
     decisions, other_judgements = _include_other_failed_members(request, context, first)
     backup_decision, backup_obstacles = _plan_backup(view, cluster, procedure_id, now)
+    risks = () if first.is_removal_only else make_rollout_intent(first).list_risks(view)
     reasons = (
-        *(reason for decision in decisions for reason in list_reasons(view, decision, now)),
+        *(
+            reason
+            for decision in decisions
+            for reason in list_reasons(view, decision, now, has_risks=bool(risks))
+        ),
         *explain_joint_replacement(decisions),
         *backup_obstacles,
     )
     decisions = tuple(replace(decision, merges_questions=True) for decision in decisions)
-    procedure = build(procedure_id, view.name, Replacement(decisions, backup_decision), reasons)
+    procedure = build(procedure_id, view.name, Replacement(decisions, backup_decision, risks), reasons)
     for decision in decisions:
         server = request.further_servers.get(decision.target.name, request.server)
         procedure = supply_secrets(procedure, decision, server)
@@ -125,7 +148,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         procedure,
         warning=" ".join(filter(None, warnings)),
         alternative_command=judgement.better_command,
-        summary=build_summary(view, decisions, bool(backup_decision)),
+        summary=build_summary(view, decisions, bool(backup_decision), risks),
     )
 
 
@@ -147,8 +170,8 @@ def _combine_warnings(names: Sequence[str], judgements: Sequence[RemovalJudgemen
 
 def _describe_other_unready_nodes(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> str:
     """Describe the NotReady nodes that this plan leaves in place and the operator would wait for."""
-    facts, first = view.current_api_facts, decisions[0]
-    if facts is None or first.is_removal_only or not first.platform.operator:
+    first = decisions[0]
+    if first.is_removal_only or not first.platform.operator:
         return ""
     joining = (
         node.name
@@ -293,8 +316,7 @@ def _build_decision(
     target = node.row.member if node.row else Member(NO_MEMBER_ID, node.name)
     case = _choose_case(request, view, node, judgement)
     if case in (ReplacementCase.SURPLUS, ReplacementCase.SUPERSEDED, ReplacementCase.UNSTARTED):
-        facts = view.last_api_facts
-        platform = PlatformDecision(operator=facts is not None and facts.has_etcd_operator)
+        platform = PlatformDecision(operator=view.last_platform.has_etcd_operator is True)
         if (
             platform.operator
             and case is ReplacementCase.UNSTARTED
@@ -349,16 +371,19 @@ def _build_decision(
         platform=platform,
         add=add,
         learner=learner,
-        ailing=tuple(
-            other.member.id for other in other_members if not other.is_voting and not other.member.learner
-        ),
+        ailing=_list_failed_peers(view, target),
         beside=can_move_data_out(view, member_host),
         is_mount_unknown=is_data_mount_unknown(view, member_host),
         hostname=find_alias(view, member_host, target.name),
         has_stopped_pod=case is ReplacementCase.REMOVED
         and platform.rebuild is MachineReplacement.NONE
-        and _lacks_manifest(host),
+        and _lacks_manifest(view, host),
     )
+
+
+def _list_failed_peers(view: ClusterView, target: Member) -> tuple[int, ...]:
+    obstacles = Intent(Action.ROLL_OUT, excused=(target.id,)).list_obstacles(view)
+    return tuple(id_ for obstacle in obstacles if obstacle.is_blocking for id_ in obstacle.member_ids)
 
 
 def _choose_case(
@@ -374,8 +399,7 @@ def _choose_case(
     if (
         member.started
         and (node.machine or node.api_node)
-        and view.last_api_facts
-        and view.last_api_facts.has_etcd_operator
+        and view.last_platform.has_etcd_operator is not False
     ):
         return determine_case(view, member)  # its objects have to go, too
     if is_surplus_member(view, member):
@@ -392,14 +416,10 @@ def _describe_removed_member(inventory: NodeInventory) -> Member:
     return Member(NO_MEMBER_ID, inventory.name, (f"https://{address}:2380",))
 
 
-def _lacks_manifest(host: HostView | None) -> bool:
-    facts = host.facts.value if host and not host.link.problem else None
-    return (
-        facts is not None
-        and facts.has_host_access
-        and facts.has_backup_script
-        and MANIFEST not in facts.manifests
-    )
+def _lacks_manifest(view: ClusterView, host: HostView | None) -> bool:
+    """Return whether the host is seen to have no manifest for etcd, so that its old data can be moved."""
+    facts = get_seen(view.observe_host_files(host), None) if host else None
+    return facts is not None and facts.has_backup_script and MANIFEST not in facts.manifests
 
 
 def _choose_etcdctl_host(
@@ -455,7 +475,7 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         decision,
         tuple(steps),
         reasons,
-        conditions=make_conditions(decisions, steps),
+        conditions=make_conditions(decision, steps),
         retired_hosts=tuple(
             member.host for member in decisions if member.platform.rebuild is not MachineReplacement.NONE
         ),

@@ -8,7 +8,7 @@ from dataclasses import replace
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
-from etcdtui.procedures.cluster_checks import distinguish_unknown_members
+from etcdtui.procedures.accept_steps import make_accept_risk_step
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext, cover_gate
 from etcdtui.procedures.replace import (
@@ -48,6 +48,7 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
     steps = [
         _make_quorum_check_step(first),
         *backup_steps.make_backup_steps(procedure_id, cluster, replacement.backup),
+        *map(make_accept_risk_step, replacement.accept),
     ]
     for decision in decisions:
         steps += _label_steps_for_member(
@@ -229,7 +230,7 @@ def _make_quorum_check_step(decision: ReplaceDecision) -> Step:
         key="state",
         title="Verify that quorum is kept",
         explanation="Members, quorum and alarms are read again.",
-        prechecks=(distinguish_unknown_members(checks.check_removal_allowed(decision)),),
+        prechecks=(checks.check_removal_allowed(decision),),
         already_done=checks.check_member_removed(decision),
         skippable=False,
     )
@@ -248,7 +249,7 @@ def _make_verify_down_step(decision: ReplaceDecision) -> Step:
         prechecks=(
             checks.check_same_member(decision),
             checks.check_member_down(decision),
-            distinguish_unknown_members(checks.check_removal_allowed(decision)),
+            checks.check_removal_allowed(decision),
             *surplus_checks,
         ),
         already_done=checks.check_member_removed(decision),

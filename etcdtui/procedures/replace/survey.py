@@ -15,12 +15,14 @@ from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
+from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, get_seen
 from etcdtui.openshift import machine_api, quorum_guard
 from etcdtui.openshift.api_objects import (
     CLUSTER_VERSION_PATH,
     ETCD_PATH,
     NODES_PATH,
     parse_nodes,
+    parse_replicas,
     parse_version,
 )
 from etcdtui.openshift.csrs import V1_PATH
@@ -53,14 +55,15 @@ from etcdtui.procedures.replace.machine_provider import decide_machine
 from etcdtui.procedures.replace.operator_steps import fetch_uid, list_if_supported
 from etcdtui.text import sanitize
 
+_API_WAIT_HINT = "Wait until the API answers. As long as quorum holds, waiting does no harm."
+
 
 def determine_case(view: ClusterView, target: Member) -> ReplacementCase:
     """Return the case of the official documentation that applies. Raises NotAllowed if none does."""
     row = assess_cluster(view).health.find_member(target.id)
     host = row.host if row else None
-    facts = view.current_api_facts
-    nodes = facts.nodes if facts else ()
-    node = next((candidate for candidate in nodes if candidate.name == target.name), None)
+    nodes = view.platform.nodes
+    node = next((candidate for candidate in get_seen(nodes, ()) if candidate.name == target.name), None)
     hostname = host.facts.value.hostname if host is not None and host.facts.value is not None else ""
     foreign_hostname = (
         find_unexpected_hostname(assess_cluster(view).health, row, hostname) if row is not None else ""
@@ -70,11 +73,19 @@ def determine_case(view: ClusterView, target: Member) -> ReplacementCase:
         and not foreign_hostname
         and host.link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None
     )
+    if isinstance(nodes, Unknown) and view.api_configured and (nodes.is_late or not own_host_answers):
+        raise _make_unread_nodes_error(target, nodes)
     if own_host_answers:
         if node is not None and not node.ready:
             return ReplacementCase.NOT_READY
         return ReplacementCase.CRASHING
-    if facts is None or node is None:
+    if node is None and host is not None and host.link.problem is None and not foreign_hostname:
+        raise NotAllowed(
+            f"The host of {target.label} has neither answered nor failed, so it may be running.",
+            "Try again in a few seconds.",
+            code=Refusal.STALE_DATA,
+        )
+    if node is None:
         return ReplacementCase.MACHINE_GONE
     if not node.ready:
         return ReplacementCase.NOT_READY
@@ -95,6 +106,16 @@ def determine_case(view: ClusterView, target: Member) -> ReplacementCase:
     )
 
 
+def _make_unread_nodes_error(target: Member, nodes: Unknown) -> NotAllowed:
+    message = (
+        f"Replacing {target.label} requires the API, which shows whether its machine is gone. "
+        f"Not read: {describe_unknown([nodes])}."
+    )
+    if nodes.reason is UnknownReason.FORBIDDEN:
+        return NotAllowed(message, "Log in as a user with that permission.", code=Refusal.NO_ACCESS)
+    return NotAllowed(message, _API_WAIT_HINT, code=Refusal.NO_API)
+
+
 def survey_platform(
     api: KubernetesApi | None,
     view: ClusterView,
@@ -113,7 +134,7 @@ def survey_platform(
         etcd = _get_if_exists(api, ETCD_PATH) if api else None
         if api is None or etcd is None:
             return _decide_without_operator(case), None
-        plane = _read_control_plane(api, view, case)
+        plane = _read_control_plane(api, view, etcd, case)
         inventory = take_inventory(
             plane, target, is_exchange=case is ReplacementCase.EXCHANGE, claimed=claimed
         )
@@ -131,7 +152,7 @@ def survey_platform(
         raise NotAllowed(
             f"Replacing {name} requires the API, which holds the quorum guard, the secrets and the "
             f"machine. {exc.message}",
-            exc.hint or "Wait until the API answers. As long as quorum holds, waiting does no harm.",
+            exc.hint or _API_WAIT_HINT,
             code=Refusal.NO_API,
         ) from exc
 
@@ -143,7 +164,9 @@ def _decide_without_operator(case: ReplacementCase) -> PlatformDecision:
     return PlatformDecision(rebuild=MachineReplacement.BY_HAND)
 
 
-def _read_control_plane(api: KubernetesApi, view: ClusterView, case: ReplacementCase) -> ControlPlane:
+def _read_control_plane(
+    api: KubernetesApi, view: ClusterView, etcd: Mapping[str, Any], case: ReplacementCase
+) -> ControlPlane:
     try:
         documents = list_if_supported(api, MACHINES_PATH)
     except Forbidden:
@@ -155,7 +178,7 @@ def _read_control_plane(api: KubernetesApi, view: ClusterView, case: Replacement
     node_count = len(assessment.nodes)
     # With an even number of nodes, one is the successor of another.
     usual_size = max(USUAL_NODE_COUNT, node_count if node_count % 2 else node_count - 1)
-    size = (view.last_api_facts.replicas if view.last_api_facts else 0) or usual_size
+    size = parse_replicas(etcd) or usual_size
     members = [row.member for row in assessment.health.members]
     return ControlPlane(members, parse_nodes(api.get_list(NODES_PATH)), machines, size, view.now)
 

@@ -7,16 +7,14 @@ from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.member_removal import NO_QUORUM_REASON, RemovalVerdict, assess_member_removal
+from etcdtui.model.advice.member_removal import RemovalVerdict, assess_member_removal
+from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import (
     MemberHealth,
     MemberState,
-    describe_member_state,
-    list_blocking_nospace_members,
 )
-from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode
-from etcdtui.model.cluster.platform import ApiFacts
+from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode, find_member_node
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
@@ -28,7 +26,9 @@ from etcdtui.model.diagnosis.causes import (
     RecommendedAction,
 )
 from etcdtui.model.diagnosis.report import DiagnosisReport
-from etcdtui.procedures.cluster_checks import CONNECTION_ADVICE
+from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
+from etcdtui.model.obstacles.table import list_obstacles
+from etcdtui.model.sources.unknown import UnknownReason, describe_unknown, list_unknown
 from etcdtui.procedures.engine.procedure import ManualCommand
 from etcdtui.procedures.replace.failure_evidence import (
     OPERATOR_LAG_MESSAGE,
@@ -55,8 +55,8 @@ def judge_removal(
     ``probe`` is the member's last probe. Without one it is unknown whether a smaller repair is enough.
     """
     verdict = assess_member_removal(view, member_id, marked, now=now)
-    row = assess_cluster(view).health.find_member(member_id)
-    if row is None:
+    node = find_member_node(view, member_id)
+    if node is None or (row := node.row) is None:
         return RemovalJudgement(
             RemovalStatus.REFUSED,
             verdict.summary,
@@ -98,7 +98,7 @@ def judge_removal(
         )
     unstarted = assess_cluster(view).diagnose(member_id, probe) if probe and not row.member.started else None
     if is_surplus_member(view, row.member) or (unstarted and unstarted.advice is RecommendedAction.REMOVE):
-        return _allow_unless_alarm(view, verdict, only_removed=True)
+        return _allow(view, verdict, Action.REMOVE, node)
     if not row.member.started:
         step = unstarted.step if unstarted else "Diagnose it first"
         message = f"a control plane node may need {row.member.label}. {step}."
@@ -133,9 +133,10 @@ def judge_removal(
         # A new member would fail on this host too.
         return _recommend_smaller_repair(first.diagnosis, verdict.member_counts)
     if diagnosis.advice in {RecommendedAction.REPLACE, RecommendedAction.REMOVE}:
-        return _allow_unless_alarm(view, verdict, only_removed=diagnosis.advice is RecommendedAction.REMOVE)
+        action = Action.REMOVE if diagnosis.advice is RecommendedAction.REMOVE else Action.REPLACE
+        return _allow(view, verdict, action, node)
     if diagnosis.is_host_presumed_lost:
-        judgement = _allow_unless_alarm(view, verdict, only_removed=False)
+        judgement = _allow(view, verdict, Action.REPLACE, node)
         if judgement.status is RemovalStatus.ALLOWED:
             return replace(judgement, message=f"{diagnosis.conditional_replacement}. {judgement.message}")
         return judgement
@@ -145,23 +146,24 @@ def judge_removal(
 def judge_node(view: ClusterView, name: str) -> RemovalJudgement:
     """Judge the replacement of a node that has no member."""
     label = sanitize(name) or "the missing node"
-    if refusal := _refuse_unless_operator_can_add(view, label):
+    node = ClusterNode(label)
+    if refusal := _refuse_unless_operator_can_add(view, Action.ADD_NODE, node):
         return refusal
     summary = f"Safe to replace {label}: it has no member, so quorum does not depend on it."
-    return _allow_unless_alarm(view, RemovalVerdict(True, summary, summary=summary), only_removed=False)
+    return _allow(view, RemovalVerdict(True, summary, summary=summary), Action.ADD_NODE, node)
 
 
 def judge_exchange(view: ClusterView, node: ClusterNode) -> RemovalJudgement:
     """Judge the exchange of a healthy member for one on a new host."""
-    if refusal := _refuse_unless_operator_can_add(view, node.name):
+    if refusal := _refuse_unless_operator_can_add(view, Action.EXCHANGE, node):
         return refusal
-    assessment, facts = assess_cluster(view), view.last_api_facts or ApiFacts()
+    assessment, facts = assess_cluster(view), view.last_platform
     leaving = [other.name for other in assessment.nodes if other.row and other.is_being_deleted]
-    voters, size = assessment.health.quorum.voters, facts.replicas or USUAL_NODE_COUNT
+    voters, size = assessment.health.quorum.voters, facts.seen_etcd_operator.replicas or USUAL_NODE_COUNT
     if leaving and node.name not in leaving:
         reason = f"the machine of {leaving[0]} is being deleted"
         hint = f"Finish that first: {_format_exchange_command(view, leaving[0])}"
-    elif facts.topology == "SingleReplica":
+    elif facts.topology == "SingleReplica" or size == 1:
         reason, hint = "a single-node cluster cannot get a second member", "Take a backup, and reinstall it."
     elif voters < size:
         reason, hint = "another node has no member", "Replace that node first."
@@ -170,7 +172,7 @@ def judge_exchange(view: ClusterView, node: ClusterNode) -> RemovalJudgement:
         hint = f"Diagnose it ({view.hints.format_diagnosis_hint('its row')})."
     else:
         summary = f"Safe to exchange {node.name}: its successor votes before it is removed."
-        return _allow_unless_alarm(view, RemovalVerdict(True, summary, summary=summary), only_removed=False)
+        return _allow(view, RemovalVerdict(True, summary, summary=summary), Action.EXCHANGE, node)
     message = f"Cannot exchange {node.name}: {reason}."
     return RemovalJudgement(RemovalStatus.REFUSED, message, hint=hint, code=Refusal.QUORUM_AT_RISK)
 
@@ -181,7 +183,11 @@ def _format_exchange_command(view: ClusterView, name: str) -> str:
     )
 
 
-def _refuse_unless_operator_can_add(view: ClusterView, name: str) -> RemovalJudgement | None:
+def _refuse_unless_operator_can_add(
+    view: ClusterView, action: Action, node: ClusterNode
+) -> RemovalJudgement | None:
+    name = node.name
+
     def refuse(reason: str, hint: str, code: Refusal) -> RemovalJudgement:
         return RemovalJudgement(
             RemovalStatus.REFUSED, f"Cannot replace {name}: {reason}.", hint=hint, code=code
@@ -189,32 +195,21 @@ def _refuse_unless_operator_can_add(view: ClusterView, name: str) -> RemovalJudg
 
     if refusal := _refuse_if_managed_elsewhere(view, name):
         return refusal
-    health, facts = assess_cluster(view).health, view.current_api_facts
-    diagnose = view.hints.format_diagnosis_hint("its row")
     if view.read_only:
         return refuse(
             f"{view.name} is open in read-only mode", "Open it without --read-only.", Refusal.READ_ONLY
         )
-    if not health.members or any(
-        not row.member.listed or row.state is MemberState.UNKNOWN for row in health.members
-    ):
-        return refuse("the state of the members is unknown", CONNECTION_ADVICE, Refusal.STALE_DATA)
-    if not health.quorum.has_majority:
-        return refuse(NO_QUORUM_REASON, f"Diagnose a failed member first ({diagnose}).", Refusal.NO_QUORUM)
-    for row in health.members:
-        if row.member.learner:
-            hint = f"Wait until it votes. If it does not, diagnose it ({diagnose})."
-            return refuse(f"{row.member.label} is still joining", hint, Refusal.BUSY)
-        if not row.is_voting:
-            reason = f"no member can be added while {row.member.label} {describe_member_state(row.state)}"
-            if facts and facts.installing_node == row.member.name:
-                hint = f"A rollout is restarting it. Wait a few minutes, or diagnose it ({diagnose})."
-                return refuse(reason, hint, Refusal.ROLLOUT_RUNNING)
-            return refuse(reason, f"Repair or replace it first ({diagnose}).", Refusal.MEMBER_UNHEALTHY)
-    if facts is None:
-        hint = "Wait until it answers." if view.api_configured else "Open the cluster with a kubeconfig."
-        return refuse("that requires the API", hint, Refusal.NO_API)
-    if not facts.has_etcd_operator:
+    if blocker := find_blocker(list_obstacles(view, action, node)):
+        return refuse(blocker.reason, blocker.hint, blocker.code)
+    if not view.api_configured:
+        return refuse("that requires the API", "Open the cluster with a kubeconfig.", Refusal.NO_API)
+    has_operator = view.platform.has_etcd_operator
+    if unread := list_unknown(has_operator, view.platform.nodes):
+        is_forbidden = any(part.reason is UnknownReason.FORBIDDEN for part in unread)
+        hint = "Log in as a user with that permission." if is_forbidden else "Wait until it answers."
+        reason = f"that requires the API, which has not shown {describe_unknown(unread)}"
+        return refuse(reason, hint, Refusal.NO_ACCESS if is_forbidden else Refusal.NO_API)
+    if has_operator is False:
         hint = "Add the new member by hand, with etcdctl member add --learner."
         return refuse("that requires OpenShift's etcd operator", hint, Refusal.NO_REPAIR)
     return None
@@ -233,27 +228,22 @@ def _refuse_if_managed_elsewhere(view: ClusterView, name: str) -> RemovalJudgeme
     return None
 
 
-def _allow_unless_alarm(
-    view: ClusterView, verdict: RemovalVerdict, *, only_removed: bool
-) -> RemovalJudgement:
-    """Allow the removal, but advise against it if an alarm would make its steps fail."""
-    health = assess_cluster(view).health
-    if not only_removed and any(
-        row.status.corrupt_members for row in health.members if row.is_current and row.status
-    ):
-        alarm, remedy = "CORRUPT", "Clear it first: :help replace"
-    elif list_blocking_nospace_members(view, health, needs_operator=not only_removed):
-        alarm, remedy = "NOSPACE", "Free space first: :help maintenance"
-    else:
+def _allow(view: ClusterView, verdict: RemovalVerdict, action: Action, node: ClusterNode) -> RemovalJudgement:
+    """Allow the action, but name its risks, and advise against it if its steps would fail."""
+    obstacles, is_removal_only = list_obstacles(view, action, node), action is Action.REMOVE
+    warning = next((obstacle for obstacle in obstacles if obstacle.kind is ObstacleKind.WARNING), None)
+    if warning is None:
+        risks = " ".join(risk.sentence for risk in list_risks(obstacles))
+        message = f"Possible, but with a risk: {risks}" if risks else verdict.summary
         return RemovalJudgement(
-            RemovalStatus.ALLOWED, verdict.summary, verdict.member_counts, is_removal_only=only_removed
+            RemovalStatus.ALLOWED, message, verdict.member_counts, is_removal_only=is_removal_only
         )
-    message = f"its steps write to the API, which fails during a {alarm} alarm. {remedy}"
+    message = f"{warning.reason}. {warning.hint}"
     return RemovalJudgement(
         RemovalStatus.DISCOURAGED,
         _format_not_recommended(message),
         verdict.member_counts,
-        is_removal_only=only_removed,
+        is_removal_only=is_removal_only,
         warning=message,
     )
 

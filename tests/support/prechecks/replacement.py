@@ -15,6 +15,8 @@ from tests.support.prechecks.tables import (
     Scenario,
     change_state,
     fail_second_member,
+    fill_second_disk,
+    lose_api,
     lose_backup_location,
     lose_backups,
     make_read_only,
@@ -22,6 +24,7 @@ from tests.support.prechecks.tables import (
     run_pod,
     silence_crictl,
     swap_machine,
+    update_second_node,
 )
 
 
@@ -130,13 +133,13 @@ WITH_OPERATOR = REMOVAL | {
 }
 LOST_MACHINE = WITH_OPERATOR | {
     "remove": (*WITH_OPERATOR["remove"], report_node_ready),
-    "old node": (swap_cluster, rejoin_member),
+    "old node": (swap_cluster, rejoin_member, update_second_node, fill_second_disk),
     "machine old": (swap_cluster, reassign_machine, rejoin_member),
     "machine new": (swap_cluster, add_failed_machine),
 }
 CRASHING = WITH_OPERATOR | {
     "redeploy": (fail_second_member,),
-    "stop": (*REMOVAL_BLOCKERS, *OTHER_MACHINE),
+    "stop": (*REMOVAL_BLOCKERS, *OTHER_MACHINE, lose_api),
     "aside": (
         *OTHER_MACHINE,
         restart_etcd,
@@ -163,7 +166,7 @@ WITHOUT_OPERATOR = {
 EXCHANGE = {
     "state": (fail_second_member,),
     "machine new": (turn_guard_off, stop_old_member, fail_second_member),
-    "machine old": (turn_guard_off, remove_hook, remove_successor, fail_second_member),
+    "machine old": (turn_guard_off, remove_hook, remove_successor, fail_second_member, update_second_node),
 }
 WITHOUT_MEMBER = {
     "state": (fail_second_member,),

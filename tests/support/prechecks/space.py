@@ -8,6 +8,7 @@ from tests.support.prechecks.tables import (
     Scenario,
     change_state,
     fail_second_member,
+    fill_second_disk,
     lose_api,
     lose_backup_location,
     lose_backups,
@@ -41,6 +42,7 @@ def lower_quota(situation):
 
 MEMBERS = {
     "defragment *": (fail_second_member, elect_own_member, lose_backups, lose_backup_location),
+    "defragment a3": (fill_second_disk,),
     "lead a1": (fail_second_member, replace_second_member),
 }
 DEFRAGMENTATION = MEMBERS | {

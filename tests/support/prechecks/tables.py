@@ -11,6 +11,7 @@ from unittest.mock import patch
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from tests.sim.cluster import NODE_2
+from tests.sim.faults import start_node_update
 from tests.sim.files import LAYOUT, Manifest
 from tests.sim.hosts import EtcdContainer, Pod
 
@@ -82,6 +83,16 @@ def make_read_only(situation):
 
 def fail_second_member(situation):
     situation.hosts[NODE_2].end_etcd(1)
+
+
+def fill_second_disk(situation):
+    """Its member still votes, and there is still room for a copy of its database."""
+    host = situation.hosts[NODE_2]
+    host.disk = replace(host.disk, free=200 << 20)
+
+
+def update_second_node(situation):
+    start_node_update(situation.cluster, NODE_2)
 
 
 def swap_machine(situation):

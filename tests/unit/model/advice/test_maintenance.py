@@ -33,6 +33,7 @@ from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import Unknown, UnknownReason
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.openshift.host.host_output import HostAccess
@@ -193,7 +194,7 @@ class TestTakeDownCheck:
             ({"api": make_api_with_operators(nodes=make_nodes(3))}, "node masternode3 is not Ready"),
             ({"api": make_api_with_operators(nodes=make_nodes()[:2])}, "has no node masternode3"),
             ({"api": make_api_with_operators(pods=make_pods(1))}, "etcd pod on masternode1 is 3/4 ready"),
-            ({"api": make_api_with_operators(pods=())}, "etcd pod on masternode1 is unknown"),
+            ({"api": make_api_with_operators(pods=())}, "etcd pod on masternode1 is missing"),
             (
                 {"api": replace(make_api_with_operators(), problem=CONNECTION_REFUSED)},
                 "the API is not responding: connection refused",
@@ -426,7 +427,10 @@ class TestCordonedAndUpdatingNodes:
                 "An update is pending in the paused master machine config pool",
             ),
             ({"pools": (make_pool(degraded=True),)}, "pool is degraded"),
-            ({"pools": None}, "unknown whether the machine-config operator is about to update"),
+            (
+                {"pools": Unknown("the pools", UnknownReason.FORBIDDEN)},
+                "unknown whether the machine-config operator is about to update",
+            ),
             # Between the last rollout of an operator and the first node that is drained.
             ({"updating": True}, "OpenShift is being updated to 4.16.3"),
         ],
@@ -987,7 +991,7 @@ def test_member_is_not_recovered_while_it_is_lagging_leaderless_or_stale():
         assert not check_member_recovered(with_endpoint(2, endpoint_view), NODE2_ID).allowed
     silent_api = make_maintenance_ready_view(api=Reading(None, None, CONNECTION_REFUSED))
     assert (
-        "the API is not responding" in check_member_recovered(silent_api, NODE2_ID).reason
+        "Not checked: the nodes and the etcd pods" in check_member_recovered(silent_api, NODE2_ID).reason
         and check_member_recovered(silent_api, NODE2_ID).allowed
     )
 

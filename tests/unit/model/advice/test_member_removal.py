@@ -71,6 +71,17 @@ def make_cluster(*states: str, **changes: object) -> ClusterView:
     return replace(view, **changes)
 
 
+def with_version(view: ClusterView, version: str) -> ClusterView:
+    endpoints = (
+        replace(
+            e,
+            status=replace(e.status, value=replace(e.status.value or make_member_status(1), version=version)),
+        )
+        for e in view.endpoints
+    )
+    return replace(view, endpoints=tuple(endpoints))
+
+
 CLUSTERS = st.lists(st.sampled_from(STATES), min_size=1, max_size=9)
 
 
@@ -137,12 +148,12 @@ def test_no_member_can_be_removed_or_added_while_the_cluster_status_is_stale(sta
     view = make_cluster(*states)
     target = 0xA1 + data.draw(st.integers(0, len(states) - 1))
     assert not assess_member_removal(view, target, now=NOW + late).allowed
-    assert not check_member_addition(view, version="3.5.30", now=NOW + late).allowed
+    assert not check_member_addition(with_version(view, "3.5.30"), now=NOW + late).allowed
 
 
 @given(CLUSTERS, st.booleans(), st.sampled_from(["3.4.23", "3.5.29", "3.5.30", "3.6.10", "3.6.11"]))
 def test_addition_is_allowed_only_if_quorum_and_the_etcd_version_permit_it(states, learner, version):
-    verdict = check_member_addition(make_cluster(*states), learner=learner, version=version)
+    verdict = check_member_addition(with_version(make_cluster(*states), version), learner=learner)
     voters, healthy_count, has_quorum = count_voters(states)
     all_healthy = all(s in HEALTHY_STATES or s == "learner" for s in states)
     if verdict.allowed:
@@ -169,7 +180,7 @@ def test_healthy_member_cannot_be_removed_while_another_is_down_or_unstarted():
         assert not verdict.allowed and expected in verdict.reason
     # etcd itself would allow this: removing the healthy leader of four voters, one of them unstarted.
     verdict = assess_member_removal(make_cluster("healthy", "healthy", "healthy", "unstarted"), 0xA1)
-    assert not verdict.allowed and "it is healthy. Replace unstarted" in verdict.reason
+    assert not verdict.allowed and "replace that one (unstarted" in verdict.reason
 
 
 def test_member_that_just_came_back_does_not_count_toward_quorum_for_five_seconds():
@@ -182,20 +193,12 @@ def test_member_that_just_came_back_does_not_count_toward_quorum_for_five_second
     assert not verdict.allowed and "masternode3 came back less than 5 s ago" in verdict.reason
     # A member that is down can be removed at any time.
     assert assess_member_removal(make_cluster("healthy", "back", "healthy", "down"), 0xA4).allowed
-    assert not check_member_addition(view, version="3.5.14").allowed
+    assert not check_member_addition(with_version(view, "3.5.14")).allowed
 
 
 def make_five_with_two_failed(version: str, **changes: object) -> ClusterView:
     """Return five members that run this etcd version, of which the fourth and the fifth have failed."""
-    down = make_cluster("healthy", "healthy", "healthy", "down", "down")
-    endpoints = [
-        replace(
-            endpoint_view,
-            status=replace(endpoint_view.status, value=replace(make_member_status(n), version=version)),
-        )
-        for n, endpoint_view in enumerate(down.endpoints, 1)
-    ]
-    return replace(down, endpoints=tuple(endpoints), **changes)
+    return with_version(make_cluster("healthy", "healthy", "healthy", "down", "down", **changes), version)
 
 
 FAILED_MEMBER_IDS = (0xA4, 0xA5)
@@ -309,13 +312,13 @@ def test_removal_is_refused_if_a_members_last_read_probe_is_older_than_five_seco
     assert not assess_member_removal(view, 0xA3).allowed
 
 
-def test_addition_check_defaults_to_the_etcd_version_that_the_members_report():
+def test_addition_check_uses_the_etcd_version_that_the_members_report():
     view = make_cluster("healthy", "healthy", "down")
     assert "etcd 3.5.14 adds no member until masternode3" in check_member_addition(view).reason
-    refused = check_member_addition(view, version="3.5.30")
+    refused = check_member_addition(with_version(view, "3.5.30"))
     assert "2 members have been connected for 5 s, 3 needed" in refused.reason and not refused.allowed
     more = make_cluster("healthy", "healthy", "healthy", "healthy", "down")
     assert (
-        check_member_addition(more, version="3.5.30").allowed
-        and not check_member_addition(more, version="3.5.29").allowed
+        check_member_addition(with_version(more, "3.5.30")).allowed
+        and not check_member_addition(with_version(more, "3.5.29")).allowed
     )

@@ -135,7 +135,7 @@ def test_defragmentation_is_refused_without_disk_space_for_the_new_file():
     view = make_view_with_usage(80, 80, 80)
     facts = view.hosts[1].facts.value
     assert facts is not None and facts.data_disk is not None
-    tight = replace(facts, data_disk=replace(facts.data_disk, free=90 * MIB))
+    tight = replace(facts, data_disk=replace(facts.data_disk, total=200 * MIB, free=90 * MIB))
     view = replace(
         view, hosts=(make_host_view(1), make_host_view(2, facts=Reading(tight, NOW - 3)), make_host_view(3))
     )

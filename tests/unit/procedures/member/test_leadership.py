@@ -112,5 +112,5 @@ def test_planned_command_does_not_depend_on_a_container_id() -> None:
 
 
 def test_transfer_to_a_lagging_member_is_refused() -> None:
-    with pytest.raises(NotAllowed, match="masternode3 is too far behind"):
+    with pytest.raises(NotAllowed, match="masternode3 is 89,999 entries behind"):
         plan_transfer(MEMBER_3, make_view_with_lag(3))
