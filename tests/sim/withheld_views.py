@@ -163,7 +163,7 @@ def withhold_readings(cluster, view, withheld, earlier, *, times_out=False):
     if Source.ENDPOINT in sources:
         view = _withhold_endpoints(cluster, view, withheld, earlier, times_out=times_out)
     if Source.LOCATION in sources:
-        listings = (_withhold_listing(view, item, withheld, earlier, times_out) for item in view.locations)
+        listings = (_withhold_listing(view, item, withheld, earlier) for item in view.locations)
         view = replace(view, locations=tuple(filter(None, listings)))
     return view
 
@@ -209,7 +209,7 @@ def _withhold_endpoint(cluster, view, endpoint, withheld, earlier, times_out):
     return replace(last, status=status, reads=reads, query_host=view.query_host, progress=MemberProgress())
 
 
-def _withhold_listing(view, listing, withheld, earlier, times_out):
+def _withhold_listing(view, listing, withheld, earlier):
     """Return None for a host whose manifests are awaited, because it is not registered until then."""
     item = find_withheld(withheld, Source.LOCATION, listing.location.label)
     if item is None or (listing.location.is_host and not listing.copies.value):
@@ -217,7 +217,8 @@ def _withhold_listing(view, listing, withheld, earlier, times_out):
     if listing.location.is_host and item.way is Way.PENDING:
         return None
     last = next((other.copies for other in earlier.locations if other.location == listing.location), None)
-    return replace(listing, copies=_make_reading(item, view, last, times_out=times_out))
+    # A listing has no age limit, so only a timeout shows that its location is silent.
+    return replace(listing, copies=_make_reading(item, view, last, times_out=True))
 
 
 # -- Probes

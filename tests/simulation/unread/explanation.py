@@ -5,6 +5,7 @@ from __future__ import annotations
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.unread_sources import describe_unread_sources
+from etcdtui.model.sources.unknown import describe_unknown
 from tests.simulation import truth
 from tests.simulation.unread.commands import Command, add_maintenance_verdicts, get_reference, run_command
 
@@ -57,4 +58,5 @@ def _describe_decision(result):
         return f"refused: {result.message}"
     if hasattr(result, "allowed"):
         return result.message
-    return " | ".join((result.title, *(f"{label}: {text}" for label, text in result.summary)))
+    unread = describe_unknown(source.unknown for source in result.unread) or "nothing"
+    return " | ".join((result.title, *(": ".join(row) for row in result.summary), f"not read: {unread}"))

@@ -3,14 +3,15 @@
 from __future__ import annotations
 
 from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
+from etcdtui.procedures.engine.procedure import Procedure
 from tests.sim.withholding import Source
 
-NOT_READ_LABEL = "Not read"  # of a row in the summary of a plan
 _KINDS_BY_SOURCE = {
     **dict.fromkeys((Source.API, Source.PART), (SourceKind.API,)),
     **dict.fromkeys((Source.SSH, Source.FACTS), (SourceKind.HOST,)),
@@ -84,13 +85,12 @@ def _reports_unlisted_source(view, finding, item):
 
 
 def is_named_by_decision(decision, withheld):
-    """Return whether a plan's summary or a maintenance verdict has the subject of a withheld source."""
-    result, sources = decision.result, list_unread(decision.view, withheld)
+    """Return whether a plan lists a withheld source as unread, or a maintenance verdict has its subject."""
+    if isinstance(decision.result, Procedure):
+        return any(_is_same(source, item) for source in decision.result.unread for item in withheld)
+    sources = list_unread(decision.view, withheld)
     subjects = [source.unknown.subject for source in sources]
-    if any(source.kind is SourceKind.API for source in sources) and decision.view.api_gap is not None:
+    if any(source.kind is SourceKind.API and not source.name for source in sources):
         subjects += [part.subject for part in ApiPart]
-    if hasattr(result, "summary"):
-        texts = [text for label, text in result.summary if label == NOT_READ_LABEL]
-    else:
-        texts = [result.message]
-    return any(subject in text for subject in subjects for text in texts)
+    doubts = [reason.message for reason in decision.result.reasons if reason.weight is not Weight.OK]
+    return any(subject in message for subject in subjects for message in doubts)

@@ -10,7 +10,6 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.restore_advice import RestoreNeed
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES
 from etcdtui.procedures.restore.decision import (
     HAS_QUORUM_RISK,
@@ -44,7 +43,7 @@ def list_breaches(snapshot, command, withheld, answer, reference):
         breaches += _check_verdict(snapshot, answer.view, reference.view, withheld)
         breaches += (
             Breach(Rule.STEP, f"{step.kind} {step.problem} {reason}", f"{step.node}: {step.message}")
-            for step, reason in list_wrong_steps(snapshot, answer.view, reference.view)
+            for step, reason in list_wrong_steps(snapshot, answer.view, reference.view, withheld)
         )
     if command is Command.RESTORE:
         breaches += _check_stated_losses(snapshot, answer.options, reference.options)
@@ -81,11 +80,11 @@ def _iter_improvements(seen, full):
 
 
 def _list_topics(finding):
-    """Another warning about the backups, or about the same failing member, may take its place."""
+    """Another warning about the backups, or about the same member, may take its place."""
     yield finding.key
     if finding.code in BACKUP_CODES:
         yield "backups"
-    if finding.code in (FindingCode.MEMBER_FAILED, FindingCode.MEMBER_AT_RISK):
+    if finding.member_id is not None:
         yield finding.member_id
 
 

@@ -2,19 +2,22 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from etcdtui.guidance.next_step import NextStepKind
-from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
 from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.sources.unknown import Unknown
 from tests.sim.etcd import EtcdError
 from tests.sim.faults import CRASH_LINES
+from tests.sim.withholding import Source
 from tests.simulation import by_hand, truth
 from tests.simulation.advice import judge
 from tests.simulation.advice.manual_steps import Impossible, take_manual_step
 from tests.simulation.properties import Violation
-from tests.simulation.unread.naming import UNEXPLAINED_CAUSES
+from tests.simulation.unread.naming import UNEXPLAINED_CAUSES, is_named_by_finding
 
 # The manual steps for these problems reach a source. Switching on a host is among them.
 _REACHING_PROBLEMS = (
@@ -32,6 +35,8 @@ _REACHING_PROBLEMS = (
 # Those for these only read a log or an object, or check a connection.
 _READING_PROBLEMS = (
     Cause.CRASH_LOOP,
+    Cause.HOST_OVERLOADED,
+    Cause.RUNTIME_DOWN,
     Cause.NETWORK,
     Cause.TLS,
     Cause.NO_QUORUM,
@@ -46,14 +51,22 @@ BACKUP_CODES = (
     FindingCode.BACKUP_NOT_OFF_CLUSTER,
 )
 # No procedure causes these on purpose, and their cure does not get in its way.
-_INDEPENDENT_PROBLEMS = (*BACKUP_CODES, *CRASH_LINES, Cause.DISK_FULL, FindingCode.NODE_NOT_READY)
+_INDEPENDENT_PROBLEMS = (
+    *BACKUP_CODES,
+    *CRASH_LINES,
+    Cause.DISK_FULL,
+    Cause.CSR_PENDING,
+    FindingCode.NODE_NOT_READY,
+)
 _MEMBERSHIP_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
 
 
 def is_change(step):
-    if step.kind is NextStepKind.MANUAL:
-        return step.problem not in (*_REACHING_PROBLEMS, *_READING_PROBLEMS)
-    return step.kind not in (NextStepKind.WAIT, NextStepKind.DIAGNOSE)
+    if step.kind is not NextStepKind.MANUAL:
+        return step.kind not in (NextStepKind.WAIT, NextStepKind.DIAGNOSE)
+    checks_mount = step.problem == Cause.DATA_WIPED and step.fallback is not None
+    compares_hashes = step.problem == Cause.DIVERGED and not step.node
+    return not (checks_mount or compares_hashes or step.problem in (*_REACHING_PROBLEMS, *_READING_PROBLEMS))
 
 
 def identify_step(step):
@@ -63,14 +76,17 @@ def identify_step(step):
     return step.kind, step.member_id, step.node, step.problem
 
 
-def list_wrong_steps(snapshot, view, full_view):
+def list_wrong_steps(snapshot, view, full_view, withheld):
     """Yield each wrong step with the reason. ``full_view`` is the one with all sources."""
+    is_locked = bool(snapshot.cluster.lock_holders)
+    if is_locked and _are_locks_out_of_reach(view, withheld):
+        is_locked, full_view = False, _remove_locks(full_view)
     steps, right_steps = assess_cluster(view).next_steps, assess_cluster(full_view).next_steps
     advised = {identify_step(option) for step in right_steps for option in _iter_with_fallbacks(step)}
     for index, step in enumerate(steps):
         if not is_change(step):
             continue
-        is_in_the_way = bool(snapshot.cluster.lock_holders) and step.problem not in _INDEPENDENT_PROBLEMS
+        is_in_the_way = is_locked and step.problem not in _INDEPENDENT_PROBLEMS
         if is_in_the_way and index == 0 and not any(map(is_change, right_steps[:1])):
             yield step, "comes first during a procedure"
         elif identify_step(step) in advised:
@@ -79,6 +95,25 @@ def list_wrong_steps(snapshot, view, full_view):
             yield step, "is new during a procedure"
         elif not _is_harmless_and_useful(snapshot, step, full_view):
             yield step, "is wrong"
+
+
+def _are_locks_out_of_reach(view, withheld):
+    """Without SSH, a running procedure looks like an abandoned one, for which etcdtui must still have advice.
+
+    That holds only if no lock is merely late, and a finding says that the hosts were not read.
+    """
+    locks = [view.observe_lock(host) for host in view.hosts]
+    is_unknown = all(isinstance(lock, Unknown) and not lock.is_late for lock in locks)
+    host_sources = [item for item in withheld if item.source in (Source.SSH, Source.FACTS)]
+    return is_unknown and is_named_by_finding(view, host_sources)
+
+
+def _remove_locks(view):
+    def remove_lock(host):
+        facts = host.facts.value and replace(host.facts.value, lock=None)
+        return replace(host, facts=replace(host.facts, value=facts))
+
+    return replace(view, hosts=tuple(map(remove_lock, view.hosts)))
 
 
 def _iter_with_fallbacks(step):
@@ -138,9 +173,9 @@ def _costs_needed_vote(cluster, step):
 def _is_manual_step_right(snapshot, step, full_view):
     if step.problem == Cause.GUARD_BLOCKS:
         return False  # the truth cannot show that a cluster is safe without its guard
-    if step.problem == Cause.NODE_LOST:
+    if step.problem in (Cause.NODE_LOST, FindingCode.ROLLOUT_STUCK):  # the user knows if it will come back
         host = snapshot.cluster.hosts.get(step.node)
-        return host is not None and host.power is PowerState.DESTROYED
+        return host is not None and not host.is_on
     if step.problem == FindingCode.NODE_NOT_READY:
         node = full_view.platform.find_node(step.node)
         return isinstance(node, NodeFacts) and not node.ready
