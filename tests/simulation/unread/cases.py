@@ -32,7 +32,7 @@ class Effort:
     """
 
     all_ways: bool = False
-    sets: float = 3
+    sets: float = 2
     status: float = 1
     plans: float = 0.5
     restore: float = 0.25

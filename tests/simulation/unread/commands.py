@@ -123,6 +123,15 @@ def get_dashboard_view(snapshot):
     return snapshot.references[Command.VIEW]
 
 
+def needs_all_probes(snapshot):
+    """Return whether only the probe of a member that looks healthy keeps another from going down."""
+    reference = get_reference(snapshot, Command.VIEW)
+    refused_ids = (
+        member_id for (_, member_id), decision in reference.decisions.items() if decision.is_refused
+    )
+    return any(check_take_down(reference.view, member_id).allowed for member_id in refused_ids)
+
+
 def add_maintenance_verdicts(snapshot, answer, withheld):
     """Ask a copy of a view about one of the members that are refused for each set of reasons."""
     reference = get_reference(snapshot, Command.VIEW)

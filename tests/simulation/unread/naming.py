@@ -10,7 +10,7 @@ from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.engine.procedure import Procedure
-from tests.sim.withholding import Source
+from tests.sim.withholding import Source, Way
 
 _KINDS_BY_SOURCE = {
     **dict.fromkeys((Source.API, Source.PART), (SourceKind.API,)),
@@ -92,5 +92,8 @@ def is_named_by_decision(decision, withheld):
     subjects = [source.unknown.subject for source in sources]
     if any(source.kind is SourceKind.API and not source.name for source in sources):
         subjects += [part.subject for part in ApiPart]
+    subjects += [
+        item.name for item in withheld if (item.source, item.way) == (Source.ENDPOINT, Way.FORBIDDEN)
+    ]
     doubts = [reason.message for reason in decision.result.reasons if reason.weight is not Weight.OK]
     return any(subject in message for subject in subjects for message in doubts)

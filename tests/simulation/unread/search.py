@@ -16,6 +16,7 @@ from tests.simulation.unread.commands import (
     add_maintenance_verdicts,
     get_dashboard_view,
     get_reference,
+    needs_all_probes,
     run_command,
 )
 from tests.simulation.unread.rules import Breach, Rule, list_breaches
@@ -64,6 +65,7 @@ def search_scene(trials, scene, seed=0, *, is_thorough=False):
 def _search_state(snapshot, effort, chance, result):
     view = get_dashboard_view(snapshot)
     seen_views = {}  # by source
+    never_skipped = (Source.PROBE, Source.LOG) if needs_all_probes(snapshot) else ()
     for case in cases.generate_single_cases(snapshot.name, view, effort, chance):
         answer = run_command(snapshot, case.command, case.withheld)
         # Two views are equal whatever the age of the API's parts, but then their platforms are not.
@@ -71,7 +73,7 @@ def _search_state(snapshot, effort, chance, result):
             (answer.view, answer.view.platform),
             seen_views.setdefault(case.withheld[0].subject, []),
         )
-        if content == (view, view.platform) or content in others:
+        if content in [(view, view.platform), *others] and case.withheld[0].source not in never_skipped:
             result.skipped_count += 1
             continue
         others.append(content)

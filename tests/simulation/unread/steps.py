@@ -40,6 +40,7 @@ _READING_PROBLEMS = (
     Cause.NETWORK,
     Cause.TLS,
     Cause.NO_QUORUM,
+    FindingCode.MEMBERS_MISSING,
     FindingCode.OPERATOR_DEGRADED,
     FindingCode.POD_WAITING,
 )
@@ -64,9 +65,11 @@ _MEMBERSHIP_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
 def is_change(step):
     if step.kind is not NextStepKind.MANUAL:
         return step.kind not in (NextStepKind.WAIT, NextStepKind.DIAGNOSE)
-    checks_mount = step.problem == Cause.DATA_WIPED and step.fallback is not None
+    checks_host_first = step.problem in (Cause.DATA_WIPED, Cause.UNSTARTED) and step.fallback is not None
     compares_hashes = step.problem == Cause.DIVERGED and not step.node
-    return not (checks_mount or compares_hashes or step.problem in (*_REACHING_PROBLEMS, *_READING_PROBLEMS))
+    return not (
+        checks_host_first or compares_hashes or step.problem in (*_REACHING_PROBLEMS, *_READING_PROBLEMS)
+    )
 
 
 def identify_step(step):
