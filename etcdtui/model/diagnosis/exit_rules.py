@@ -6,6 +6,7 @@ from dataclasses import replace
 
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.model.cluster.probe import ContainerInfo, StartupPhase
+from etcdtui.model.cluster.restart_loop import CLEAN_EXIT_CODES, MAX_LOOP_RUN_SECONDS, MIN_LOOP_RESTARTS
 from etcdtui.model.diagnosis.causes import (
     START_KUBELET_COMMAND,
     Cause,
@@ -19,10 +20,12 @@ from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.text import format_count, format_duration
 
 _MAX_NEW_DATABASE_BYTES = 2**20  # In an empty directory, etcd creates a database far smaller than this.
-_MIN_LOOP_RESTARTS = 3
+_MIN_PROBE_KILLS = 2
+_MIN_PROBE_RECOVERY_SECONDS = 300.0  # A failing probe takes minutes to stop etcd.
 _SHORT_RUN_SECONDS = 120.0  # A run that ends sooner may be part of a loop.
 _MIN_SERVING_SECONDS = 5.0  # A run that ends sooner failed to start.
 _COMPARE_MANIFEST_STEP = "Compare etcd-pod.yaml with its revision, and undo the change"
+_READ_ETCD_JOURNAL_COMMAND = "sudo journalctl -u kubelet --since -30min | grep openshift-etcd/etcd-"
 
 _CAUSE_BY_SIGNATURE = {
     "removed": Cause.REMOVED,
@@ -154,6 +157,8 @@ def diagnose_exited_process(evidence: Evidence) -> Diagnosis | None:
     exit_reasons = (*_describe_exit(container), *connection_errors)
     # The API's data may predate a repair, in which case it lacks the latest restart.
     in_backoff = pod is not None and pod.waiting == "CrashLoopBackOff" and pod.restarts >= container.attempt
+    if container.probe_kills >= _MIN_PROBE_KILLS:
+        return _diagnose_forced_restarts(evidence, container, ())
     if container.was_killed and (signal := container.find_signature("ended")):
         symptom = f"etcd on {evidence.name} was stopped by a signal"
         return _diagnose_unexplained_stop(evidence, symptom, (f"its log: {signal.line}", *exit_reasons))
@@ -168,27 +173,78 @@ def diagnose_repeated_exits(evidence: Evidence) -> Diagnosis | None:
     uptime = evidence.container_uptime
     if container is None or previous is None or uptime is None or not container.is_running:
         return None
-    if previous.started is None or previous.finished is None or previous.exit_code in (None, 0, 143):
+    if previous.started is None or previous.finished is None or previous.exit_code is None:
         return None
-    if container.startup is StartupPhase.FETCHING_MEMBERS and _has_lost_data(evidence):
+    was_asked_to_stop = previous.exit_code in CLEAN_EXIT_CODES
+    if (
+        not was_asked_to_stop
+        and container.startup is StartupPhase.FETCHING_MEMBERS
+        and _has_lost_data(evidence)
+    ):
         return _diagnose_crash_loop(evidence, previous)  # this start will fail too
     previous_run = previous.finished - previous.started
     if (
-        container.attempt < _MIN_LOOP_RESTARTS
+        container.attempt < MIN_LOOP_RESTARTS
         or container.process_state in ("T", "t", "D")
         or previous.startup is not StartupPhase.FINISHED
         or previous.is_cause_resolved
         or (evidence.row.is_current and evidence.fatal_signature)  # it recovered after the probe
-        or previous_run > _SHORT_RUN_SECONDS
-        # Once it has clearly outlived the previous run, the fault is gone.
-        or uptime > 2 * max(previous_run, _MIN_SERVING_SECONDS)
-        or (evidence.is_responding and previous_run < _MIN_SERVING_SECONDS)
+        or not _is_loop_ongoing(evidence, previous, previous_run, uptime)
+        or _has_booted_since(evidence, previous.finished)
     ):
         return None
-    diagnosis = _diagnose_crash_loop(evidence, previous)
     runs = f"it ran for {format_duration(previous_run)}, and was restarted {format_duration(uptime)} ago"
+    if was_asked_to_stop or previous.failed_probe:
+        # If it does not vote now, the other rules say why, and that may be why it is restarted.
+        is_starting_again = previous.probe_kills >= _MIN_PROBE_KILLS and not evidence.is_responding
+        if evidence.row.is_voting or is_starting_again:
+            return _diagnose_forced_restarts(evidence, previous, (runs,))
+        if was_asked_to_stop:
+            return None
+    diagnosis = _diagnose_crash_loop(evidence, previous)
     may_replace = diagnosis.may_need_replacement and not evidence.is_responding
     return replace(diagnosis, reasons=(runs, *diagnosis.reasons), may_need_replacement=may_replace)
+
+
+def _is_loop_ongoing(evidence: Evidence, previous: ContainerInfo, previous_run: float, uptime: float) -> bool:
+    """Return whether the previous run was short, and the current one has not clearly outlived it."""
+    if previous.probe_kills >= _MIN_PROBE_KILLS:
+        recovery_seconds = max(2 * previous_run, _MIN_PROBE_RECOVERY_SECONDS)
+        return max(previous_run, uptime) <= MAX_LOOP_RUN_SECONDS and uptime <= recovery_seconds
+    if evidence.is_responding and previous_run < _MIN_SERVING_SECONDS:
+        return False
+    return previous_run <= _SHORT_RUN_SECONDS and uptime <= 2 * max(previous_run, _MIN_SERVING_SECONDS)
+
+
+def _has_booted_since(evidence: Evidence, host_time: float) -> bool:
+    uptime = evidence.probe.own_host.uptime if evidence.probe.own_host else None
+    host_now = evidence.probe.started_at + (evidence.clock_offset or 0.0)
+    return uptime is not None and uptime < host_now - host_time
+
+
+def _diagnose_forced_restarts(evidence: Evidence, exited: ContainerInfo, runs: tuple[str, ...]) -> Diagnosis:
+    """Diagnose an etcd that is stopped from outside again and again. That says nothing against its data."""
+    restarts = format_count((evidence.container or exited).attempt, "restart")
+    symptom = f"etcd on {evidence.name} keeps being restarted ({restarts})"
+    reasons = (*runs, f"exit code {exited.exit_code}")
+    if not exited.failed_probe:
+        return Diagnosis(
+            Cause.CRASH_LOOP,
+            f"{symptom}: cause unknown",
+            (*reasons, "it was stopped by a signal, and no failed probe was seen"),
+            Confidence.UNSURE,
+            "Keep the member. Look in the kubelet's journal for what stops it",
+            _READ_ETCD_JOURNAL_COMMAND,
+        )
+    kills = format_count(exited.probe_kills, "time")
+    return Diagnosis(
+        Cause.CRASH_LOOP,
+        f"{symptom}: its {exited.failed_probe} probe fails",
+        (f"the kubelet's journal: it stopped etcd {kills} after a failed probe", *reasons),
+        Confidence.CERTAIN if exited.probe_kills >= _MIN_PROBE_KILLS else Confidence.LIKELY,
+        "Keep the member. Check its disk and CPU, and read why the probe fails",
+        _READ_ETCD_JOURNAL_COMMAND,
+    )
 
 
 def _diagnose_crash_loop(evidence: Evidence, exited: ContainerInfo) -> Diagnosis:

@@ -24,6 +24,7 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.openshift.host import host_clock
 from etcdtui.openshift.host.container_log import add_log, drop_stale_signatures
 from etcdtui.openshift.host.host_output import parse_time_source
+from etcdtui.openshift.host.kubelet_kills import explain_exit
 from etcdtui.openshift.host.printed_values import (
     get_first_line,
     group_by_keyword,
@@ -73,9 +74,11 @@ def parse_member_probe(
     sections = group_by_keyword(lines[:first_container])
     date = host_clock.parse_first_time(sections.get("date", ()))
     units = parse_assignments(sections.get("unit", ()))
+    all_sections = group_by_keyword(lines)
     offset, error = host_clock.measure_clock_offset(
-        sections.get("date", ()), group_by_keyword(lines).get("ended", ()), request_times
+        sections.get("date", ()), all_sections.get("ended", ()), request_times
     )
+    containers = drop_stale_signatures(tuple(_parse_containers(lines[first_container:], date)), date)
     return HostInspection(
         name=host,
         hostname=sanitize(get_first_line(sections, "hostname"), 100),
@@ -85,12 +88,13 @@ def parse_member_probe(
         has_manifest={"yes": True, "no": False}.get(get_first_line(sections, "manifest")),
         manifest_path=f"{layout.resolve(layout.manifests)}/{MANIFEST}",
         runtime_responded=get_first_line(sections, "runtime") == "0",
-        containers=drop_stale_signatures(tuple(_parse_containers(lines[first_container:], date)), date),
+        containers=tuple(explain_exit(container, all_sections) for container in containers),
         runtime_error=sanitize(get_first_line(sections, "runtime-error"), 300),
         kubelet=_parse_kubelet_state(units),
         data=_parse_data_directory(sections, layout),
         disk=_parse_disk(sections),
         load=_parse_load_average(sections.get("load", ())),
+        uptime=_parse_float(get_first_line(sections, "uptime")),
     )
 
 

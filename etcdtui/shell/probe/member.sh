@@ -1,7 +1,8 @@
 # shellcheck shell=sh
 # Arguments: timeout, manifest, data directory, number of log lines, number of log lines to search. Of a panic
 # only the message and the top of the first stack are kept. A stop signal is kept however many lines follow it.
-# "logged" shows whether the log is complete: a truncated one would end with old lines.
+# "logged" shows whether the log is complete: a truncated one would end with old lines. If etcd was
+# restarted repeatedly, the kubelet's journal shows when a failed probe stopped it, and when the kubelet started.
 
 . ./common.sh
 . ./chrony.sh
@@ -19,12 +20,23 @@ keep_last='
     for (i = (n > lines ? n - lines : 1); i < n; i++) print "log " kept[i]
     print kept[n]
   }'
+# shellcheck disable=SC2016
+find_kills='
+  / systemd\[1\]: Started / { print "kubelet-started " $1 }
+  !/pod="openshift-etcd\/etcd-/ || !/containerName="etcd"/ { next }
+  /"Probe failed" probeType="Liveness"/ { probe = "liveness"; failed = $1 }
+  /"Probe failed" probeType="Startup"/ { probe = "startup"; failed = $1 }
+  /"Killing container with a grace period/ {
+    if (probe != "" && $1 - failed < 60) print "probe-kill " $1 " " probe
+    probe = ""
+  }'
 printf 'etcdtui member\n'
 { date +%s.%N; date +%s; } | told date
 chrony "$limit"
 name | head -n 1 | told hostname
 if [ -f "$manifest" ]; then printf 'manifest yes\n'; else printf 'manifest no\n'; fi
 { cut -d ' ' -f 1 /proc/loadavg && getconf _NPROCESSORS_ONLN; } 2>/dev/null | told load
+cut -d ' ' -f 1 /proc/uptime 2>/dev/null | told uptime
 folder=$(near "$data")
 timeout -k 1 "$limit" df -Pk "$folder" 2>/dev/null | tail -n 1 | told df
 timeout -k 1 "$limit" df -Pi "$folder" 2>/dev/null | tail -n 1 | told di
@@ -47,12 +59,14 @@ if have crictl; then
   status=$?
   printf 'runtime %s\n' $status
   [ $status = 0 ] || printf '%s\n' "$ids" | tail -n 1 | cut -c 1-600 | told runtime-error
+  is_restarted=
   for id in $(printf '%s\n' "$ids" | grep -E '^[0-9a-f]{6,64}$' | head -n 2); do
     printf 'container %s\n' "$id"
     # The container's status comes first, with the smallest indentation.
     inspected=$(timeout -k 1 "$limit" crictl inspect "$id" 2>/dev/null |
       grep -E '^ {2,8}"(attempt|createdAt|startedAt|finishedAt|exitCode|state|reason|pid)": ' | head -n 24)
     printf '%s\n' "$inspected" | told inspect
+    if printf '%s\n' "$inspected" | grep -qE '"attempt": ([3-9]|[0-9]{2})'; then is_restarted=y; fi
     pid=$(printf '%s\n' "$inspected" | sed -n 's/.*"pid": \([0-9][0-9]*\).*/\1/p' | head -n 1)
     if [ "${pid:-0}" -gt 1 ] && [ -r "/proc/$pid/stat" ]; then
       sed 's/.*) //' "/proc/$pid/stat" | cut -c 1 | told process
@@ -62,6 +76,10 @@ if have crictl; then
       grep -av -e 'ignoring common name' -e '"rejected connection.*"error":"EOF"' -e "^$(printf '\t')" \
         -e '^ *member={' -e '^ *target={' -e '^ *$' | awk -v lines="$lines" "$keep_last"
   done
+  if [ -n "$is_restarted" ] && have journalctl; then
+    timeout -k 1 "$limit" journalctl -q --no-pager -o short-unix -n 5000 -u kubelet.service 2>/dev/null |
+      awk "$find_kills" | tail -n 100
+  fi
 fi
 { date +%s.%N; date +%s; } | told ended
 printf 'end\n'

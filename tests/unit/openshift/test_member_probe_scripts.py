@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import os
 import stat
 import subprocess
@@ -448,3 +449,26 @@ def test_wait_for_the_database_lock_is_detected_despite_later_connection_warning
 def test_partially_read_log_yields_no_lines_and_no_recognised_errors(tmp_path):
     container = _probe_container(tmp_path, "echo 'panic: crc mismatch'; exec sleep 60", seconds=2)
     assert (container.last_lines, container.signatures) == ((), ())
+
+
+def test_member_probe_counts_only_the_kills_of_etcd_that_follow_a_failed_probe(tmp_path):
+    def log(at: int, message: str, container: str = "etcd") -> str:
+        fields = f'pod="openshift-etcd/etcd-m" podUID="1" containerName="{container}"'
+        return f"{at}.5 m kubenswrapper[7]: I0101 00:00:00.0 7 prober.go:107] {message} {fields}\n"
+
+    failed, killed = '"Probe failed" probeType="Liveness"', '"Killing container with a grace period"'
+    journal = [
+        *(log(10, failed), log(10, killed)),
+        *(log(20, failed.replace("Liveness", "Readiness")), log(20, killed)),
+        *(log(30, failed, "etcd-readyz"), log(30, killed, "etcd-readyz")),
+        *(log(40, failed), log(200, killed)),
+        *(log(230, failed), log(231, killed)),
+    ]
+    (tmp_path / "journal").write_text("".join(journal))
+    fields = {"attempt": 4, "startedAt": "1970-01-01T00:03:30Z", "finishedAt": "1970-01-01T00:04:00Z"}
+    (tmp_path / "inspect").write_text(json.dumps(fields | {"exitCode": 0}, indent=4))
+    _write_stub(tmp_path, "journalctl", f"cat {tmp_path}/journal")
+    _write_stub(tmp_path, "crictl", f"case $1 in ps) echo c0ffee12;; inspect) cat {tmp_path}/inspect;; esac")
+    argv = build_member_script(Layout(root=str(tmp_path), sudo=()), 30)
+    container = parse_member_probe(_run_with_stubs(argv, tmp_path), "m", Layout()).latest_container
+    assert (container.failed_probe, container.probe_kills) == ("liveness", 2)

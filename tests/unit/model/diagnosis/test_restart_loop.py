@@ -1,0 +1,107 @@
+"""A member that keeps being restarted is no dependable vote, and routine restarts raise no alarm."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.platform import PodFacts
+from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.cluster.probe import ContainerInfo, HostInspection, MemberProbeResult
+from etcdtui.model.cluster.restart_loop import may_be_in_restart_loop
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.membership.members import DiskMetrics
+from etcdtui.model.sources.readings import Reading
+from etcdtui.openshift.host.kubelet_kills import explain_exit
+from tests.support.clusters.api_facts import without_parts
+from tests.support.clusters.views import (
+    NOW,
+    make_api_reading,
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_view_with_endpoints,
+)
+
+PROBE_KILLS = {"failed_probe": "liveness", "probe_kills": 3}
+
+
+def make_probe(*, restarts=5, run=60, uptime=30, host_uptime=86400, exit_code=0, **changes):
+    """Return a probe of masternode3. Without an ``uptime``, etcd has not been started again."""
+    finished = NOW - (uptime or 0) - 10
+    containers = [ContainerInfo("aa", "exited", restarts - 1, exit_code, finished - run, finished, **changes)]
+    if uptime is not None:
+        containers.insert(0, ContainerInfo("bb", "running", restarts, started=NOW - uptime))
+    host = HostInspection("masternode3", "masternode3", 0.0, True, "/m", True, tuple(containers), "active")
+    return MemberProbeResult(NOW, own_host=replace(host, uptime=host_uptime), duration=1.0)
+
+
+@pytest.mark.parametrize("exit_code", [0, 143, 137])
+@pytest.mark.parametrize(("run", "uptime"), [(2, 200), (600, 800)])
+def test_member_that_a_probe_keeps_stopping_is_no_dependable_vote(exit_code, run, uptime):
+    probe = make_probe(run=run, uptime=uptime, exit_code=exit_code, **PROBE_KILLS)
+    assessment = assess_cluster(make_healthy_view().add_probe(0xA3, probe))
+    (finding,) = (finding for finding in assessment.findings if finding.code is FindingCode.MEMBER_AT_RISK)
+    assert finding.cause == Cause.CRASH_LOOP
+    assert "5 restarts" in finding.summary and "liveness probe" in finding.summary
+    assert assessment.dependable_quorum.fault_tolerance == 0
+
+
+def test_member_that_is_stopped_again_and_again_without_a_journal_is_no_dependable_vote():
+    assessment = assess_cluster(make_healthy_view().add_probe(0xA3, make_probe()))
+    assert assessment.get_diagnosis(0xA3).cause is Cause.CRASH_LOOP
+    assert assessment.dependable_quorum.fault_tolerance == 0
+
+
+def test_member_between_two_probe_kills_is_not_a_candidate_for_replacement():
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
+    diagnosis = assess_cluster(view).diagnose(0xA3, make_probe(uptime=None, **PROBE_KILLS))
+    assert diagnosis.cause is Cause.CRASH_LOOP and "liveness probe" in diagnosis.summary
+    assert not diagnosis.may_need_replacement
+
+
+@pytest.mark.parametrize(
+    "probe",
+    [
+        pytest.param(make_probe(restarts=0), id="rollout"),
+        pytest.param(make_probe(host_uptime=35), id="second reboot"),
+        pytest.param(make_probe(host_uptime=35, exit_code=255), id="second power cut"),
+        pytest.param(make_probe(restarts=40, run=86400), id="old count"),
+        pytest.param(make_probe(run=600, failed_probe="liveness", probe_kills=1), id="one probe kill"),
+        pytest.param(make_probe(uptime=400, **PROBE_KILLS), id="cured"),
+    ],
+)
+def test_routine_restart_raises_no_alarm(probe):
+    assessment = assess_cluster(make_healthy_view().add_probe(0xA3, probe))
+    assert assessment.get_diagnosis(0xA3) is None and assessment.dependable_quorum.fault_tolerance == 1
+
+
+@pytest.mark.parametrize(
+    ("exits", "uptime", "expected"),
+    [(5, 60, True), (5, 3600, False), (0, 60, False), (None, 60, True), (None, 3600, False)],
+)
+def test_member_is_probed_after_a_recent_start_unless_its_pod_had_few_restarts(exits, uptime, expected):
+    metrics = Reading(DiskMetrics(started=int(NOW - uptime)), NOW)
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_endpoint(3, metrics=metrics))
+    pod = PodFacts("etcd-masternode3", "masternode3", 4, 4, "Running", etcd_exits=exits or 0)
+    view = replace(view, api=make_api_reading(pods=(pod,)), api_configured=True)
+    if exits is None:
+        view = without_parts(view, ApiPart.PODS)
+    assert may_be_in_restart_loop(view, assess_cluster(view).health.find_member(0xA3)) is expected
+
+
+@pytest.mark.parametrize(
+    ("sections", "expected"),
+    [
+        ({"probe-kill": ["100.1 liveness", "4900.1 startup", "5050.9 liveness"]}, ("liveness", 2, False)),
+        ({"probe-kill": ["4900.1 liveness", "5070.0 liveness", "x liveness"]}, ("", 0, False)),
+        ({"kubelet-started": ["5100.0"]}, ("", 0, True)),
+        ({"kubelet-started": ["4000.0"]}, ("", 0, False)),
+    ],
+)
+def test_exit_is_explained_only_by_journal_lines_of_its_own_time(sections, expected):
+    exited = explain_exit(ContainerInfo("aa", "exited", 4, 0, 5000.0, 5050.0), sections)
+    assert (exited.failed_probe, exited.probe_kills, exited.is_cause_resolved) == expected
