@@ -114,6 +114,32 @@ def load_cluster_config(options: argparse.Namespace) -> ClusterConfig:
     return replace(selected, read_only=True) if vars(options).get("read_only") else selected
 
 
+def require_usable_kubeconfig(config: ClusterConfig) -> None:
+    """Raise ConfigError if the kubeconfig or its context is wrong, and nothing else leads to the cluster.
+
+    With a configured or saved host, SSH works without the API, and a finding reports the kubeconfig.
+    """
+    if config.kubeconfig is None or config.hosts:
+        return
+    if config.reach == "api" or not load_saved_inventory(config).hosts:
+        from etcdtui.remote.kubernetes.kubeconfig_loader import check_kubeconfig  # slow to import
+
+        check_kubeconfig(config.kubeconfig or None, config.context)
+
+
+def require_valid_kubeconfig_flags(options: argparse.Namespace, config: ClusterConfig) -> None:
+    """Like ``require_usable_kubeconfig``, but only if --kubeconfig or --context leads to no server.
+
+    This is for the dashboard and the doctor, which have a use even without a way to the cluster.
+    """
+    from etcdtui.config.kube_contexts import find_server
+
+    if vars(options).keys() & {"kubeconfig", "context"}:
+        _, server = find_server(config.kubeconfig, config.context)
+        if not server.host:
+            require_usable_kubeconfig(config)
+
+
 def load_saved_inventory(config: ClusterConfig) -> Inventory:
     """Return the last known inventory of the cluster, for commands that do not connect to it."""
     from etcdtui.config.user import get_state_directory

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.cluster import load_cluster_config, make_cluster
+from etcdtui.cli.cluster import load_cluster_config, make_cluster, require_valid_kubeconfig_flags
 from etcdtui.cli.options import EXIT_INTERNAL_ERROR
 from etcdtui.errors import ConfigError
 from etcdtui.guidance.current_hints import format_cli_command, use_hint_style
@@ -42,6 +42,7 @@ def _suspend_garbage_collection() -> Iterator[None]:
 def run_dashboard(options: argparse.Namespace) -> int:
     """Open the dashboard, which is what ``etcdtui`` does without a command."""
     config = load_cluster_config(options)
+    require_valid_kubeconfig_flags(options, config)
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         hint = f"In a script, use {format_cli_command('status')} or {format_cli_command('journal')}"
         raise ConfigError("The dashboard needs a terminal.", hint)

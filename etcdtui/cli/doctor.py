@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from etcdtui.cli.cluster import load_cluster_config, make_cluster
+from etcdtui.cli.cluster import load_cluster_config, make_cluster, require_valid_kubeconfig_flags
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, list_cluster_options
 from etcdtui.procedures.doctor.results import (
     STATE_LABELS,
@@ -52,6 +52,7 @@ def _run_doctor_command(options: argparse.Namespace) -> int:
     from etcdtui.procedures.doctor.checkup import list_all_hosts, run_all_checks
 
     config = load_cluster_config(options)
+    require_valid_kubeconfig_flags(options, config)
     # Read-only, because it would otherwise delete leftover debug pods.
     cluster = make_cluster(replace(config, read_only=True))
     status_line = StatusLine(sys.stderr)

@@ -8,7 +8,12 @@ import sys
 import time
 from functools import partial
 
-from etcdtui.cli.cluster import load_cluster_config, make_cluster, print_probe_error
+from etcdtui.cli.cluster import (
+    load_cluster_config,
+    make_cluster,
+    print_probe_error,
+    require_usable_kubeconfig,
+)
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, suggest_log_file
 from etcdtui.model.sources.wait_limits import (
     ETCD_CONNECT_TIMEOUT,
@@ -69,6 +74,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
     from etcdtui.monitoring.logged_delays import has_any_member_logged_delays
 
     config = load_cluster_config(options)
+    require_usable_kubeconfig(config)
     limit = options.timeout
     if not (config.hosts or config.kubeconfig is not None or _has_saved_hosts(config.inventory_name)):
         name = sanitize(config.name)

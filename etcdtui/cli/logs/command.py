@@ -161,18 +161,21 @@ def _open_saved_logs(options: argparse.Namespace) -> Iterator[tuple[LogReader, s
 @contextmanager
 def _open_cluster_logs(options: argparse.Namespace) -> Iterator[tuple[LogReader, str, MarkLister]]:
     """Like ``_open_saved_logs``. It does not wait for etcd, whose logs matter most when it is down."""
-    from etcdtui.cli.cluster import load_cluster_config, make_cluster
+    from etcdtui.cli.cluster import load_cluster_config, make_cluster, require_usable_kubeconfig
     from etcdtui.config.user import get_state_directory
     from etcdtui.procedures.reports.log_marks import list_procedure_marks
     from etcdtui.procedures.service import Operations
 
-    cluster = make_cluster(load_cluster_config(options))
+    config = load_cluster_config(options)
+    require_usable_kubeconfig(config)
+    cluster = make_cluster(config)
     operations = Operations(cluster, get_state_directory())
     cluster.start()
     try:
         view = cluster.wait(_are_hosts_known, HOSTS_TIMEOUT)
         if not view.hosts and view.api.problem is not None:
-            raise EtcdTuiError(view.api.problem.message, view.api.problem.hint)
+            ssh_hint = "To read the logs over SSH, run: etcdtui logs --ssh core@NODE"
+            raise EtcdTuiError(view.api.problem.message, f"{view.api.problem.hint} {ssh_hint}".lstrip())
         node = _find_host_name(view, options.node) if options.node else ""
         yield cluster.make_log_reader(), node, lambda: list_procedure_marks(operations.list_runs())
     finally:

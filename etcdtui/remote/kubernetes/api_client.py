@@ -18,12 +18,10 @@ from typing import Any, Protocol
 from urllib.parse import urlsplit
 
 import urllib3.exceptions
-from kubernetes import client, config
+from kubernetes import client
 from urllib3 import HTTPHeaderDict, disable_warnings
-from yaml import YAMLError
 
 from etcdtui.errors import (
-    ConfigError,
     EtcdTuiError,
     NotAllowed,
     RequestTimedOut,
@@ -39,7 +37,6 @@ from etcdtui.remote.kubernetes.api_errors import ApiRequest
 from etcdtui.remote.kubernetes.exec_login import LoginProgram
 from etcdtui.remote.kubernetes.request_times import RequestTimeEstimate
 from etcdtui.remote.kubernetes.tls import configure_tls_like_oc
-from etcdtui.text import describe_exception
 
 LIST_PAGE_SIZE = 500
 """The number of objects in one page of a list."""
@@ -138,24 +135,9 @@ class ApiClient:
         """
         settings = client.Configuration()
         self._kubeconfig_mtimes = kubeconfig_loader.read_mtimes(self._kubeconfig)
-        try:
-            self._credentials_source = kubeconfig_loader.load_settings(
-                settings, self._kubeconfig, self._context, self._login_program
-            )
-        except EtcdTuiError:
-            raise
-        except (config.ConfigException, YAMLError, OSError, KeyError, TypeError, ValueError) as exc:
-            path = self._kubeconfig or kubeconfig_loader.find_kubeconfigs()
-            # The parser raises these, with messages that say nothing about the file.
-            if isinstance(exc, KeyError | TypeError):
-                detail = "it does not have the structure of a kubeconfig"
-            else:
-                detail = describe_exception(exc)
-            subject = f"The kubeconfig {path}" if path else "The kubeconfig"
-            raise ConfigError(
-                f"{subject} cannot be used: {detail}.",
-                "Check it with: kubectl config view",
-            ) from exc
+        self._credentials_source = kubeconfig_loader.load_settings(
+            settings, self._kubeconfig, self._context, self._login_program
+        )
         # urllib3 would retry three times, each with the full time limit.
         settings.retries = False
         settings.connection_pool_maxsize = MAX_IDLE_CONNECTIONS

@@ -18,18 +18,18 @@ from stat import S_ISFIFO
 from typing import Any
 from urllib.parse import quote, urlsplit
 
-from kubernetes import config
+from kubernetes import client, config
 from kubernetes.config import kube_config
-from yaml import MarkedYAMLError, safe_load
+from yaml import MarkedYAMLError, YAMLError, safe_load
 
 from etcdtui.config.text_files import MAX_KUBECONFIG_BYTES, describe_paste_artifact, read_bytes
-from etcdtui.errors import AuthFailed, ConfigError
+from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError
 from etcdtui.local_files import LocalFileError
 from etcdtui.network.proxies import Proxy, find_api_proxy
 from etcdtui.remote.kubernetes import kubectl_rules
 from etcdtui.remote.kubernetes.exec_login import LoginProgram
 from etcdtui.temporary_space import choose_credentials_directory
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.text import describe_exception, sanitize
 
 KubeconfigMtimes = tuple[tuple[int, int] | None, ...]
 """The mtime (ns) and size in bytes of each kubeconfig, or None for a missing file."""
@@ -44,13 +44,40 @@ _POD_NAMESPACE_FILE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
 _KEYS_OVERRIDING_EXEC = ("auth-provider", "token", "tokenFile")
 
 
-def load_settings(settings: Any, kubeconfig: str | None, context: str | None, program: LoginProgram) -> str:
+def check_kubeconfig(kubeconfig: str | None, context: str | None) -> None:
+    """Raise ConfigError if the file or the context cannot be used. This neither logs in nor connects."""
+    load_settings(client.Configuration(), kubeconfig, context, None)
+
+
+def load_settings(
+    settings: Any, kubeconfig: str | None, context: str | None, program: LoginProgram | None
+) -> str:
     """Fill in the Kubernetes library's ``settings``, and return the source of the credentials.
 
-    Raises ConfigError or AuthFailed.
+    Without ``program``, credentials that need a login are left out. Raises ConfigError or AuthFailed.
     """
+    try:
+        return _fill_in_settings(settings, kubeconfig, context, program)
+    except EtcdTuiError:
+        raise
+    except (config.ConfigException, YAMLError, OSError, KeyError, TypeError, ValueError) as exc:
+        path = kubeconfig or find_kubeconfigs()
+        # The parser raises these, with messages that say nothing about the file.
+        if isinstance(exc, KeyError | TypeError):
+            detail = "it does not have the structure of a kubeconfig"
+        else:
+            detail = describe_exception(exc)
+        subject = f"The kubeconfig {path}" if path else "The kubeconfig"
+        raise ConfigError(
+            f"{subject} cannot be used: {detail}.", "Check the kubeconfig with: kubectl config view"
+        ) from exc
+
+
+def _fill_in_settings(
+    settings: Any, kubeconfig: str | None, context: str | None, program: LoginProgram | None
+) -> str:
     if kubeconfig and not os.path.exists(os.path.expanduser(kubeconfig)):
-        raise ConfigError(f"There is no kubeconfig {kubeconfig}.")
+        raise ConfigError(f"There is no kubeconfig {kubeconfig}.", "Correct the path of the kubeconfig.")
     paths = os.path.expanduser(kubeconfig) if kubeconfig else find_kubeconfigs()
     if not paths:
         try:
@@ -68,21 +95,28 @@ def load_settings(settings: Any, kubeconfig: str | None, context: str | None, pr
     if not context_name:
         raise ConfigError(
             f"The kubeconfig {paths} has no current context.",
-            "Choose one with oc config use-context NAME, or set context in the configuration.",
+            "Choose a context with oc config use-context NAME, or set context in the configuration.",
         )
     merged: Any = kube_config.KubeConfigMerger(paths).config
     context_names = [str(item["name"]) for item in merged["contexts"].value]
     if context_name not in context_names:
         raise ConfigError(
             f"The kubeconfig {paths} has no context {context_name!r}.",
-            f"It has: {join_with_and(context_names)}.",
+            f"Choose one of the kubeconfig's contexts: {sanitize(', '.join(context_names), 1000)}."
+            if context_names
+            else "Add a context to the kubeconfig by logging in: oc login",
         )
     active_context = merged["contexts"].get_with_name(context_name)["context"]
     cluster = merged["clusters"].get_with_name(active_context["cluster"])["cluster"]
     user_entry = merged["users"].get_with_name(active_context.safe_get("user"), safe=True)
     user = user_entry["user"] if user_entry and user_entry.safe_get("user") else None
     kubectl_rules.normalize_entries(cluster, user)
-    expires = _run_login_program(cluster, user, program)
+    expires = None
+    if program is not None:
+        expires = _run_login_program(cluster, user, program)
+    elif user is not None:
+        for key in ("exec", "auth-provider"):
+            user.value.pop(key, None)
     loader = kube_config.KubeConfigLoader(
         merged,
         active_context=context_name,
@@ -140,7 +174,8 @@ def _make_impersonation_headers(user: Any) -> list[tuple[str, str]]:
         headers += [(f"Impersonate-Extra-{quote(str(name), safe='')}", str(value)) for value in values]
     if headers and not fields.get("as"):
         raise ConfigError(
-            "The kubeconfig impersonates groups without naming a user.", 'Add "as" to its user.'
+            "The kubeconfig impersonates groups without naming a user.",
+            'Add "as" to the user in the kubeconfig.',
         )
     return headers
 
@@ -153,7 +188,7 @@ def _check_server_url(url: str, paths: str) -> None:
     if is_invalid:
         raise ConfigError(
             f"The kubeconfig {paths} has an invalid server address: {sanitize(url, 200)!r}.",
-            "Write it as https://HOST:6443, or log in again: oc login",
+            "Write the kubeconfig's server as https://HOST:6443, or log in again: oc login",
         )
 
 
@@ -220,7 +255,7 @@ def _find_current_context(paths: str) -> tuple[str, str | None]:
         if S_ISFIFO(os.stat(path).st_mode):
             raise ConfigError(
                 f"The kubeconfig {path} is a pipe, but it has to be read more than once.",
-                "Write it to a file with mode 0600, and use that file.",
+                "Write the kubeconfig to a file with mode 0600, and use that file.",
             )
         try:
             text = read_bytes(Path(path), MAX_KUBECONFIG_BYTES).decode()
@@ -228,15 +263,18 @@ def _find_current_context(paths: str) -> tuple[str, str | None]:
         except UnicodeDecodeError as exc:
             raise ConfigError(
                 f"The kubeconfig {path} is not saved as UTF-8.",
-                "Save it as UTF-8, which kubectl also requires.",
+                "Save the kubeconfig as UTF-8, which kubectl also requires.",
             ) from exc
         except MarkedYAMLError as exc:
             line = f"line {exc.problem_mark.line + 1}: " if exc.problem_mark else ""
             # A long string that the parser quotes may be a token.
             problem = re.sub(r"'[^' ]{16,}'", "…", exc.problem or "it cannot be read")
+            artifact = describe_paste_artifact(text)
             raise ConfigError(
                 f"The kubeconfig {path} is not valid YAML: {line}{sanitize(problem, 200)}.",
-                describe_paste_artifact(text) or "Correct that line, or log in again: oc login",
+                f"Correct the kubeconfig. {artifact}"
+                if artifact
+                else "Correct the kubeconfig, or replace it.",
             ) from exc
         if document is None:
             continue
