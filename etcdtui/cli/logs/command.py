@@ -152,7 +152,9 @@ def _open_saved_logs(options: argparse.Namespace) -> Iterator[tuple[LogReader, s
             f"There is no file or directory {sanitize(str(options.paths[-1]), 1000)}.",
             "Check the path. If you meant a node, put its name before --from.",
         )
-    reader = SavedLogReader(find_saved_logs(options.paths))
+    problems: list[str] = []
+    saved_logs = find_saved_logs(options.paths, problems.append)
+    reader = SavedLogReader(saved_logs, problems)
     if options.node:
         reader.check_node(options.node)
     yield reader, options.node or "", tuple

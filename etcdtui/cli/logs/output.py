@@ -63,7 +63,8 @@ def print_logs(
     _print_notices(snapshot.notices, as_json=as_json)
     exit_code = _choose_exit_code(snapshot)
     if not snapshot.rows.rows and exit_code == EXIT_OK and not as_json:
-        print_wrapped("etcdtui: There are no lines for this range and level.", sys.stderr)
+        caveat = "" if snapshot.is_complete else " in the part of the logs that was read"
+        print_wrapped(f"etcdtui: There are no lines for this range and level{caveat}.", sys.stderr)
     return exit_code
 
 
@@ -109,6 +110,7 @@ def print_summary(reader: LogReader, request: LogRequest, min_level: LogLevel, *
             "lines": snapshot.total_count,
             "first": _format_utc(snapshot.first_read_time) if snapshot.total_count else None,
             "last": _format_utc(snapshot.end_time) if snapshot.total_count else None,
+            "complete": snapshot.is_complete,
             "warnings": [_summary_row_to_json(row) for row in snapshot.summary],
             "notices": [_notice_to_json(notice) for notice in snapshot.notices],
         }
@@ -175,13 +177,17 @@ def _choose_level_tone(level: LogLevel) -> Tone:
 
 def _format_summary(snapshot: LogSnapshot, min_level: LogLevel) -> Iterator[str]:
     if not snapshot.total_count:
-        yield "No lines were read."
+        yield snapshot.describe_empty_summary()
         return
     first, last = (format_log_time(at, date=True) for at in (snapshot.first_read_time, snapshot.end_time))
     yield f"{format_line_count(snapshot.total_count)} from {first} to {last}"
     if not snapshot.summary:
-        yield "There are no errors." if min_level >= LogLevel.ERROR else "There are no warnings or errors."
+        yield snapshot.describe_empty_summary(
+            "errors" if min_level >= LogLevel.ERROR else "warnings or errors"
+        )
         return
+    if not snapshot.is_complete:
+        yield "The logs were not read in full, so warnings may be missing."
     table = [("FIRST", "LAST", "MEMBER", "COUNT", "WORST", "WARNING")]
     shows_date = not is_same_day(min(row.first_at for row in snapshot.summary), snapshot.end_time)
     table += [

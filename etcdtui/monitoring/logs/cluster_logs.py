@@ -16,6 +16,7 @@ from etcdtui.monitoring.logs.host_reader import HostLogReader, LogTransport
 from etcdtui.monitoring.logs.transports import ApiLogTransport, HostLogTransport
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import Runner
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api_client import ApiClient
@@ -42,12 +43,15 @@ class ClusterLogReader:
 
     def read(self, request: LogRequest, collector: LogCollector) -> None:
         threads: dict[str, threading.Thread] = {}
+        hostless_names: set[str] = set()
         while not collector.stopped.is_set():
             view = self._cluster.view()
             members = view.members.value.members if view.members.value else ()
             collector.add_member_names({member.hex_id: member.name for member in members if member.name})
             skew = find_measured_skew(view.hosts)
             collector.set_notice(NoticeKind.CLOCK_SKEW, "", skew.message if skew else "")
+            if not request.node:
+                hostless_names = _report_members_without_host(view, collector, hostless_names)
             new_hosts = [
                 host.name
                 for host in view.hosts
@@ -105,3 +109,17 @@ class ClusterLogReader:
             raise Unreachable(host.link.problem.message)
         if host.access_method is not AccessMethod.SSH:
             raise Unreachable("The SSH connection was lost.")
+
+
+def _report_members_without_host(view: ClusterView, collector: LogCollector, reported: set[str]) -> set[str]:
+    """Add a notice for each member whose log cannot be asked for, and return their names."""
+    members = view.members.value.members if view.members.value else ()
+    names = {member.name for member in members if member.name}
+    # Until a host has been read, it may have another name than its member.
+    names = {name for name in names if not view.find_host(name)} if len(names) > len(view.hosts) else set()
+    for name in reported - names:
+        collector.set_notice(NoticeKind.NOTE, name, "")
+    for name in names - reported:
+        message = f"The log of {sanitize(name, 100)} was not read, because its host is not known."
+        collector.set_notice(NoticeKind.NOTE, name, message, is_gap=True)
+    return names

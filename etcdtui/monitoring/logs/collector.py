@@ -16,6 +16,7 @@ from etcdtui.model.logs.store import LogStore
 from etcdtui.model.logs.summary import SummaryRow
 
 _SEARCHED_FOR_ID_ENTRIES = 500  # of each batch, until the host's member ID is known
+_GAP_KINDS = (NoticeKind.UNREADABLE, NoticeKind.TRUNCATED, NoticeKind.DROPPED)
 
 log = logging.getLogger(__name__)
 
@@ -49,6 +50,7 @@ class LogCollector:
         self.hosts: tuple[str, ...] = ()
         self.pending_hosts: frozenset[str] = frozenset()
         self._notices: dict[tuple[NoticeKind, str], LogNotice] = {}
+        self._gaps: set[tuple[NoticeKind, str]] = set()
         self._on_change = on_change
 
     def start(self, reader: LogReader) -> None:
@@ -113,16 +115,28 @@ class LogCollector:
         if entries and entries[0].host not in self.names_by_id.values():
             self.add_member_names(find_own_member_ids(entries[:_SEARCHED_FOR_ID_ENTRIES]))
 
-    def set_notice(self, kind: NoticeKind, host: str, message: str) -> None:
-        """Set the notice of this kind for a host. An empty message removes it."""
+    def set_notice(self, kind: NoticeKind, host: str, message: str, *, is_gap: bool = False) -> None:
+        """Set the notice of this kind for a host. An empty message removes it.
+
+        ``is_gap`` marks a note that says that lines were not read, as some kinds always do.
+        """
         with self.lock:
             previous = self._notices.pop((kind, host), None)
             if message:
                 self._notices[kind, host] = LogNotice(kind, host, message)
+            else:
+                self._gaps.discard((kind, host))
+            if message and (is_gap or kind in _GAP_KINDS):
+                self._gaps.add((kind, host))
         if message != (previous.message if previous else ""):
             self._on_change()
 
     # for the consumer
+
+    def list_incomplete_hosts(self) -> set[str]:
+        """Return the hosts whose warnings may be missing from the summary. "" stands for any host."""
+        with self.lock:
+            return {host for _, host in self._gaps}
 
     def list_summary_rows(self) -> tuple[SummaryRow, ...]:
         with self.lock:

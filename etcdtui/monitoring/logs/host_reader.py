@@ -140,7 +140,7 @@ class HostLogReader:
             if not is_optional:
                 raise
             message = f"The previous etcd log of {self._host} is missing. {error.message}"
-            self._collector.set_notice(NoticeKind.NOTE, self._host, message)
+            self._collector.set_notice(NoticeKind.NOTE, self._host, message, is_gap=True)
             self._finished_streams.add(stream.name)
             return
         self._positions[stream.name] = position

@@ -76,14 +76,22 @@ class SavedFileParser:
         first_whole_line = int(len(end) > _TAIL_BYTES)
         return list(chain.from_iterable(self._parse_lines(lines[first_whole_line:], is_last=True)))
 
+    @property
+    def is_format_unknown(self) -> bool:
+        """Whether most of the lines that were parsed so far are in no format of a log."""
+        return 2 * self._unknown_count > self._entry_count
+
+    @property
+    def _unknown_count(self) -> int:
+        return sum(parser.unknown_count for parser in self._parsers.values())
+
     def describe_gaps(self) -> Iterator[str]:
         """Yield the reasons why the parsed entries may lack warnings."""
         name = sanitize(str(self._log.path), 1000)
-        unknown_count = sum(parser.unknown_count for parser in self._parsers.values())
         # In a known layout, such lines are the output of the container's start script.
-        if self._log.source is None and 2 * unknown_count > self._entry_count:
+        if self._log.source is None and self.is_format_unknown:
             yield (
-                f"Most of {name} is in an unknown format ({unknown_count:,} of "
+                f"Most of {name} is in an unknown format ({self._unknown_count:,} of "
                 f"{format_large_count(self._entry_count, 'line')}), so warnings may be missing. "
                 "Save the log as oc logs or journalctl prints it."
             )
@@ -145,6 +153,16 @@ def has_pod_prefixes(saved_log: SavedLog) -> bool:
     except READ_ERRORS:  # The complete read reports it.
         return False
     return any(map(_POD_PREFIX_PATTERN.match, LineSplitter(_detect_encoding(block)).feed(block)))
+
+
+def may_be_log(saved_log: SavedLog) -> bool:
+    """Return False if a file ends like no log does, as other JSON and text files do."""
+    parser = SavedFileParser(saved_log, None)
+    try:
+        entries = parser.parse_tail()
+    except READ_ERRORS:  # The complete read reports it.
+        return True
+    return bool(entries) and not parser.is_format_unknown
 
 
 def is_tar_header(block: bytes) -> bool:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import os
 from collections import defaultdict
-from collections.abc import Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from itertools import islice
@@ -12,11 +12,17 @@ from pathlib import Path
 
 from etcdtui.errors import ConfigError
 from etcdtui.model.logs.entries import LogEntry
-from etcdtui.model.logs.request import LogRequest, NoticeKind, is_same_node
+from etcdtui.model.logs.request import LogRequest, LogSource, NoticeKind, is_same_node
 from etcdtui.model.logs.store import MAX_SAVED_ENTRIES, LogStore
 from etcdtui.monitoring.logs.archives import is_archive, read_packed_logs
 from etcdtui.monitoring.logs.collector import LogCollector, record_first_times
-from etcdtui.monitoring.logs.saved_file import READ_ERRORS, SavedFileParser, find_end_time, has_pod_prefixes
+from etcdtui.monitoring.logs.saved_file import (
+    READ_ERRORS,
+    SavedFileParser,
+    find_end_time,
+    has_pod_prefixes,
+    may_be_log,
+)
 from etcdtui.openshift.logs.api_requests import LOST_LOG_PREFIX
 from etcdtui.openshift.logs.saved_layout import (
     PackedFile,
@@ -30,11 +36,17 @@ from etcdtui.text import describe_exception, join_with_and, sanitize
 
 MAX_FILES = 200
 MAX_SEARCHED_DIRECTORIES = 50_000
+MAX_REPORTED_DIRECTORIES = 5
 
 
-def find_saved_logs(paths: Sequence[Path]) -> list[SavedLog]:
-    """Return the logs in these files, directories and archives. Raises ConfigError if a path has none."""
-    files = {file: packed for path in paths for file, packed in _find_log_files(path).items()}
+def find_saved_logs(
+    paths: Sequence[Path], on_problem: Callable[[str], None] = lambda _: None
+) -> list[SavedLog]:
+    """Return the logs in these files, directories and archives. Raises ConfigError if a path has none.
+
+    ``on_problem`` receives a message for each part of them that could not be searched.
+    """
+    files = {file: packed for path in paths for file, packed in _find_log_files(path, on_problem).items()}
     if len(files) > MAX_FILES:
         raise ConfigError(
             f"There are {len(files):,} log files, and at most {MAX_FILES} can be read.",
@@ -49,17 +61,13 @@ def find_saved_logs(paths: Sequence[Path]) -> list[SavedLog]:
     return [replace(log, host="") if not log.source and has_pod_prefixes(log) else log for log in saved_logs]
 
 
-def _find_log_files(path: Path) -> Mapping[Path, PackedFile | None]:
+def _find_log_files(path: Path, on_problem: Callable[[str], None]) -> Mapping[Path, PackedFile | None]:
     name = sanitize(str(path), 1000)
     path = Path(os.path.abspath(path))
     packed_files: dict[Path, PackedFile] = {}
+    problems: list[str] = []
     if os.path.isdir(path):
-        sizes = {
-            file: os.path.getsize(file)
-            for directory, _, file_names in islice(os.walk(path), MAX_SEARCHED_DIRECTORIES)
-            for file_name in file_names
-            if has_log_suffix(file := Path(directory, file_name)) and os.path.isfile(file)
-        }
+        sizes = _measure_log_files(path, problems)
     elif not os.path.exists(path):
         raise ConfigError(f"There is no file or directory {name}.", "Check the path given to --from.")
     elif not os.path.isfile(path):
@@ -67,16 +75,49 @@ def _find_log_files(path: Path) -> Mapping[Path, PackedFile | None]:
     elif is_archive(path):
         packed_files = read_packed_logs(path)
         sizes = {file: packed.size for file, packed in packed_files.items()}
+        problems += {packed.archive_problem for packed in packed_files.values()} - {""}
     else:
         return {path: None}
     loose_files = [file for file in sizes if packed_files or file.parent == path]
-    found = [file for file in sizes if recognize_log(file)] or loose_files
+    found = [file for file in sizes if recognize_log(file)]
+    if not found and any(_is_loose_log(file, packed_files.get(file)) for file in loose_files):
+        found = loose_files
     if not found:
         raise ConfigError(
             f"No etcd logs were found in {name}.",
-            "Pass a log file, a directory with *.log or *.log.gz files, or a must-gather.",
+            " ".join(problems)
+            or "Pass a log file, a directory with *.log or *.log.gz files, or a must-gather.",
         )
+    for problem in problems:
+        on_problem(problem)
     return {file: packed_files.get(file) for file in sorted(found) if not _is_second_attempt(file, sizes)}
+
+
+def _measure_log_files(path: Path, problems: list[str]) -> dict[Path, int]:
+    """Return the size of each file below ``path`` that may be a log, and add to ``problems``."""
+    errors: list[OSError] = []
+    walk = os.walk(path, onerror=errors.append)
+    sizes = {
+        file: os.path.getsize(file)
+        for directory, _, file_names in islice(walk, MAX_SEARCHED_DIRECTORIES)
+        for file_name in file_names
+        if has_log_suffix(file := Path(directory, file_name)) and os.path.isfile(file)
+    }
+    if next(walk, None):
+        name = sanitize(str(path), 1000)
+        problems.append(f"Only {MAX_SEARCHED_DIRECTORIES:,} directories of {name} were searched.")
+    # Loose files are taken only from the directory itself, so its subdirectories do not matter then.
+    problems += [
+        f"Cannot search {sanitize(str(error.filename), 1000)}: {describe_exception(error)}."
+        for error in errors[:MAX_REPORTED_DIRECTORIES]
+        if not sizes or any(map(recognize_log, sizes))
+    ]
+    return sizes
+
+
+def _is_loose_log(file: Path, packed: PackedFile | None) -> bool:
+    """Return whether a file outside the known layouts is a log by its name, or may be one by its content."""
+    return ".log" in file.name.lower() or may_be_log(SavedLog(file, "", packed=packed))
 
 
 def _is_second_attempt(file: Path, sizes: Mapping[Path, int]) -> bool:
@@ -90,16 +131,13 @@ class SavedLogReader:
 
     is_live = False
 
-    def __init__(self, saved_logs: Sequence[SavedLog]) -> None:
-        self._saved_logs = saved_logs
-        self._archive_problems = sorted(
-            {log.packed.archive_problem for log in saved_logs if log.packed} - {""}
-        )
+    def __init__(self, saved_logs: Sequence[SavedLog], search_problems: Sequence[str] = ()) -> None:
+        self._saved_logs, self._search_problems = saved_logs, search_problems
 
     def check_node(self, node: str) -> None:
         """Raise ConfigError if the names of the files show that none is from this node."""
         # A damaged archive may have had the node's log, and a file with prefixes names its nodes itself.
-        if not self._archive_problems and all(log.host or log.source for log in self._saved_logs):
+        if not self._search_problems and all(log.host or log.source for log in self._saved_logs):
             _require_node(node, {log.host for log in self._saved_logs} - {""})
 
     def read(self, request: LogRequest, collector: LogCollector) -> None:
@@ -110,7 +148,7 @@ class SavedLogReader:
         ]
         if not selected:
             raise ConfigError(
-                f"The saved logs include no {request.source.label}.", " ".join(self._archive_problems)
+                f"The saved logs include no {request.source.label}.", " ".join(self._search_problems)
             )
         collector.expect_hosts(saved_log.host for saved_log in selected if saved_log.host)
         reference_time = self._find_etcd_end_time() if request.source.is_journal else None
@@ -132,7 +170,7 @@ class SavedLogReader:
             if end_times[saved_log]:
                 collector.add(select_requested(previews[saved_log]))
         store = LogStore(MAX_SAVED_ENTRIES)
-        failures: dict[str, list[str]] = defaultdict(list, {"": list(self._archive_problems)})
+        failures: dict[str, list[str]] = defaultdict(list, {"": list(self._search_problems)})
         notes: dict[str, list[str]] = defaultdict(list)
         found_hosts = set(collector.hosts)
         first_times: dict[str, float] = {}
@@ -157,12 +195,15 @@ class SavedLogReader:
         for lost in lost_logs:
             name = sanitize(str(lost.path), 1000)
             notes[lost.host].append(f"The kubelet no longer had the log that {name} should hold.")
+        incomplete_hosts = {host for host, messages in notes.items() if messages}
         for host in set(collector.hosts) - failures.keys() - store.entries_by_host.keys():
+            if start_time is None and request.source is LogSource.ETCD:  # a running etcd always logs
+                incomplete_hosts.add(host)
             where = "" if start_time is None else " in this range"
             notes[host].append(f"The saved {request.source.label} of {host} has no lines{where}.")
         for kind, messages_by_host in ((NoticeKind.UNREADABLE, failures), (NoticeKind.NOTE, notes)):
             for host, messages in messages_by_host.items():
-                collector.set_notice(kind, host, " ".join(messages))
+                collector.set_notice(kind, host, " ".join(messages), is_gap=host in incomplete_hosts)
         collector.replace_store(store, first_times)
         if request.node and not failures[""]:
             _require_node(request.node, found_hosts)

@@ -43,6 +43,21 @@ class LogSnapshot:
     end_time: float = 0.0
     is_loading: bool = True
     time_ranges: Mapping[str, tuple[float, float]] = field(default_factory=dict)  # first and last, by host
+    has_gaps: bool = False  # some lines were not read or not understood, and a notice says which
+
+    @property
+    def is_complete(self) -> bool:
+        """Whether a warning that is not in the summary is known not to be in the requested logs."""
+        return not (self.has_gaps or self.is_loading or self.pending_hosts)
+
+    def describe_empty_summary(self, missing: str = "warnings or errors") -> str:
+        if self.is_loading:
+            return "Reading the logs…"
+        if not self.total_count:
+            return "No lines were read."
+        if self.is_complete:
+            return f"There are no {missing}."
+        return f"The logs were not read in full. No {missing} were seen."
 
     @property
     def first_read_time(self) -> float:
@@ -111,6 +126,7 @@ class SnapshotBuilder:
             end_time=max((rows.end_time, *(entries[-1].at for entries in logs.values()))),
             is_loading=is_loading,
             time_ranges=time_ranges,
+            has_gaps=any(map(log_filter.includes_host, collector.list_incomplete_hosts())),
         )
 
     def _add_marks(self, marks: Sequence[LogEntry]) -> None:
@@ -190,7 +206,7 @@ class LogSession:
             log.exception("building the log view")
             self._collector.stop()
             notice = LogNotice(NoticeKind.UNREADABLE, "", str(InternalError("showing the logs", error)))
-            self.snapshot = replace(self.snapshot, notices=(notice,), is_loading=False)
+            self.snapshot = replace(self.snapshot, notices=(notice,), is_loading=False, has_gaps=True)
             self._on_snapshot()
 
     def _read_marks(self) -> Sequence[LogEntry]:

@@ -101,11 +101,16 @@ def render_histogram(snapshot: LogSnapshot, cursor_time: float | None, width: in
     histogram = make_histogram(snapshot, width)
     column_width = get_column_width(histogram, width)
     peak = max(histogram.problem_counts)
-    labels = [*[""] * (height - 1), "warnings" if peak else "no warnings"]
+    bottom_label, role = "warnings", Role.PLAIN
+    if not peak:
+        bottom_label, role = (
+            ("no warnings", Role.GOOD) if snapshot.is_complete else ("partly read", Role.WARN)
+        )
+    labels = [*[""] * (height - 1), bottom_label]
     lines: list[Line] = []
     for row, label in enumerate(labels):
         eighths_below = 8 * (height - 1 - row)
-        spans: list[Span] = [(f"{label:<{_LABEL_WIDTH}}", Role.PLAIN if peak else Role.GOOD)]
+        spans: list[Span] = [(f"{label:<{_LABEL_WIDTH}}", role)]
         for count, error_count in zip(histogram.problem_counts, histogram.error_counts, strict=True):
             eighths = math.ceil(8 * height * count / peak) if count else 0
             bar = _BARS[max(0, min(8, eighths - eighths_below))]

@@ -87,9 +87,7 @@ class LogSummaryScreen(BasePage):
                 preferred_width=60,
             ),
         ]
-        self.table = SummaryTable(
-            columns, empty="There are no warnings or errors in the lines that were read."
-        )
+        self.table = SummaryTable(columns, empty=snapshot.describe_empty_summary())
         self._notice_bar = Bar(classes="message", max_lines=10)
         self._explanation = Bar(id="preview", max_lines=_EXPLANATION_LINES)
 
@@ -115,6 +113,9 @@ class LogSummaryScreen(BasePage):
             title.append((" · loading…", Role.WARN))
         self.title_bar.set_line(tuple(title))
         self._notice_bar.set_lines([render_notice(notice) for notice in snapshot.notices])
+        if self.table.empty_text != (empty_text := snapshot.describe_empty_summary()):
+            self.table.empty_text = empty_text
+            self.table.refresh()
         self.table.set_rows(snapshot.summary)
         self._update_explanation()
 

@@ -13,7 +13,7 @@ from textual.message import Message
 from textual.widgets import Input
 
 from etcdtui.model.logs.entries import LogLevel
-from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS, LogRequest, LogSource, NoticeKind
+from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS, LogRequest, LogSource
 from etcdtui.model.logs.rows import LogFilter, LogRow
 from etcdtui.model.logs.summary import SummaryRow
 from etcdtui.monitoring.logs.collector import LogReader
@@ -175,8 +175,9 @@ class LogScreen(BasePage, CachedWidget):
         if self.filter.search or self.filter.category_title:
             return "No line matches. Press Esc to clear the filter."
         if snapshot.total_count:
-            return "No line has this level. Press w to change it."
-        if any(notice.kind is NoticeKind.UNREADABLE for notice in snapshot.notices):
+            lines = "line" if snapshot.is_complete else "line that was read"
+            return f"No {lines} has this level. Press w to change it."
+        if snapshot.has_gaps:
             return "No lines could be read."
         if self.request.span_seconds is not None:
             return "Nothing was logged in this range. Press t to extend it."

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import gzip
 import json
+import os
 import shutil
 import subprocess
 import sys
@@ -250,3 +251,50 @@ def test_archive_beyond_a_limit_is_refused(limit, must_gather, capsys, monkeypat
     archive = shutil.make_archive(str(must_gather / "packed"), "gztar", must_gather, "image")
     assert main(["logs", "--from", archive]) == 2
     assert "exceed" in capsys.readouterr().err
+
+
+@pytest.mark.parametrize("is_packed", [False, True])
+@pytest.mark.parametrize("text", ['{"kind":"Proxy"}', '{\n  "kind": "Proxy"\n}', ""])
+def test_other_json_files_are_not_taken_for_logs(text, is_packed, tmp_path, capsys):
+    path = tmp_path / "config"
+    path.mkdir()
+    (path / "proxy.json").write_text(text)
+    if is_packed:
+        path = shutil.make_archive(str(tmp_path / "insights"), "gztar", tmp_path, "config")
+    assert main(["logs", "--summary", "--from", str(path)]) == 64
+    output = capsys.readouterr()
+    assert not output.out and "No etcd logs were found" in output.err
+
+
+def test_log_with_a_json_suffix_is_found_in_a_directory(tmp_path, capsys):
+    (tmp_path / "a.json").write_text(TEXT)
+    assert read_summary(capsys, "--from", tmp_path)["warnings"]
+
+
+@pytest.mark.parametrize(
+    "other_log",
+    [
+        None,
+        b"not a log",
+        b"",
+        gzip.compress(make_noise(AT).encode())[:-12],
+        b"unable to retrieve container logs",
+    ],
+    ids=["complete", "unknown format", "empty", "cut off", "lost"],
+)
+def test_summary_without_warnings_says_whether_the_logs_were_read_in_full(other_log, tmp_path, capsys):
+    (tmp_path / "a.log").write_text(make_noise(AT))
+    if other_log is not None:
+        (tmp_path / "b.log").write_bytes(other_log)
+    main(["logs", "--summary", "--from", str(tmp_path)])
+    output = capsys.readouterr().out
+    assert ("There are no warnings or errors." in output) is (other_log is None)
+    assert ("not read in full" in output) is (other_log is not None)
+    main(["logs", "--summary", "--json", "--from", str(tmp_path)])
+    assert json.loads(capsys.readouterr().out)["complete"] is (other_log is None)
+
+
+def test_directory_that_was_not_searched_to_its_end_gets_a_notice(must_gather, capsys, monkeypatch):
+    directories = [directory for directory, _, _ in os.walk(must_gather)]
+    monkeypatch.setattr(saved_logs, "MAX_SEARCHED_DIRECTORIES", len(directories) - 1)
+    assert "were searched" in read_lines(capsys, "--from", must_gather, code=1)[-1]["message"]
