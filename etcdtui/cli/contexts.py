@@ -13,7 +13,7 @@ from etcdtui.cli.cluster import make_cluster, read_configured_clusters
 from etcdtui.config.cluster_names import KubeconfigServer, derive_cluster_name
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.config.kube_contexts import find_server, read_contexts
-from etcdtui.config.selection import select_configured_cluster, select_listed_context
+from etcdtui.config.selection import select_configured_cluster, select_host_of_cluster, select_listed_context
 from etcdtui.config.user import get_config_path
 from etcdtui.errors import ConfigError
 from etcdtui.monitoring import Cluster
@@ -45,7 +45,9 @@ class Contexts:
         self._initial_is_from_file = from_file
         self._initial_api_cluster = "" if from_file else _find_api_cluster_name(initial_config)
         self.current = initial_config.name
+        self._current_config = initial_config
         self._prepared: dict[str, Cluster] = {}
+        self._node_configs: dict[str, ClusterConfig] = {}  # of the nodes that were named in the dashboard
 
     def list_entries(self) -> tuple[list[MenuEntry], list[str]]:
         """Return the clusters, and an error message for each file that could not be read."""
@@ -61,11 +63,20 @@ class Contexts:
             raise ConfigError(f"There is no cluster or context {sanitize(name, 80)!r}.", hint)
         self._prepared[name] = make_cluster(self._apply_read_only(targets[name].configure()))
 
+    def prepare_node(self, target: str) -> str:
+        """Like ``prepare``, for the cluster of a node that is written as for --ssh. Return its name."""
+        configured, problem = read_configured_clusters(self._config_path)
+        config = select_host_of_cluster(target, self._current_config, configured)
+        name = f"ssh/{target}"
+        self._node_configs[name] = replace(config, read_only=True) if problem else config
+        self.prepare(name)
+        return name
+
     def switch_to(self, name: str) -> Cluster:
         """Make the prepared cluster the current one and return it."""
         cluster = self._prepared[name]
         self._prepared = {}
-        self.current = name
+        self.current, self._current_config = name, cluster.config
         return cluster
 
     def _apply_read_only(self, config: ClusterConfig) -> ClusterConfig:
@@ -98,6 +109,8 @@ class Contexts:
         is_initial_listed = self._initial_is_from_file and self._initial_config.name in configured_names
         if not is_initial_listed:
             add_target("", self._initial_config.name, _Target("as started", self._configure_initial_cluster))
+        for name in self._node_configs:
+            add_target("", name, _Target("over SSH", partial(self._node_configs.__getitem__, name)))
         for cluster_config in configured:
             configure = partial(select_configured_cluster, cluster_config, configured)
             add_target("config", cluster_config.name, _Target(self._config_path.name, configure))

@@ -88,7 +88,10 @@ def _add_cluster_options(result: DoctorResult, options: argparse.Namespace) -> D
     commands: list[tuple[str, ...]] = []
     for command in result.commands:
         accepts_cluster_options = command[0] == "etcdtui" and command[:2] != ("etcdtui", "help")
-        commands.append(command + cluster_options if accepts_cluster_options else command)
+        selects_cluster = "--ssh" in command
+        commands.append(
+            command + cluster_options if accepts_cluster_options and not selects_cluster else command
+        )
     return replace(result, commands=tuple(commands))
 
 

@@ -225,14 +225,14 @@ def _resolve_backup_directory_clash(cluster: ClusterConfig, configured: list[Clu
 
 def make_config_from_ssh(target: str, **changes: Any) -> Config:
     """Return a configuration for ``core@masternode1`` or ``core@masternode1:2222``. Raises ConfigError."""
-    host = _parse_ssh_target(target, f"--ssh {target!r}", Layout())
+    host = parse_ssh_target(target, f"--ssh {target!r}", Layout())
     cluster = ClusterConfig(host.name, (host,), discover=True)
     if host.port not in (None, SSH_PORT):  # forwarded ports of one host lead to different clusters
         cluster = ClusterConfig(f"{host.name}_{host.port}", (host,), discover=True, former_names=(host.name,))
     return Config((replace(cluster, released_name=host.name, **changes),))
 
 
-def _parse_ssh_target(target: str, origin: str, layout: Layout) -> ConfiguredHost:
+def parse_ssh_target(target: str, origin: str, layout: Layout) -> ConfiguredHost:
     """Parse a host that is written like an ssh argument. ``origin`` says in errors where it was written."""
     user, _, rest = target.removeprefix("ssh://").rpartition("@")
     if rest.startswith("["):
@@ -245,8 +245,10 @@ def _parse_ssh_target(target: str, origin: str, layout: Layout) -> ConfiguredHos
     else:  # a name or a bare IPv6 address, without a port
         address, port_text = rest, ""
     port = parse_port(port_text, origin) if port_text else None
-    if not address or address.startswith("-") or len(address.split()) != 1:
+    if not address or address.startswith("-") or len(address.split()) != 1 or "/" in address:
         raise ConfigError(f"{origin} has no valid host name.", "Write it as core@masternode1.")
+    if user.startswith("ssh "):  # a whole command was pasted
+        raise ConfigError(f"{origin} has no valid user name.", "Write it as core@masternode1.")
     return ConfiguredHost(address, address, port, user or None, layout)
 
 
@@ -288,7 +290,7 @@ def _parse_cluster(name: str, values: Any, path: Path) -> ClusterConfig:
 def _parse_host(value: Any, layout: Layout, path: Path, header: str) -> ConfiguredHost:
     """Parse a host that is written like an ssh argument, or as a table."""
     if isinstance(value, str):
-        return _parse_ssh_target(value, f"{value!r} in {header} of {path}", layout)
+        return parse_ssh_target(value, f"{value!r} in {header} of {path}", layout)
     table = ConfigTable(value, path, header)
     table.reject_unknown_keys({config_field.name for config_field in fields(ConfiguredHost)})
     name = table.get_string("name") or table.get_string("address")

@@ -208,3 +208,23 @@ def _has_conflicting_api(owner: ClusterConfig, config: ClusterConfig) -> bool:
     if config.kubeconfig is None:
         return False
     return owner.kubeconfig is None or derive_cluster_name(_find_server_of(owner)) != config.api_cluster
+
+
+def select_host_of_cluster(
+    target: str, current: ClusterConfig, configured: Sequence[ClusterConfig]
+) -> ClusterConfig:
+    """Return the configuration for a node that the user names while ``current`` is open. Raises ConfigError.
+
+    As with --ssh, the host may belong to any cluster, so it gets records of its own. It keeps what is needed
+    to log in, and the local backups stay listed.
+    """
+    config = select_host(target, current.kubeconfig, current.context, configured)
+    return replace(
+        config,
+        hosts=tuple(replace(host, layout=current.layout) for host in config.hosts),
+        ssh=current.ssh,
+        layout=current.layout,
+        colour=config.colour or current.colour,
+        read_only=config.read_only or current.read_only,
+        other_directories=(*config.other_directories, *current.other_directories, current.backups.directory),
+    )

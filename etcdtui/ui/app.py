@@ -18,6 +18,7 @@ from textual.timer import Timer
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.findings.finding import NO_HOSTS_FINDING_KEY
 from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
 from etcdtui.ui.actions import AppActions, CommandProvider
 from etcdtui.ui.background import CallFinished, close_with_timeout
@@ -33,6 +34,7 @@ from etcdtui.ui.messages import (
     FindingChosen,
     LatencyChosen,
     MemberChosen,
+    NodeRequested,
     ProblemChosen,
     ProcedureUpdated,
     SpanChosen,
@@ -245,6 +247,11 @@ class EtcdTui(AppActions, TerminalApp):
     def _set_history_span(self, event: SpanChosen) -> None:
         self.cluster.set_history_span(event.seconds)
 
+    @on(NodeRequested)
+    def _ask_for_node(self) -> None:
+        if self.screen is self.dashboard:
+            self.action_connect_to_node()
+
     @on(LatencyChosen)
     def _open_member_latencies(self) -> None:
         self.action_details()
@@ -261,6 +268,9 @@ class EtcdTui(AppActions, TerminalApp):
             return
         if isinstance(event, MemberChosen):
             self.open_node_page(event.target)
+            return
+        if event.key == NO_HOSTS_FINDING_KEY:
+            self._ask_for_node()
             return
         finding = next((candidate for candidate in self.state.findings if candidate.key == event.key), None)
         host_key = find_host_key(finding, self.cluster.unknown_host_keys()) if finding else None

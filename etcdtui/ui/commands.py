@@ -127,6 +127,9 @@ COMMANDS = (
         "ctx", "context", "List the clusters, or switch to one", aliases=("contexts",),
         example_argument="prod",
     ),
+    AppCommand(
+        "ssh", "connect_to_node", "Connect to a control plane node over SSH", example_argument="core@NODE",
+    ),
     AppCommand("trust", "trust", "Review unknown SSH host keys"),
     AppCommand("pause", "pause", "Pause the screen; data is still collected", "p"),
     AppCommand("refresh", "refresh_now", "Refresh everything now", "r", aliases=("r",)),

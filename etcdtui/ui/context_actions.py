@@ -1,4 +1,4 @@
-"""The `:ctx` command, which lists the clusters or exits the app so that its caller opens another one."""
+"""The `:ctx` and `:ssh` commands, which exit the app so that its caller opens another cluster."""
 
 from __future__ import annotations
 
@@ -39,6 +39,21 @@ class ContextActions(BaseApp):
             run_in_background(
                 self, prepare, lambda _: self._exit_to_switch(name), self.show_error, name="context"
             )
+
+    def action_connect_to_node(self, target: str | None = "") -> None:
+        """Open the cluster of this node over SSH. An empty target asks for one, and None is no answer."""
+        from etcdtui.ui.dialogs.node_prompt import NodePromptScreen, check_node_target
+
+        contexts = self.contexts
+        if target is None or self._refuse_switch_if_running():
+            return
+        if contexts is None:
+            self.notify("The demo has only its own nodes. To open yours, quit and run etcdtui.", markup=False)
+        elif not target or check_node_target(target):
+            self.push_screen(NodePromptScreen(target), self.action_connect_to_node)
+        else:
+            prepare = partial(contexts.prepare_node, target)
+            run_in_background(self, prepare, self._exit_to_switch, self.show_error, name="context")
 
     def _show_contexts(self, entries_and_errors: tuple[Sequence[MenuEntry], Sequence[str]]) -> None:
         from etcdtui.ui.dialogs.menu import MenuScreen

@@ -115,3 +115,7 @@ class UndoRequested(Message):
     """Plan the undo of this restore."""
 
     run_id: str
+
+
+class NodeRequested(Message):
+    """The user wants to name a node to connect to."""

@@ -45,7 +45,7 @@ class MenuEntry:
 
 
 class ContextsPort(Protocol):
-    """The clusters to switch between. Both calls may block."""
+    """The clusters to switch between. All calls may block."""
 
     current: str
 
@@ -54,6 +54,9 @@ class ContextsPort(Protocol):
 
     def prepare(self, name: str) -> None:
         """Check that this cluster can be opened. Raises EtcdTuiError if it cannot."""
+
+    def prepare_node(self, target: str) -> str:
+        """Do the same for the cluster of a node such as core@masternode1, and return its name."""
 
 
 class ClusterPort(Protocol):

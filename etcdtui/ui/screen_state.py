@@ -10,6 +10,7 @@ from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.replace.judgement import RemovalJudgement
 from etcdtui.text import format_duration
 from etcdtui.ui.members.node_ref import (
@@ -57,6 +58,19 @@ class ScreenState:
     @property
     def assessment(self) -> Assessment:
         return assess_cluster(self.view)
+
+    @property
+    def needs_node(self) -> bool:
+        """Whether nothing leads to the cluster, so that only a node that the user names can help."""
+        view = self.view
+        if self.is_connecting or self.assessment.nodes:
+            return False
+        nodes = view.platform.nodes
+        if not isinstance(nodes, Unknown) or (nodes.is_late and view.hosts):
+            return False
+        # A host key is a question of its own, and its host was reached.
+        problems = (host.link.problem for host in view.hosts)
+        return all(problem is not None and not problem.host_key for problem in problems)
 
     @property
     def paused_badge(self) -> Line:

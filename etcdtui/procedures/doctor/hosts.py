@@ -116,12 +116,16 @@ def explain_ssh_error(error: errors.EtcdTuiError) -> DoctorResult:
 
 def explain_no_host(config: ClusterConfig, view: ClusterView) -> DoctorResult:
     external_manager = find_external_manager(view)
+    result = DoctorResult(
+        Topic.SSH, DoctorCode.NO_ANSWER, "No host is known.", blocked=(Topic.SUDO, *ROOT_TOPICS)
+    )
     if config.kubeconfig is None:
-        code, remedy = DoctorCode.BAD_CONFIGURATION, "Set hosts or a kubeconfig in clusters.toml."
-    else:
-        code = DoctorCode.NO_ANSWER
-        remedy = external_manager.hint if external_manager else "Specify one with --ssh core@HOST"
-    return DoctorResult(Topic.SSH, code, "No host is known.", remedy, blocked=(Topic.SUDO, *ROOT_TOPICS))
+        remedy = "Set hosts or a kubeconfig in clusters.toml."
+        return replace(result, code=DoctorCode.BAD_CONFIGURATION, remedy=remedy)
+    if external_manager:
+        return replace(result, remedy=external_manager.hint)
+    remedy = "Connect to any control plane node over SSH, which works without the API:"
+    return replace(result, remedy=remedy, commands=(("etcdtui", "--ssh", "core@NODE"),))
 
 
 def explain_members_without_host(view: ClusterView) -> list[DoctorResult]:

@@ -167,7 +167,9 @@ def fold_into_api_failure(results: Sequence[DoctorResult]) -> list[DoctorResult]
     if api_failure is None:
         return list(results)
     consequences = [
-        result for result in results if result.code is DoctorCode.NO_ANSWER and _depends_only_on_api(result)
+        result
+        for result in results
+        if result.code is DoctorCode.NO_ANSWER and _is_cured_by(api_failure, result)
     ]
     blocked = list(api_failure.blocked)
     for consequence in consequences:
@@ -176,9 +178,11 @@ def fold_into_api_failure(results: Sequence[DoctorResult]) -> list[DoctorResult]
     return [replace(api_failure, blocked=tuple(dict.fromkeys(blocked))), *other_results]
 
 
-def _depends_only_on_api(result: DoctorResult) -> bool:
-    # An SSH result that names no host means that no host was discovered.
-    return result.topic is Topic.EXEC or (result.topic is Topic.SSH and not result.subjects)
+def _is_cured_by(api_failure: DoctorResult, result: DoctorResult) -> bool:
+    # An SSH result that names no host means that no host was discovered. An API that is down may stay down
+    # until etcd is repaired, so that result keeps its own remedy.
+    is_no_host = result.topic is Topic.SSH and not result.subjects
+    return result.topic is Topic.EXEC or (is_no_host and api_failure.code is not DoctorCode.UNREACHABLE)
 
 
 def choose_exit_code(results: Iterable[DoctorResult]) -> int:

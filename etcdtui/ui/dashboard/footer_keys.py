@@ -9,7 +9,7 @@ from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.health import HealthLevel, MemberHealth
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding
+from etcdtui.model.findings.finding import NO_HOSTS_FINDING_KEY, Finding
 from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.ui import keys
 from etcdtui.ui.dashboard.layout import BACKUPS, GRAPHS, LATENCY, MEMBERS
@@ -81,9 +81,18 @@ def list_footer_keys(
     return [*recommended, *(hint for hint in allowed if hint.key != recommended_key)]
 
 
+def asks_for_node(state: ScreenState, selection: Selection) -> bool:
+    """Return whether Enter asks for a node to connect to."""
+    if isinstance(selection.row, Finding):
+        return selection.row.key == NO_HOSTS_FINDING_KEY
+    return selection.pane == MEMBERS and state.needs_node
+
+
 def choose_recommended_key(state: ScreenState, selection: Selection) -> str:
     """Return the key that takes the next step for the selected row, or "" if there is nothing to do."""
     row = selection.row
+    if asks_for_node(state, selection):
+        return "enter"
     if isinstance(row, ClusterNode):
         if row.row is not None:
             return _choose_key_for_member(state, row.row)
@@ -136,6 +145,8 @@ def _is_replacement_conditional(state: ScreenState, member_id: int) -> bool:
 
 
 def _list_row_keys(state: ScreenState | None, selection: Selection, recommended_key: str) -> list[KeyHint]:
+    if state is not None and asks_for_node(state, selection):
+        return [KeyHint("enter", "⏎", "Connect to a node", "Name a control plane node to reach over SSH")]
     if selection.pane == GRAPHS:
         return [
             KeyHint(binding.key, binding.key_display or binding.key, binding.description, binding.tooltip)

@@ -25,7 +25,7 @@ from etcdtui.ui.members.node_ref import (
     shorten_node_labels,
 )
 from etcdtui.ui.members.quota_meter import format_quota_meter, render_quota_meter
-from etcdtui.ui.messages import MemberChosen
+from etcdtui.ui.messages import MemberChosen, NodeRequested
 from etcdtui.ui.rendering.long_names import shorten_names
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width
 from etcdtui.ui.rendering.symbols import (
@@ -112,9 +112,15 @@ class MembersPane(SortableTable[ClusterNode]):
         ]
         columns = [name_column, *map(_adapt_column_to_nodes, member_columns)]
         super().__init__(columns, id="members", classes="pane", empty="No member list yet.")
+        self._needs_node = False
 
     def show_nodes(
-        self, view: ClusterView, nodes: Sequence[ClusterNode], marks: tuple[Mark, ...] = ()
+        self,
+        view: ClusterView,
+        nodes: Sequence[ClusterNode],
+        marks: tuple[Mark, ...] = (),
+        *,
+        needs_node: bool = False,
     ) -> None:
         """Update the table. Until the user chooses a row, the cursor follows the most urgent member."""
         self._now = view.now
@@ -136,7 +142,14 @@ class MembersPane(SortableTable[ClusterNode]):
             *other_columns,
         )
         problem = view.members.problem
-        self.empty_text = sanitize(problem.message) if problem else "No member list yet."
+        empty_text = sanitize(problem.message) if problem else "No member list yet."
+        self._needs_node = needs_node
+        if needs_node:
+            state = "No node was reached" if view.hosts else "No node is known"
+            empty_text = f"{state}. Press Enter to connect to one over SSH."
+        if empty_text != self.empty_text:
+            self.empty_text = empty_text
+            self.refresh()
         marks_changed = [mark.target for mark in marks] != [mark.target for mark in self._marks]
         self._marks = marks
         if nodes and not self._cursor_pinned and not marks:
@@ -185,6 +198,12 @@ class MembersPane(SortableTable[ClusterNode]):
     @on(SortableTable.Moved)
     def _handle_cursor_moved(self) -> None:
         self._cursor_pinned = True
+
+    def action_choose(self) -> None:
+        if self._needs_node:
+            self.post_message(NodeRequested())
+        else:
+            super().action_choose()
 
     @on(SortableTable.Chosen)
     def _open_selected_member(self, event: SortableTable.Chosen) -> None:

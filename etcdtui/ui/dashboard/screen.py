@@ -141,7 +141,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
         self._upload_pending = bool(find_all_pending_uploads(state.view))
         self.header.show_header(state)
         self.banner.show_banner(state)
-        self.members.show_nodes(state.view, state.assessment.nodes, state.marks)
+        self.members.show_nodes(state.view, state.assessment.nodes, state.marks, needs_node=state.needs_node)
         self.backups.show_view(state.view)
         # While keys act on the selected finding, a worse one must not take the cursor from it.
         self.findings.stick_to_top = self._get_focused_pane_number() != FINDINGS

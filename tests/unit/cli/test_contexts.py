@@ -140,3 +140,16 @@ def test_broken_config_files_are_reported_without_their_content_and_other_cluste
     entries, problems = make_contexts(ssh="core@a.invalid").list_entries()
     assert [entry.name for entry in entries] == ["a.invalid"]
     assert len(problems) == 2 and "secret" not in " ".join(problems).replace(str(home), "")
+
+
+def test_named_node_keeps_the_login_settings_and_read_only_mode_of_the_open_cluster(home: Path) -> None:
+    entry = f'[clusters.prod]\nkubeconfig = "{home}/kubeconfig"\nread_only = true\nreach = "api"\n'
+    configure(home, entry + 'ssh.known_hosts = "/k"')
+    contexts = make_contexts()
+    config = contexts.switch_to(contexts.prepare_node("core@m1:2222")).config
+    (host,) = config.hosts
+    assert (host.user, host.address, host.port) == ("core", "m1", 2222) and config.discover
+    assert (config.read_only, config.reach, config.ssh.known_hosts) == (True, "", "/k")
+    assert config.kubeconfig == f"{home}/kubeconfig" and config.name != "prod"
+    entries, _ = contexts.list_entries()
+    assert [entry.name for entry in entries if entry.current] == ["ssh/core@m1:2222"]

@@ -1,5 +1,6 @@
 """The doctor's checks of hosts, permissions, directories, stores and backups."""
 
+import argparse
 import os
 import re
 import threading
@@ -10,8 +11,9 @@ import pytest
 from pyrage import encrypt, x25519
 
 from etcdtui import errors
-from etcdtui.cli.doctor import format_results
+from etcdtui.cli.doctor import _add_cluster_options, format_results
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost, SshOptions
+from etcdtui.errors import ConnectionRefused
 from etcdtui.manual.pages import find_page
 from etcdtui.model.advice.rehearsals import RehearsalState, assess_rehearsals
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind, LocationView
@@ -202,6 +204,17 @@ def test_refused_api_login_gives_a_single_result_that_lists_the_blocked_checks()
     )
     assert (result.code, result.blocked[:2]) == (DoctorCode.LOGIN_REFUSED, (Topic.PERMISSIONS, Topic.SSH))
     assert list_codes(check_api(replace(CONFIG, kubeconfig=None), log_in)) == [DoctorCode.NOT_CONFIGURED]
+
+
+def test_api_that_is_down_without_a_known_host_leads_to_ssh():
+    def log_in():
+        raise ConnectionRefused("The API refuses the connection.", "Is the API server up?")
+
+    results = [*check_api(CONFIG, log_in), hosts.explain_no_host(CONFIG, make_healthy_view())]
+    _, no_host = fold_into_api_failure(results)
+    # --config and --ssh exclude each other
+    printed = _add_cluster_options(no_host, argparse.Namespace(config="clusters.toml"))
+    assert printed.commands == (("etcdtui", "--ssh", "core@NODE"),)
 
 
 def test_directory_without_enough_space_is_reported_as_full(tmp_path):

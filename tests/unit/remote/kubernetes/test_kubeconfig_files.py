@@ -126,7 +126,7 @@ def test_kubeconfig_syntax_error_names_the_line_and_the_cause(tmp_path, text, ex
 def test_kubeconfig_that_is_a_pipe_is_refused(tmp_path):
     """As in --kubeconfig <(command)."""
     os.mkfifo(tmp_path / "config")
-    with pytest.raises(ConfigError, match=r"is a pipe.*Write it to a file"):
+    with pytest.raises(ConfigError, match=r"is a pipe.*Write the kubeconfig to a file"):
         ApiClient(str(tmp_path / "config")).load()
 
 
