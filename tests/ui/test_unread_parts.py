@@ -13,7 +13,7 @@ from etcdtui.model.cluster.platform import MachineFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.sources.readings import Reading
 from etcdtui.remote.ssh.known_hosts import KnownHostsUnreadable
-from etcdtui.ui.backups.absence import describe_missing_backups
+from etcdtui.ui.dashboard.backups import describe_missing_backups
 from etcdtui.ui.members.summary import render_node_parts
 from etcdtui.ui.screen_state import ScreenState
 from tests.support.clusters.api_facts import with_facts, without_parts
@@ -41,7 +41,7 @@ def test_empty_list_of_backups_names_the_hosts_that_were_not_listed():
     assert describe_missing_backups(view) == "No backup found."
     unread = replace(view, hosts=(replace(first, facts=Reading()), *others))
     assert describe_missing_backups(unread) == "No backup found, but masternode1 could not be listed."
-    assert "the hosts could not be listed" in describe_missing_backups(replace(view, hosts=()))
+    assert "no host could be listed" in describe_missing_backups(replace(view, hosts=()))
 
 
 @pytest.mark.tier("ci")

@@ -16,12 +16,12 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import Backup, BackupCopy, LocationKind
 from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.text import format_duration, format_number, format_size, sanitize
 from etcdtui.ui import keys
-from etcdtui.ui.backups.absence import describe_missing_backups
 from etcdtui.ui.backups.symbols import (
     find_unfinished_copies,
     format_backup_locations,
@@ -287,6 +287,12 @@ def _sort_key_for_backups(
 
 def _format_revision_cell(backup: Backup) -> Span:
     return format_number(backup.revision), Role.PLAIN if backup.revision else Role.MUTED
+
+
+def describe_missing_backups(view: ClusterView) -> str:
+    if not view.hosts:
+        return "No backup found, but no host could be listed."
+    return qualify_missing_backup(view, "No backup found")
 
 
 def _find_unavailable_locations(view: ClusterView) -> Iterator[UnavailableLocation]:
