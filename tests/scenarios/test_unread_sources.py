@@ -33,7 +33,7 @@ from tests.sim.faults import inject, start_rollout
 from tests.sim.user import User
 from tests.support.clusters.api_facts import without_parts
 from tests.support.procedures.fakes import FakeContext
-from tests.support.restore.simulated import RESTORED, back_up, lose_quorum, plan_undo
+from tests.support.restore.simulated import CONFIRMED, RESTORED, back_up, lose_quorum, plan_undo
 
 pytestmark = pytest.mark.tier("ci")
 
@@ -129,6 +129,12 @@ def test_late_status_of_the_operator_ends_no_wait_for_a_rollout(simulate, reason
     _, etcdtui = simulate(plan_restore)
     withhold(etcdtui, lambda view: without_parts(view, ApiPart.ETCD_OPERATOR, reason=reason))
     assert not any(result.allowed for result in make_rollout_checks(etcdtui)())
+
+
+def test_restore_that_was_planned_without_quorum_does_not_wait_for_the_api(simulate):
+    _, etcdtui = simulate(CONFIRMED)  # a new process, for which the API has only just failed
+    etcdtui.prepared = etcdtui.prepared.plan
+    assert all(result.allowed for result in make_rollout_checks(etcdtui)())
 
 
 def test_host_that_does_not_answer_ends_no_wait_for_an_installer(simulate):

@@ -17,7 +17,8 @@ from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.interruptions import Interruption, UnclearRun
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, UserChoice
-from tests.support.procedures.fakes import make_procedure, run_procedure
+from tests.support.clusters.views import make_healthy_view
+from tests.support.procedures.fakes import FakeContext, make_procedure, run_procedure
 from tests.support.procedures.work_steps import make_work_step
 
 FIRST = Interruption("backup-1", "“Back up” was interrupted 14 min ago at step 4 of 9.", "It has ended well.")
@@ -45,7 +46,7 @@ def run_resume(
 ) -> int:
     @contextmanager
     def open_cluster(config: ClusterConfig) -> Iterator[Any]:
-        yield None, operations
+        yield FakeContext(make_healthy_view()), operations
 
     monkeypatch.setattr(resume, "open_cluster", open_cluster)
     return resume.resume_procedure(ClusterConfig("prod"), *(args or (None,)), yes=False, as_json=as_json)

@@ -14,6 +14,7 @@ from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.platform_facts import ApiPart, EtcdOperatorFacts
 from etcdtui.model.cluster.view import ClusterView
@@ -21,7 +22,7 @@ from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unkno
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Goal, Step, StepContext, refuse_during_rollout
-from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import read_restore_host_state
 from etcdtui.text import join_with_and, sanitize
 
@@ -53,7 +54,8 @@ def make_wait_for_rollout_step(decision: RestoreTargets) -> Step:
 @deferred
 def _check_no_rollout(context: StepContext, decision: RestoreTargets) -> CheckResult:
     view, hosts = context.view(), decision.stopped_nodes
-    if rollout := _describe_possible_rollout(view, hosts):
+    has_no_quorum = _is_quorum_lost(view, decision)
+    if not has_no_quorum and (rollout := _describe_possible_rollout(view, hosts)):
         return CheckResult(False, rollout)
     try:
         installers = _describe_installers(context, decision, hosts)
@@ -63,9 +65,9 @@ def _check_no_rollout(context: StepContext, decision: RestoreTargets) -> CheckRe
         )
     if installers:
         return CheckResult(False, installers)
-    facts = {WAS_IDLE_FACT: True, HAD_NO_QUORUM_FACT: _is_quorum_loss_lasting(view)}
+    facts = {WAS_IDLE_FACT: True, HAD_NO_QUORUM_FACT: has_no_quorum}
     operator = view.platform.etcd_operator
-    if isinstance(operator, Unknown) and not facts[HAD_NO_QUORUM_FACT]:
+    if isinstance(operator, Unknown) and not has_no_quorum:
         message = f"No etcd operator installer is running. Could not check {describe_unknown([operator])}."
         return CheckResult(True, message, facts)
     return CheckResult(True, "No etcd operator installer is running or about to run.", facts)
@@ -86,8 +88,9 @@ def check_no_installer(
         view = context.view()
         has_stopped_majority = host != hosts[0] and 2 * len(hosts_still_to_stop) <= 1 + len(decision.others)
         is_loss_expected = has_stopped_majority or context.get_fact(WAIT_STEP_KEY, HAD_NO_QUORUM_FACT)
-        may_have_quorum = not is_loss_expected or assess_cluster(view).health.quorum.has_majority
-        if may_have_quorum and (rollout := _describe_possible_rollout(view, hosts_still_to_stop)):
+        has_majority = assess_cluster(view).health.quorum.has_majority
+        has_no_quorum = _is_quorum_lost(view, decision) or (is_loss_expected and not has_majority)
+        if not has_no_quorum and (rollout := _describe_possible_rollout(view, hosts_still_to_stop)):
             return refuse_during_rollout(
                 f"{rollout} A rollout could start etcd again, so it must finish first. If it is stuck, "
                 "abandon this run and plan again: the new run lets you skip the wait."
@@ -101,11 +104,8 @@ def check_no_installer(
 def _describe_possible_rollout(view: ClusterView, hosts: Sequence[ControlPlaneNode]) -> str:
     """Describe a rollout that is or may be about to reach one of these hosts, or return "".
 
-    No installer starts without quorum. An API that stays unreadable does not block a restore, unless its last
-    answer showed a rollout.
+    An API that stays unreadable does not block a restore, unless its last answer showed a rollout.
     """
-    if _is_quorum_loss_lasting(view):
-        return ""
     operator = view.platform.etcd_operator
     if not isinstance(operator, Unknown):
         affected = _join_next_nodes(operator, hosts) if operator else ""
@@ -131,9 +131,12 @@ def _may_answer_soon(view: ClusterView, operator: Unknown) -> bool:
     return view.now - min(filter(None, times), default=0.0) < LASTING_API_FAILURE_SECONDS
 
 
-def _is_quorum_loss_lasting(view: ClusterView) -> bool:
-    """Return whether too many voters for a quorum have been seen to fail for longer than an election."""
+def _is_quorum_lost(view: ClusterView, decision: RestoreTargets) -> bool:
+    """Return whether quorum is lost, and not just for an election. No installer starts without it."""
     health = assess_cluster(view).health
+    is_undo = isinstance(decision, RestoreDecision) and decision.old_data is not None
+    if health.level is HealthLevel.NO_QUORUM and not (decision.may_have_had_quorum or is_undo):
+        return True  # it was already lost when this was planned
     failed_count = sum(
         row.since is not None and view.now - row.since >= LASTING_QUORUM_LOSS_SECONDS
         for row in health.members
