@@ -4,6 +4,7 @@ import itertools
 
 import pytest
 
+from etcdtui.monitoring.first_view import wait_before_deciding
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_2
@@ -57,6 +58,7 @@ def list_lines(etcdtui, plan):
 def kill_at_line(etcdtui, plan, user, all_lines, step, kind, torn):
     """Resume the run and die at that line. ``all_lines`` are those of the same run without a kill."""
     index = all_lines.index((step, kind))
+    wait_before_deciding(etcdtui.monitor)  # a new process first takes a lost quorum for an election
     etcdtui.kill_at_journal_line(index + 1 - len(list_lines(etcdtui, plan)), torn=torn)
     assert etcdtui.resume(plan, user) is None
     assert list_lines(etcdtui, plan) == all_lines[: index + (not torn)]

@@ -11,10 +11,14 @@ from etcdtui.cli.session import print_refusal
 from etcdtui.errors import Forbidden, NotAllowed, RequestTimedOut
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.restore_advice import advise_restore
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Location, LocationKind, LocationView
 from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.obstacles.obstacle import Action, find_blocker
+from etcdtui.model.obstacles.table import list_obstacles
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import UnknownReason
+from etcdtui.monitoring.first_view import wait_before_deciding
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.backup.download_plan import DownloadRequest
@@ -134,6 +138,7 @@ def test_late_status_of_the_operator_ends_no_wait_for_a_rollout(simulate, reason
 def test_restore_that_was_planned_without_quorum_does_not_wait_for_the_api(simulate):
     _, etcdtui = simulate(CONFIRMED)  # a new process, for which the API has only just failed
     etcdtui.prepared = etcdtui.prepared.plan
+    wait_before_deciding(etcdtui.monitor)
     assert all(result.allowed for result in make_rollout_checks(etcdtui)())
 
 
@@ -142,6 +147,14 @@ def test_host_that_does_not_answer_ends_no_wait_for_an_installer(simulate):
     inject(cluster, "off", NODE_3, settle_seconds=0)
     wait = running_rollout.make_wait_for_rollout_step(etcdtui.prepared.decision).goal.check
     assert not wait(etcdtui.monitor).allowed
+
+
+def test_restored_member_is_not_restarted_while_the_other_members_are_not_read(simulate):
+    view = simulate()[1].wait(20)
+    node = assess_cluster(view).nodes[0]
+    assert not list_obstacles(view, Action.RESTART_RESTORED, node)
+    view = replace(view, endpoints=(view.find_endpoint(node.row.member),))
+    assert find_blocker(list_obstacles(view, Action.RESTART_RESTORED, node)).code is Refusal.STALE_DATA
 
 
 # -- The waits at the end

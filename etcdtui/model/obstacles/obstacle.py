@@ -25,6 +25,7 @@ class Action(Enum):
     RENEW_INVALID_CERTIFICATE = auto()
     RENEW_EXPIRING_CERTIFICATE = auto()
     STOP_CORRUPT = auto()
+    RESTART_RESTORED = auto()  # to get rid of the pod of a quorum restore
     REMOVE = auto()  # without a successor
     REPLACE = auto()
     ADD_NODE = auto()  # for a node that has no member

@@ -69,6 +69,21 @@ def require_quorum_without_hung_target(situation: Situation) -> Iterator[Obstacl
         yield Obstacle(Refusal.QUORUM_AT_RISK, reason, hint, list_ids(failed))
 
 
+def require_no_other_restart(situation: Situation) -> Iterator[Obstacle]:
+    """The restart may interrupt a small cluster, but must not cost quorum while another member is away."""
+    quorum, failed = situation.health.quorum, list(filter(is_failed_voter, situation.peers))
+    if not failed or quorum.fault_tolerance:
+        return
+    if quorum.has_majority:
+        reason = f"quorum depends on {situation.node.name} now"
+        yield Obstacle(Refusal.QUORUM_AT_RISK, reason, "Wait until all members are voting.", list_ids(failed))
+    elif situation.health.is_electing:
+        yield Obstacle.from_missing_data("the members may be electing a leader", "Try again.")
+    elif unknown := [row for row in failed if row.state is MemberState.UNKNOWN]:
+        reason = f"the state of {join_labels(unknown)} is unknown"
+        yield Obstacle.from_missing_data(reason, CONNECTION_ADVICE, list_ids(unknown))
+
+
 def require_spare_vote(situation: Situation) -> Iterator[Obstacle]:
     failed = list(filter(is_failed_voter, situation.peers))
     if not situation.health.quorum.fault_tolerance:

@@ -41,6 +41,7 @@ from etcdtui.model.obstacles.membership_rules import (
 from etcdtui.model.obstacles.obstacle import Action, Obstacle, ObstacleKind
 from etcdtui.model.obstacles.quorum_rules import (
     require_dependable_quorum_without_target,
+    require_no_other_restart,
     require_quorum,
     require_quorum_without_hung_target,
     require_spare_vote,
@@ -130,6 +131,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.RENEW_INVALID_CERTIFICATE: (*_RENEWAL, accept_failing_peers),
     Action.RENEW_EXPIRING_CERTIFICATE: (*_RENEWAL, require_dependable_peers),
     Action.STOP_CORRUPT: (require_spare_vote,),
+    Action.RESTART_RESTORED: (require_no_other_restart,),
     # Removing a member that has failed costs no vote, and can only lower the number that is needed.
     Action.REMOVE: (*_REMOVAL, warn_of_nospace_for_debug_pods),
     Action.REPLACE: (*_REMOVAL, warn_of_alarms_for_operator, *_ROLLOUT_RISKS),

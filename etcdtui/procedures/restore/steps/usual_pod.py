@@ -9,6 +9,9 @@ from __future__ import annotations
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.obstacles.obstacle import Action, find_blocker
+from etcdtui.model.obstacles.table import list_obstacles
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Goal, HostCommand, Step, StepContext, refuse_during_rollout
@@ -58,9 +61,10 @@ def _check_can_restart(context: StepContext, decision: QuorumDecision) -> CheckR
     host = decision.recovery.host
     if read_restore_host_state(decision, decision.recovery, context).installer_running:
         return refuse_during_rollout(f"The etcd operator is installing a pod on {host}. Wait for it.")
-    quorum = assess_cluster(context.view()).health.quorum
-    if quorum.has_majority and quorum.healthy < quorum.voters and not quorum.fault_tolerance:
-        return refuse_during_rollout(f"Quorum depends on {host} now. Wait until all members are voting.")
+    view, name = context.view(), decision.recovery.node
+    node = next((node for node in assess_cluster(view).nodes if node.name == name), ClusterNode(name))
+    if obstacle := find_blocker(list_obstacles(view, Action.RESTART_RESTORED, node)):
+        return refuse_during_rollout(obstacle.message)
     return CheckResult(True, f"etcd on {host} can be restarted.")
 
 
