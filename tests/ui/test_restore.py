@@ -267,7 +267,7 @@ async def test_newest_verified_backup_is_proposed_and_the_others_show_their_draw
         for key, expected in (
             ("k", "was never verified"),
             ("G", "is only in nexus"),
-            ("k", "lacks 600 revisions"),
+            ("k", "lacks at least 600 revisions"),
         ):
             await driver.press(key)
             assert expected in driver.words, key
