@@ -42,7 +42,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
             "etcdtui replace masternode3 --dry-run --steps",
             "etcdtui replace masternode3 --dry-run --exchange --manifest host.yaml",
         ),
-        codes={0: "the plan is ready", 1: "the plan has a warning", 2: "there is no plan"},
+        codes={0: "the plan is ready", 1: "the plan has a warning or a risk", 2: "there is no plan"},
     )
     command.add_argument(
         "node", metavar="NODE", nargs="?", default="", help="the node; omit it if nothing is left of the node"

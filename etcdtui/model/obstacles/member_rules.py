@@ -125,15 +125,24 @@ def require_dependable_target(situation: Situation) -> Iterator[Obstacle]:
 
 def accept_failing_peers(situation: Situation) -> Iterator[Obstacle]:
     """A cure must stay possible beside a member whose own fault cannot be cured first."""
-    for obstacle in require_dependable_peers(situation):
-        if row := next((row for row in situation.peers if row.member.id in obstacle.member_ids), None):
-            name = row.member.label
-            acceptance = Acceptance(f"Accept that {name} may fail", f"{name} may fail", name)
-            yield replace(
-                obstacle, code=Refusal.QUORUM_AT_RISK, kind=ObstacleKind.RISK, acceptance=acceptance
-            )
-        else:
-            yield obstacle
+    return _accept_imminent_failures(situation, situation.peers)
+
+
+def accept_failing_target(situation: Situation) -> Iterator[Obstacle]:
+    return _accept_imminent_failures(situation, [situation.target] if situation.target else [])
+
+
+def _accept_imminent_failures(situation: Situation, rows: Iterable[MemberHealth]) -> Iterator[Obstacle]:
+    for row in rows:
+        name = row.member.label
+        acceptance = Acceptance(f"Accept that {name} may fail", f"{name} may fail", name)
+        for obstacle in _report_imminent_failures(situation, [row]):
+            if obstacle.kind is ObstacleKind.UNCHECKED:
+                yield obstacle
+            else:
+                yield replace(
+                    obstacle, code=Refusal.QUORUM_AT_RISK, kind=ObstacleKind.RISK, acceptance=acceptance
+                )
 
 
 def _report_imminent_failures(situation: Situation, rows: Iterable[MemberHealth]) -> Iterator[Obstacle]:

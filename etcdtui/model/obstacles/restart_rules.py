@@ -46,6 +46,12 @@ def accept_departure_of_peers(situation: Situation) -> Iterator[Obstacle]:
     return _report_departures(situation, lambda name: name in names)
 
 
+def accept_update_of_voting_target(situation: Situation) -> Iterator[Obstacle]:
+    """Its deletion is no risk, because that is how an exchange retires it."""
+    if situation.target is not None and situation.target.is_voting:
+        yield from (o for o in accept_departure_of_target(situation) if o.code is Refusal.UPDATE_RUNNING)
+
+
 def warn_of_restarts(situation: Situation) -> Iterator[Obstacle]:
     """These only warn during an alarm, because they cannot store their progress until it is cleared."""
     for obstacle in (*accept_rollout(situation), *accept_departure_of_any_node(situation)):

@@ -13,6 +13,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
 from etcdtui.model.obstacles.member_rules import (
     accept_failing_peers,
+    accept_failing_target,
     require_current_member_list,
     require_dependable_peers,
     require_dependable_target,
@@ -51,6 +52,7 @@ from etcdtui.model.obstacles.restart_rules import (
     accept_departure_of_peers,
     accept_departure_of_target,
     accept_rollout,
+    accept_update_of_voting_target,
     warn_of_restarts,
 )
 from etcdtui.model.obstacles.situation import Rule, Situation
@@ -136,7 +138,8 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.REMOVE: (*_REMOVAL, warn_of_nospace_for_debug_pods),
     Action.REPLACE: (*_REMOVAL, warn_of_alarms_for_operator, *_ROLLOUT_RISKS),
     Action.ADD_NODE: _ADDITION_BY_OPERATOR,
-    Action.EXCHANGE: _ADDITION_BY_OPERATOR,
+    # Quorum needs the old member whenever the rollout restarts another.
+    Action.EXCHANGE: (*_ADDITION_BY_OPERATOR, accept_failing_target, accept_update_of_voting_target),
     Action.ROLL_OUT: (require_known_members, require_voting_peers, *_ROLLOUT_RISKS),
     Action.AWAIT_OPERATOR: (require_healthy_peers,),
     Action.ADD_LEARNER: (
@@ -156,7 +159,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
 
 _PROBED_RULES_BY_KIND: Mapping[ObstacleKind, Collection[Rule]] = {
     ObstacleKind.FAULT: (require_dependable_peers, require_dependable_target),
-    ObstacleKind.RISK: (accept_failing_peers, require_quorum_without_hung_target),
+    ObstacleKind.RISK: (accept_failing_peers, accept_failing_target, require_quorum_without_hung_target),
 }
 _REPAIR_ACTION_BY_CAUSE = {
     **dict.fromkeys(CERTIFICATE_CAUSES, Action.RENEW_INVALID_CERTIFICATE),

@@ -120,7 +120,14 @@ def check_complete_without_node(context: StepContext, decision: ReplaceDecision)
     return CheckResult(True, message)
 
 
-def make_rollout_intent(decision: ReplaceDecision) -> Intent:
+def make_risk_intent(decision: ReplaceDecision) -> Intent:
+    """Return the action whose risks the user has to accept."""
+    if decision.is_exchange:
+        return Intent(Action.EXCHANGE, decision.target.id, decision.name)
+    return _make_rollout_intent(decision)
+
+
+def _make_rollout_intent(decision: ReplaceDecision) -> Intent:
     """The members in ``decision.ailing`` had already failed when the plan was made."""
     return Intent(Action.ROLL_OUT, excused=(decision.target.id, *decision.ailing))
 
@@ -129,7 +136,7 @@ def make_rollout_intent(decision: ReplaceDecision) -> Intent:
 def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that no other member has failed since the plan was made. The next steps need all of them."""
     view = context.view()
-    blocker = find_blocker(make_rollout_intent(decision).list_obstacles(view))
+    blocker = find_blocker(_make_rollout_intent(decision).list_obstacles(view))
     if blocker is None:
         return CheckResult(True, "All other members are healthy.")
     if blocker.kind is ObstacleKind.UNKNOWN:

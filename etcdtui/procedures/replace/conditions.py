@@ -49,7 +49,7 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
         ),
     ]
     for decision in decisions:
-        intent, risky_keys = checks.make_rollout_intent(decision), _select_risky_steps(decision)
+        intent, risky_keys = checks.make_risk_intent(decision), _select_risky_steps(decision)
         conditions.append(make_renewable_risk_condition(intent, replacement.accept, risky_keys))
         conditions += get_provider(decision).make_conditions()
         if decision.is_exchange:

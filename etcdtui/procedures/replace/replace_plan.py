@@ -46,7 +46,7 @@ from etcdtui.procedures.replace import (
 )
 from etcdtui.procedures.replace.bare_metal.secret_steps import supply_secrets
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerRequired
-from etcdtui.procedures.replace.checks import make_rollout_intent
+from etcdtui.procedures.replace.checks import make_risk_intent
 from etcdtui.procedures.replace.conditions import make_conditions
 from etcdtui.procedures.replace.decision import (
     MANIFEST,
@@ -124,7 +124,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     first = _build_decision(request, context, node, judgement)
     decisions, other_judgements = _include_other_failed_members(request, context, first)
     backup_decision, backup_obstacles = _plan_backup(view, cluster, procedure_id, now)
-    risks = () if first.is_removal_only else make_rollout_intent(first).list_risks(view)
+    risks = () if first.is_removal_only else make_risk_intent(first).list_risks(view)
     reasons = (
         *(
             reason

@@ -1,0 +1,132 @@
+"""The table of obstacles is complete, and no planner judges the other members beside it."""
+
+from __future__ import annotations
+
+import ast
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.model.advice.node_maintenance import check_take_down
+from etcdtui.model.advice.reasons import Weight
+from etcdtui.model.cluster.nodes import find_member_node
+from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
+from etcdtui.model.obstacles.table import RULES_BY_ACTION, list_obstacles
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import UnknownReason
+from tests.support.clusters.api_facts import without_parts
+from tests.support.clusters.maintenance_views import make_maintenance_ready_view
+from tests.support.clusters.views import make_down_endpoint
+from tests.support.source_calls import PACKAGE
+
+PLANNERS = (
+    "procedures/member/**/*.py",
+    "procedures/repair/**/*.py",
+    "procedures/replace/**/*.py",
+    "procedures/*_checks.py",
+    "model/advice/*.py",
+    "model/problems/ordering.py",
+)
+STATE_PROPERTIES = ("is_healthy", "is_voting", "is_current", "is_running", "has_only_nospace_alarm", "lag")
+LOOPS = (ast.For, ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
+# These go through the members' states without deciding whether the others are well enough for an action.
+OTHER_PURPOSES = {
+    "find what there is to do": {"plan_defragmentation", "plan_nospace_repair", "_assess_need"},
+    "choose whom to ask": {
+        "is_member_listed",
+        "_read_alarms_by_member",
+        "_build_decision",
+        "_check_leadership",
+    },
+    "describe": {
+        "assess_member_removal",
+        "check_member_addition",
+        "describe_quorum_after_removal",
+        "describe_other_unhealthy_members",
+        "_describe_other_members",
+    },
+    "check a result": {"_check_cluster_healthy", "_lacks_readings"},
+}
+NEEDING_PEERS = (
+    Action.TAKE_DOWN,
+    Action.DEFRAGMENT,
+    Action.CLEAR_NOSPACE,
+    Action.RESTART_HUNG,
+    Action.RENEW_INVALID_CERTIFICATE,
+    Action.RENEW_EXPIRING_CERTIFICATE,
+    Action.REMOVE,
+    Action.REPLACE,
+    Action.EXCHANGE,
+    Action.ROLL_OUT,
+)
+
+
+def find_loops_over_states(path):
+    """Yield the names of the functions that read a member's state in a loop."""
+    for block in path.read_text("utf-8").split("\n\n\n"):
+        if not any(f".{name}" in block for name in STATE_PROPERTIES):
+            continue  # parsing only the others takes a fraction of the time
+        for function in (node for node in ast.walk(ast.parse(block)) if isinstance(node, ast.FunctionDef)):
+            nodes = (
+                node for loop in ast.walk(function) if isinstance(loop, LOOPS) for node in ast.walk(loop)
+            )
+            if any(isinstance(node, ast.Attribute) and node.attr in STATE_PROPERTIES for node in nodes):
+                yield function.name
+
+
+def test_no_planner_judges_the_other_members_itself():
+    """Add a rule to ``model/obstacles`` instead."""
+    paths = [path for pattern in PLANNERS for path in PACKAGE.glob(pattern)]
+    found = {name for path in paths for name in find_loops_over_states(path)}
+    assert found == set().union(*OTHER_PURPOSES.values())
+
+
+def test_every_action_has_a_row():
+    assert set(RULES_BY_ACTION) == set(Action)
+
+
+def ask(view, action):
+    return list_obstacles(view, action, find_member_node(view, 0xA2))
+
+
+def test_healthy_cluster_with_all_sources_has_no_obstacle():
+    view = make_maintenance_ready_view()
+    assert {action: ask(view, action) for action in Action} == {action: [] for action in Action}
+
+
+@pytest.mark.parametrize("action", NEEDING_PEERS)
+def test_peer_that_was_not_queried_is_told_from_one_that_has_failed(action):
+    view = make_maintenance_ready_view()
+    for fault, kind in ((Fault.REFUSED, ObstacleKind.FAULT), (Fault.NOT_QUERIED, ObstacleKind.UNKNOWN)):
+        endpoints = (*view.endpoints[:2], make_down_endpoint(3, fault, "no answer"))
+        blocker = find_blocker(ask(replace(view, endpoints=endpoints), action))
+        assert (blocker.kind, blocker.member_ids) == (kind, (0xA3,))
+
+
+@pytest.mark.parametrize("reason", [UnknownReason.PENDING, UnknownReason.FAILED, UnknownReason.FORBIDDEN])
+def test_maintenance_waits_for_a_late_part_of_the_api_and_names_one_that_cannot_be_read(reason):
+    required = (ApiPart.NODES, ApiPart.PODS, ApiPart.OPERATORS)
+    optional = (ApiPart.ETCD_OPERATOR, ApiPart.TOPOLOGY, ApiPart.POOLS, ApiPart.REVISION_VOTERS)
+    ready = make_maintenance_ready_view()
+    assert not check_take_down(ready, 0xA2).get_messages(Weight.WARNING)
+    for part in (*required, *optional):
+        verdict = check_take_down(without_parts(ready, part, reason=reason), 0xA2)
+        if part in required or reason is UnknownReason.PENDING:
+            assert verdict.is_unknown and part.subject in verdict.message
+        else:
+            assert verdict.allowed and verdict.get_messages(Weight.WARNING), part
+
+
+def test_maintenance_waits_for_the_lock_of_a_late_host_and_names_one_that_has_failed():
+    view = make_maintenance_ready_view()
+
+    def check_with(facts):
+        return check_take_down(
+            replace(view, hosts=(*view.hosts[:2], replace(view.hosts[2], facts=facts))), 0xA2
+        )
+
+    assert check_with(Reading()).is_unknown
+    verdict = check_with(Reading(problem=Problem(Fault.SILENT, "It does not respond.")))
+    assert verdict.allowed and "masternode3" in verdict.message and "locks" in verdict.message
