@@ -6,7 +6,7 @@ import argparse
 import json
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.cli.cluster import load_cluster_config, print_probe_error
+from etcdtui.cli.cluster import load_cluster_config, print_probe_error, require_usable_kubeconfig
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import (
     EXIT_OK,
@@ -43,7 +43,9 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 
 def _run_maintenance_command(options: argparse.Namespace) -> int:
-    return check_maintenance(load_cluster_config(options), node=options.node, as_json=options.json)
+    config = load_cluster_config(options)
+    require_usable_kubeconfig(config)
+    return check_maintenance(config, node=options.node, as_json=options.json)
 
 
 def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int:

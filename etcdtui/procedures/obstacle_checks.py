@@ -10,6 +10,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import AcceptableRisk, list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.nodes import ClusterNode, find_member_node
+from etcdtui.model.cluster.unread_sources import SourceKind, UnreadSource
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.obstacle import Action, Obstacle, ObstacleKind
 from etcdtui.model.obstacles.table import list_obstacles, needs_probes
@@ -18,7 +19,7 @@ from etcdtui.monitoring.diagnoses import PROBE_WAIT_TIMEOUT
 from etcdtui.parallel import Value, call_for_each
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Gate, StepContext
+from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Gate, Procedure, StepContext
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
 
@@ -37,9 +38,6 @@ class Intent:
     def list_obstacles(self, view: ClusterView) -> list[Obstacle]:
         node = find_member_node(view, self.member_id) if self.member_id is not None else None
         return list_obstacles(view, self.action, node or ClusterNode(self.name), excused=self.excused)
-
-    def list_risks(self, view: ClusterView) -> tuple[AcceptableRisk, ...]:
-        return list_risks(self.list_obstacles(view))
 
 
 def probe_voters(cluster: ClusterAccess, view: ClusterView | None = None) -> ClusterView:
@@ -62,6 +60,16 @@ def probe_voters(cluster: ClusterAccess, view: ClusterView | None = None) -> Clu
 
 def add_probes(context: PlanContext) -> PlanContext:
     return replace(context, view=probe_voters(context.cluster, context.view))
+
+
+def name_missing_probes(procedure: Procedure, obstacles: Iterable[Obstacle]) -> Procedure:
+    """Add the members whose probe would have mattered to what the plan names as not read."""
+    unread = (
+        UnreadSource(SourceKind.MEMBER, obstacle.unprobed_name, obstacle.source)
+        for obstacle in obstacles
+        if obstacle.unprobed_name and obstacle.source is not None
+    )
+    return replace(procedure, unread=(*procedure.unread, *unread))
 
 
 def observe_for(cluster: ClusterAccess, action: Action, kind: ObstacleKind) -> ClusterView:

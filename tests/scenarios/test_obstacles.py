@@ -9,6 +9,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.cli import maintenance
+from etcdtui.errors import TimedOut
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -75,6 +76,22 @@ def test_routine_work_is_refused_beside_a_member_that_is_about_to_fail(simulate,
     assert refusal.code is Refusal.QUORUM_AT_RISK and f"{NODE_3} may fail" in refusal.message
     assert f"quorum would depend on {NODE_3}" in etcdtui.plan(MaintenanceRequest(0xA2)).warning
     assert get_refusal(etcdtui, LeadershipRequest(0xA3)).code is Refusal.MEMBER_UNHEALTHY
+
+
+def test_plans_name_a_restarted_member_whose_probe_has_failed(simulate):
+    cluster, etcdtui = simulate()
+    etcdtui.take_backup()
+    add_free_pages(cluster)
+    restart_again_and_again(cluster, NODE_3)
+    etcdtui.wait(15)
+
+    def time_out(member_id, on_progress):
+        raise TimedOut("The probe timed out.")
+
+    etcdtui.monitor.probe_member = time_out
+    (unread,) = etcdtui.plan(DefragmentRequest()).unread
+    assert unread.unknown.subject == f"the containers of {NODE_3}"
+    assert f"{NODE_3} keeps being restarted" in " ".join(etcdtui.plan(MaintenanceRequest(0xA2)).reasons)
 
 
 def test_leader_hands_over_to_the_follower_that_is_not_about_to_fail(simulate):

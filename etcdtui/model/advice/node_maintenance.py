@@ -238,6 +238,7 @@ def _report_obstacles(case: _MaintenanceCase) -> Iterator[WeightedReason]:
             else make_blocker(obstacle.message, obstacle.code)
         )
         yield replace(reason, is_unknown=obstacle.kind is ObstacleKind.UNKNOWN)
+    yield from (make_warning(obstacle.message) for obstacle in case.obstacles if obstacle.unprobed_name)
 
 
 def _describe_quorum(case: _MaintenanceCase) -> Iterator[WeightedReason]:
@@ -350,11 +351,11 @@ def _check_platform(case: _MaintenanceCase) -> Iterator[WeightedReason]:
         return
     nodes, pods, operators = facts.nodes, facts.pods, facts.operators
     # A login with the permissions for monitoring cannot read all of these, so they block only while late.
-    optional = (facts.etcd_operator, facts.topology, facts.pools, facts.revision_voters)
+    optional = (facts.etcd_operator, facts.topology, facts.machines, facts.pools, facts.revision_voters)
     if awaited := (*list_unknown(nodes, pods, operators), *select_late(optional)):
         message = f"Rollouts and nodes cannot be checked without {describe_unknown(awaited)}."
         yield make_unknown_blocker(message, Refusal.NO_API)
-    elif unread := list_unknown(facts.etcd_operator, facts.topology):
+    elif unread := list_unknown(facts.etcd_operator, facts.topology, facts.machines):
         yield make_warning(f"Not checked: {describe_unknown(unread)}.")
     if not isinstance(nodes, Unknown):
         yield from check_departing_nodes(nodes, facts.pools, case.row.member.name)

@@ -7,12 +7,13 @@ from dataclasses import replace
 
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, MemberHealth, MemberState
-from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS
+from etcdtui.model.cluster.restart_loop import may_be_in_restart_loop
+from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.next_leader import list_unreachable_followers
 from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Acceptance, Obstacle, ObstacleKind
 from etcdtui.model.obstacles.situation import Situation, describe_states
 from etcdtui.model.obstacles.votes import find_imminent_failure
-from etcdtui.model.sources.unknown import Unknown
+from etcdtui.model.sources.unknown import Unknown, UnknownReason
 from etcdtui.text import format_duration, format_number, join_with_and
 
 
@@ -154,13 +155,24 @@ def _report_imminent_failures(situation: Situation, rows: Iterable[MemberHealth]
             reason = f"{name} may fail at any moment ({failure.headline})"
             hint = f"Deal with that first ({situation.diagnosis_hint})."
             yield Obstacle(Refusal.MEMBER_UNHEALTHY, reason, hint, (row.member.id,))
-        elif row.is_voting and row.host is not None and (probe is None or probe.own_host is None):
-            facts = view.observe_host(row.host)
-            if isinstance(facts, Unknown):
-                reason = f"it is unknown whether {name} is about to fail, because its host was not read"
-                yield Obstacle(
-                    Refusal.STALE_DATA, reason, CONNECTION_ADVICE, kind=ObstacleKind.UNCHECKED, source=facts
-                )
+        elif row.is_voting and (probe is None or probe.own_host is None):
+            yield from _report_unread_host(view, row)
+
+
+def _report_unread_host(view: ClusterView, row: MemberHealth) -> Iterator[Obstacle]:
+    name, facts = row.member.label, view.observe_host(row.host) if row.host else None
+    if isinstance(facts, Unknown):
+        reason = f"it is unknown whether {name} is about to fail, because its host was not read"
+        yield Obstacle(
+            Refusal.STALE_DATA, reason, CONNECTION_ADVICE, kind=ObstacleKind.UNCHECKED, source=facts
+        )
+    elif may_be_in_restart_loop(view, row):
+        reason = f"it is unknown whether {name} keeps being restarted, because its containers were not read"
+        source = Unknown(f"the containers of {name}", UnknownReason.FAILED)
+        hint = f"Diagnose it ({view.hints.format_diagnosis_hint('its row')})."
+        yield Obstacle(
+            Refusal.STALE_DATA, reason, hint, kind=ObstacleKind.UNCHECKED, source=source, unprobed_name=name
+        )
 
 
 def require_follower_that_reaches_all(situation: Situation) -> Iterator[Obstacle]:

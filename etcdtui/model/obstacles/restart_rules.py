@@ -60,11 +60,13 @@ def warn_of_restarts(situation: Situation) -> Iterator[Obstacle]:
 
 
 def _report_departures(situation: Situation, is_relevant: Callable[[str], bool]) -> Iterator[Obstacle]:
-    nodes = situation.view.platform.nodes
+    nodes, machines = situation.view.platform.nodes, situation.view.platform.machines
     if isinstance(nodes, Unknown):
         yield from _report_unchecked(situation, nodes, "a node is being updated or deleted")
-    else:
-        yield from (_make_risk(n) for n in nodes if (n.update or n.deleting) and is_relevant(n.name))
+        return
+    yield from (_make_risk(n) for n in nodes if (n.update or n.deleting) and is_relevant(n.name))
+    if isinstance(machines, Unknown):
+        yield from _report_unchecked(situation, machines, "the Machine of a node is being deleted")
 
 
 def _make_risk(node: NodeFacts) -> Obstacle:

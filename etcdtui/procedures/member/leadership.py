@@ -32,6 +32,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.obstacle_checks import (
     Intent,
     add_probes,
+    name_missing_probes,
     observe_for,
     refuse_for,
 )
@@ -142,7 +143,8 @@ def plan_leadership_transfer(
     reasons = [eligibility.reason]
     if already_leads:
         reasons.append(f"{new_leader.member.label} is the healthiest and most up-to-date follower.")
-    return build(procedure_id, view.name, decision, tuple(reasons))
+    obstacles = Intent(Action.LEAD, new_leader.member.id).list_obstacles(view)
+    return name_missing_probes(build(procedure_id, view.name, decision, tuple(reasons)), obstacles)
 
 
 def build(

@@ -47,6 +47,7 @@ from etcdtui.procedures.obstacle_checks import (
     add_probes,
     check_no_new_risk,
     find_awaited_source,
+    name_missing_probes,
 )
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps
@@ -148,7 +149,8 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
     )
     awaited = find_awaited_source(obstacles, expects_api=True)
     has_api = view.api_gap is None and (awaited is None or awaited.is_late)
-    return build(procedure_id, view.name, DefragmentDecision(targets, risks, has_api), reasons)
+    procedure = build(procedure_id, view.name, DefragmentDecision(targets, risks, has_api), reasons)
+    return name_missing_probes(procedure, obstacles)
 
 
 def _describe_automatic_defragmentation(view: ClusterView, cluster: ClusterAccess) -> tuple[str, ...]:

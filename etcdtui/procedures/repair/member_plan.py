@@ -8,6 +8,7 @@ from typing import ClassVar
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.view import ClusterView
@@ -23,6 +24,7 @@ from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.obstacle_checks import (
     Intent,
+    name_missing_probes,
     probe_voters,
 )
 from etcdtui.procedures.planning import PlanContext
@@ -106,7 +108,8 @@ class RepairRequest:
             diagnosis.headline,
             cluster.get_layout(host),
         )
-        decision = replace(decision, accept=member_checks.make_intent(decision).list_risks(view))
+        obstacles = member_checks.make_intent(decision).list_obstacles(view)
+        decision = replace(decision, accept=list_risks(obstacles))
         try:
             decision = repair.decide(cluster, probe, decision)
         except EtcdTuiError as exc:
@@ -117,7 +120,7 @@ class RepairRequest:
             ) from exc
         procedure = build(context.make_run_id(KIND), view.name, decision, diagnosis.reasons)
         summary = (*procedure.summary, ("Quorum", member_checks.describe_remaining_votes(view, member_id)))
-        return add_debug_pod_steps(replace(procedure, summary=summary), view)
+        return add_debug_pod_steps(name_missing_probes(replace(procedure, summary=summary), obstacles), view)
 
 
 def build(

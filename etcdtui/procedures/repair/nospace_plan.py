@@ -57,6 +57,7 @@ from etcdtui.procedures.obstacle_checks import (
     Intent,
     add_probes,
     make_renewable_risk_condition,
+    name_missing_probes,
 )
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps, nospace_checks
@@ -166,7 +167,7 @@ def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: st
     decision = replace(decision, gain=prediction.gain, measures=prediction.postponed)
     if prediction.error:
         reasons.append(prediction.error)
-    procedure = build(procedure_id, view.name, decision, tuple(reasons))
+    procedure = name_missing_probes(build(procedure_id, view.name, decision, tuple(reasons)), obstacles)
     if caution := next((o.sentence for o in obstacles if o.kind is ObstacleKind.WARNING), ""):
         return replace(procedure, summary=(*procedure.summary, ("Caution", caution)))
     return procedure

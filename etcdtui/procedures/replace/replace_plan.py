@@ -15,6 +15,7 @@ from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.etcd.commands import ClientAccess, make_member_add_command, make_member_remove_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_removal import find_addition_blocker
+from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.nodes import ClusterNode
@@ -39,6 +40,7 @@ from etcdtui.procedures.move_aside import can_move_data_out, is_data_mount_unkno
 from etcdtui.procedures.obstacle_checks import (
     Intent,
     add_probes,
+    name_missing_probes,
 )
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.replace import (
@@ -124,7 +126,8 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     first = _build_decision(request, context, node, judgement)
     decisions, other_judgements = _include_other_failed_members(request, context, first)
     backup_decision, backup_obstacles = _plan_backup(view, cluster, procedure_id, now)
-    risks = () if first.is_removal_only else make_risk_intent(first).list_risks(view)
+    obstacles = [] if first.is_removal_only else make_risk_intent(first).list_obstacles(view)
+    risks = list_risks(obstacles)
     reasons = (
         *(
             reason
@@ -145,7 +148,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         _describe_other_unready_nodes(view, decisions),
     )
     return replace(
-        procedure,
+        name_missing_probes(procedure, obstacles),
         warning=" ".join(filter(None, warnings)),
         alternative_command=judgement.better_command,
         summary=build_summary(view, decisions, bool(backup_decision), risks),

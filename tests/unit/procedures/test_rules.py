@@ -9,6 +9,7 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.cluster.platform import NodeUpdate
 from etcdtui.model.obstacles.obstacle import Action
 from etcdtui.procedures.accept_steps import make_accept_risk_step
@@ -127,5 +128,7 @@ def test_plan_with_duplicate_step_keys_is_rejected():
 def test_each_node_with_a_failed_update_gets_its_own_step_to_accept_the_risk():
     facts = make_healthy_view().api.value
     nodes = tuple(replace(node, update=NodeUpdate.FAILED) for node in facts.nodes)
-    risks = Intent(Action.DEFRAGMENT).list_risks(make_healthy_view(api=make_api_reading(nodes=nodes)))
+    risks = list_risks(
+        Intent(Action.DEFRAGMENT).list_obstacles(make_healthy_view(api=make_api_reading(nodes=nodes)))
+    )
     assert len(make_procedure(*map(make_accept_risk_step, risks)).steps) == 3

@@ -35,6 +35,7 @@ LOOPS = (ast.For, ast.ListComp, ast.SetComp, ast.DictComp, ast.GeneratorExp)
 OTHER_PURPOSES = {
     "find what there is to do": {"plan_defragmentation", "plan_nospace_repair", "_assess_need"},
     "choose whom to ask": {
+        "probe_voters",
         "is_member_listed",
         "_read_alarms_by_member",
         "_build_decision",
@@ -108,7 +109,13 @@ def test_peer_that_was_not_queried_is_told_from_one_that_has_failed(action):
 @pytest.mark.parametrize("reason", [UnknownReason.PENDING, UnknownReason.FAILED, UnknownReason.FORBIDDEN])
 def test_maintenance_waits_for_a_late_part_of_the_api_and_names_one_that_cannot_be_read(reason):
     required = (ApiPart.NODES, ApiPart.PODS, ApiPart.OPERATORS)
-    optional = (ApiPart.ETCD_OPERATOR, ApiPart.TOPOLOGY, ApiPart.POOLS, ApiPart.REVISION_VOTERS)
+    optional = (
+        ApiPart.ETCD_OPERATOR,
+        ApiPart.TOPOLOGY,
+        ApiPart.MACHINES,
+        ApiPart.POOLS,
+        ApiPart.REVISION_VOTERS,
+    )
     ready = make_maintenance_ready_view()
     assert not check_take_down(ready, 0xA2).get_messages(Weight.WARNING)
     for part in (*required, *optional):
