@@ -41,7 +41,8 @@ class Failure:
         sources = sorted(
             {item.subject if item.source is Source.PART else item.source for item in self.case.withheld}
         )
-        return f"{self.breach.rule}: {self.breach.summary}, without {' and '.join(sources) or 'a leader'}"
+        cause = f"without {' and '.join(sources)}" if sources else "with all sources"
+        return f"{self.breach.rule}: {self.breach.summary}, {cause}"
 
 
 @dataclass
@@ -56,23 +57,30 @@ def search_scene(trials, scene, seed=0, *, is_thorough=False):
     """Return the scene's result. A thorough search gives it as many cases as the rarest states get."""
     efforts = (effort for prefixes, effort in EFFORT_BY_PREFIX.items() if scene.startswith(prefixes))
     effort, result = THOROUGH_EFFORT if is_thorough else next(efforts, Effort()), Result()
-    for snapshot in record_scene(trials, scene, seed):
+    with _catch_crashes() as crashes:
+        snapshots = record_scene(trials, scene, seed)
+    if crashes:
+        return Result(failures=[Failure(Case(scene, Command.STATUS, ()), crashes[0])])
+    for snapshot in snapshots:
         result.state_count += 1
         _search_state(snapshot, effort, cases.make_chance(snapshot.name, seed), result)
     return result
 
 
 def _search_state(snapshot, effort, chance, result):
-    view = get_dashboard_view(snapshot)
+    with _catch_crashes() as crashes:
+        get_reference(snapshot.earlier, Command.VIEW)
+        view = get_dashboard_view(snapshot)
+        never_skipped = (Source.PROBE, Source.LOG) if needs_all_probes(snapshot) else ()
+    if crashes:
+        result.failures.append(Failure(Case(snapshot.name, Command.STATUS, ()), crashes[0]))
+        return
     seen_views = {}  # by source
-    never_skipped = (Source.PROBE, Source.LOG) if needs_all_probes(snapshot) else ()
     for case in cases.generate_single_cases(snapshot.name, view, effort, chance):
         answer = run_command(snapshot, case.command, case.withheld)
         # Two views are equal whatever the age of the API's parts, but then their platforms are not.
-        content, others = (
-            (answer.view, answer.view.platform),
-            seen_views.setdefault(case.withheld[0].subject, []),
-        )
+        content = (answer.view, answer.view.platform)
+        others = seen_views.setdefault(case.withheld[0].subject, [])
         if content in [(view, view.platform), *others] and case.withheld[0].source not in never_skipped:
             result.skipped_count += 1
             continue
