@@ -79,7 +79,7 @@ class Host:
         self.is_partitioned = False  # from its peers and the API servers, but not from etcdtui
         self.is_slow = False
         self.crash_lines = ()  # etcd exits with the first of these at every start
-        self.restart_exit_code = None  # if set, every run of etcd ends with it soon after it has begun to vote
+        self.restart_exit_code = None  # if set, each run of etcd ends with it soon after its start
         self.start_script_error = ""  # the container exits with this line before it looks for its member
         self.disk = DiskSpace("/var", 100 * GIB, 50 * GIB)
         self.data_is_mount_point = False

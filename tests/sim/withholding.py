@@ -30,7 +30,7 @@ class Way(StrEnum):
 
 @dataclass(frozen=True)
 class Withheld:
-    """``name`` is that of the part, host or location. A pending source answers ``seconds`` after the start."""
+    """``name`` is the part, host or location. A pending source answers ``seconds`` after the start."""
 
     source: Source
     name: str

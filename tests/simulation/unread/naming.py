@@ -10,7 +10,7 @@ from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.engine.procedure import Procedure
-from tests.sim.withholding import Source, Way
+from tests.sim.withholding import Source
 
 _KINDS_BY_SOURCE = {
     **dict.fromkeys((Source.API, Source.PART), (SourceKind.API,)),
@@ -84,7 +84,7 @@ def _reports_unlisted_source(view, finding, item):
     return row.member.name == item.name and (asks_for_diagnosis or finding.cause in UNEXPLAINED_CAUSES)
 
 
-def is_named_by_decision(decision, withheld):
+def is_named_by_decision(decision, full_decision, withheld):
     """Return whether a plan lists a withheld source as unread, or a maintenance verdict has its subject."""
     if isinstance(decision.result, Procedure):
         return any(_is_same(source, item) for source in decision.result.unread for item in withheld)
@@ -92,8 +92,10 @@ def is_named_by_decision(decision, withheld):
     subjects = [source.unknown.subject for source in sources]
     if any(source.kind is SourceKind.API and not source.name for source in sources):
         subjects += [part.subject for part in ApiPart]
-    subjects += [
-        item.name for item in withheld if (item.source, item.way) == (Source.ENDPOINT, Way.FORBIDDEN)
-    ]
     doubts = [reason.message for reason in decision.result.reasons if reason.weight is not Weight.OK]
-    return any(subject in message for subject in subjects for message in doubts)
+    if any(subject in message for subject in subjects for message in doubts):
+        return True
+    # What is not among the unread sources needs a new doubt that names its member.
+    names = [item.name for item in withheld if item.source in (Source.PROBE, Source.LOG, Source.ENDPOINT)]
+    new_doubts = set(doubts) - {reason.message for reason in full_decision.result.reasons}
+    return any(name in message for name in names for message in new_doubts)

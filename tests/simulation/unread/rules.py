@@ -97,7 +97,7 @@ def _check_refusals(answer, reference, withheld):
         if full is None or not full.is_refused or decision.is_refused:
             continue
         code = _get_refusal_code(full.result)
-        if code is not Refusal.SERVER_REQUIRED and not is_named_by_decision(decision, withheld):
+        if code is not Refusal.SERVER_REQUIRED and not is_named_by_decision(decision, full, withheld):
             yield Breach(Rule.REFUSAL, f"{question[0]} is no longer refused ({code})", full.result.message)
 
 
@@ -147,6 +147,8 @@ def _check_planned_losses(answer, reference, withheld):
             }
         else:
             is_less_known = decision.backup.revision < decision.highest_revision < full.highest_revision
-            is_smaller = is_less_known and not is_named_by_decision(planned, withheld)
+            is_smaller = is_less_known and not is_named_by_decision(
+                planned, reference.decisions[question], withheld
+            )
         if is_smaller:
             yield Breach(Rule.LOSS, f"{kind} states a smaller loss", f"{decision.lost}, not {full.lost}")
