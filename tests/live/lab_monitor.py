@@ -73,7 +73,7 @@ class LabMonitor:
             if next(tries) % 30 == 29:
                 self.cluster.refresh()
             api = observed.view.api
-            report = api.value.member_report if api.value and api.problem is None else None
+            report = api.value.seen_etcd_operator.member_report if api.value and api.problem is None else None
             return (
                 observed.health.level is HealthLevel.HEALTHY
                 and observed.health.source == "etcd"
