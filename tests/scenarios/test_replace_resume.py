@@ -32,7 +32,7 @@ from tests.support.procedures.replacements import (
 GUARD_OFF = planned(GONE, "guard off")
 TWO_OF_FIVE = "two of five"
 # Numbers of a step's journal lines. Only waits and steps with many checks have late ones.
-EARLY_LINES, LATE_LINES = range(1, 9), range(9, 31)
+EARLY_LINES, LATE_LINES = range(1, 9), range(9, 37)
 
 
 def test_second_replacement_is_refused_while_the_first_is_unfinished(simulate):
