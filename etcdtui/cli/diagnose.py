@@ -7,7 +7,12 @@ from collections.abc import Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from etcdtui.cli.cluster import load_cluster_config, make_cluster, print_probe_error
+from etcdtui.cli.cluster import (
+    load_cluster_config,
+    make_cluster,
+    print_probe_error,
+    require_usable_kubeconfig,
+)
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import (
     find_node,
@@ -48,7 +53,9 @@ def _run_diagnose_command(options: argparse.Namespace) -> int:
     from etcdtui.monitoring.evidence_collection import EvidenceCollection
     from etcdtui.monitoring.first_view import wait_for_sources
 
-    cluster = make_cluster(load_cluster_config(options))
+    config = load_cluster_config(options)
+    require_usable_kubeconfig(config)
+    cluster = make_cluster(config)
     cluster.start()
     try:
         select_members = partial(_select_members, node=options.node)

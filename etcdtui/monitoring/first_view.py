@@ -14,7 +14,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.measurements.slowness import has_any_slow_read, needs_profiling
-from etcdtui.model.cluster.unread_sources import list_late_locks
+from etcdtui.model.cluster.unread_sources import SourceKind, has_late_source, list_late_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.sources.wait_limits import (
@@ -32,7 +32,6 @@ from etcdtui.monitoring.readiness import (
     METRICS_WAIT_TIMEOUT,
     are_hosts_inspected,
     are_invariants_checked,
-    are_locations_listed,
     has_enough_metrics,
     has_tried_ssh,
     has_verdict,
@@ -87,7 +86,8 @@ def collect_status_view(
     log_check = None
     if has_logged_delays is not None:
         log_check = BackgroundCall("reading the logs", has_logged_delays, runtime=cluster.runtime)
-    cluster.wait(are_locations_listed, min(STORES_GRACE_SECONDS, limit or STORES_GRACE_SECONDS))
+    stores_timeout = min(STORES_GRACE_SECONDS, limit or STORES_GRACE_SECONDS)
+    cluster.wait(lambda view: not has_late_source(view, SourceKind.LOCATION), stores_timeout)
     cluster.wait(has_enough_metrics, min(METRICS_WAIT_TIMEOUT, timeout))
     cluster.wait(are_invariants_checked, min(INVARIANTS_WAIT_TIMEOUT, etcd_timeout))
     wait_for_verdict = partial(_wait_for_verdict, cluster, _is_verdict_final)

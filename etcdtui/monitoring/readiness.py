@@ -6,8 +6,7 @@ from typing import Any
 
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.model.cluster.health_rules import ELECTION_SECONDS
+from etcdtui.model.cluster.health import ELECTION_SECONDS, HealthLevel
 from etcdtui.model.cluster.measurements.slowness import MIN_WINDOW_SECONDS, has_signs_of_slowness
 from etcdtui.model.cluster.member_state import MemberState, build_member_rows
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport

@@ -65,7 +65,7 @@ def add_probes(context: PlanContext) -> PlanContext:
 def name_missing_probes(procedure: Procedure, obstacles: Iterable[Obstacle]) -> Procedure:
     """Add the members whose probe would have mattered to what the plan names as not read."""
     unread = (
-        UnreadSource(SourceKind.MEMBER, obstacle.unprobed_name, obstacle.source)
+        UnreadSource(SourceKind.CONTAINERS, obstacle.unprobed_name, obstacle.source)
         for obstacle in obstacles
         if obstacle.unprobed_name and obstacle.source is not None
     )

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar, Protocol
 
-from etcdtui.model.cluster.unread_sources import list_unread_sources, merge_unread_sources
+from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources, merge_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import make_run_id
@@ -53,6 +53,8 @@ def make_plan(request: PlanRequest, context: PlanContext) -> Procedure:
     if context.view.read_only and get_kind(request.kind).writes:
         raise make_read_only_error(context.view.name)
     procedure = request.plan(context)
-    return replace(
-        procedure, unread=merge_unread_sources(procedure.unread, list_unread_sources(context.view))
+    # A planner makes its own probes, and names those that failed.
+    unread = (
+        source for source in list_unread_sources(context.view) if source.kind is not SourceKind.CONTAINERS
     )
+    return replace(procedure, unread=merge_unread_sources(procedure.unread, unread))

@@ -20,7 +20,7 @@ from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed, ad
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
-from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
@@ -31,7 +31,7 @@ from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore import survey_data
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
-from tests.sim.faults import MEMBER_FAULTS, start_node_update
+from tests.sim.faults import MEMBER_FAULTS, SETTLE_SECONDS, start_node_update
 from tests.support.procedures.step_checks import find_step_refusals, list_checks
 
 SEED = 25
@@ -105,6 +105,7 @@ def bring_about(situation, simulate):
     hosts = cluster.hosts
     if situation.learner:
         cluster.etcd.quorum.add_member(LEARNER_ID, "https://192.168.50.18:2380", learner=True)
+        cluster.advance(WAIT_SECONDS[Cause.UNSTARTED] + SETTLE_SECONDS)  # a new one is given time
     if situation.update == "rollout":
         cluster.operators.other_conditions.update(dict.fromkeys(CONTROL_PLANE_OPERATORS, "Progressing"))
     elif situation.update:
@@ -335,7 +336,7 @@ def test_nospace_alarm_can_be_repaired_in_any_state_of_a_cluster_update(simulate
 
 
 @pytest.mark.parametrize("third", ["none", "stopped"])
-def test_unstarted_learner_gets_a_single_finding_that_does_not_advise_waiting(simulate, third):
+def test_overdue_learner_gets_a_single_finding_that_does_not_advise_waiting(simulate, third):
     commands = Commands(Situation(third=third, learner=True), simulate)
     (finding,) = (item for item in commands.findings if item.member_id == LEARNER_ID)
     assert "does not vote" in finding.summary and "never started" in finding.summary

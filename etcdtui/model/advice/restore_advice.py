@@ -290,7 +290,7 @@ def _assess_need_without_quorum(view: ClusterView, outlook: QuorumOutlook) -> _A
     if diagnosis is not None and not diagnosis.is_repairable:
         reason = f"{diagnosis.headline}. Its data may be intact."
     else:
-        reason = f"The data of {names} could not be read, but may be intact."
+        reason = f"The data of {names} could not be checked in full, but may be intact."
     return RestoreNeed.UNKNOWN, reason, (check_etcd, *start_alternatives)
 
 

@@ -12,6 +12,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.nodes import find_member_node, join_nodes
 from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
+from etcdtui.model.cluster.unread_sources import may_procedure_be_running
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
@@ -37,6 +38,15 @@ _CLUSTER_WIDE_PROBLEMS = (
     Cause.NOT_READ,
     FindingCode.LOCK_HELD,
 )
+# Their steps only give etcdtui access to a source.
+_ACCESS_PROBLEMS = (
+    FindingCode.HOSTED,
+    FindingCode.STATE_UNKNOWN,
+    FindingCode.NO_HOST_REACHABLE,
+    FindingCode.EXEC_FORBIDDEN,
+    FindingCode.HOST_UNREACHABLE,
+    Cause.NOT_READ,
+)
 _WAIT_SECONDS_BY_CODE = {
     **dict.fromkeys((FindingCode.OPERATOR_PROGRESSING, FindingCode.ROLLOUT_DUE), ROLLOUT_OVERDUE_SECONDS),
     **dict.fromkeys((FindingCode.LOCK_HELD, FindingCode.NODE_LEAVING, FindingCode.VERSIONS_DIFFER), 3600.0),
@@ -61,6 +71,7 @@ def list_next_steps(
     ready = [problem for problem in list_problems(view) if not problem.must_wait]
     # A procedure that holds the lock may be waiting for a new member that its host keeps from starting.
     steps: list[NextStep | None] = [problem.step for problem in ready if problem.keeps_learner_down]
+    learner_steps = list(steps)
     steps += [finding.action or _derive_step(view, finding) for finding in first]
     steps += [problem.step for problem in ready]
     rest = [finding for finding in findings if finding.code not in (*_FIRST_CODES, *_LAST_COMMANDS)]
@@ -77,11 +88,17 @@ def list_next_steps(
             steps.append(finding.action or _derive_step(view, finding))
     if health.level is HealthLevel.HEALTHY and not any(step and step.wait_seconds for step in steps):
         steps += [_derive_step(view, f) for code in _LAST_COMMANDS for f in findings if f.code is code]
+    if may_procedure_be_running(view):  # it may have caused the problems on purpose, and will deal with them
+        steps = [step for step in steps if step and (step in learner_steps or _changes_nothing(step))]
     unique_steps: dict[tuple[str, str], NextStep] = {}
     for step in filter(None, steps):
         is_cluster_wide = step.problem in _CLUSTER_WIDE_PROBLEMS
         unique_steps.setdefault((step.problem, "" if is_cluster_wide else step.node), step)
     return tuple(unique_steps.values())
+
+
+def _changes_nothing(step: NextStep) -> bool:
+    return step.kind in (NextStepKind.WAIT, NextStepKind.DIAGNOSE) or step.problem in _ACCESS_PROBLEMS
 
 
 def _derive_step(view: ClusterView, finding: Finding) -> NextStep | None:
@@ -99,11 +116,13 @@ def _derive_step(view: ClusterView, finding: Finding) -> NextStep | None:
         and not assess_cluster_health(view).quorum.healthy
     ):
         return None  # it returns with etcd
+    if finding.code is FindingCode.ROLLOUT_STUCK and not assess_cluster_health(view).is_confirmed_by_etcd:
+        return None  # only the members can show whether the node is still needed
     if finding.code in _LAST_COMMANDS:
         kind, key = _LAST_COMMANDS[finding.code]
         return replace(step, kind=kind, command=view.hints.format_command(key))
     if finding.code is FindingCode.NODE_LEAVING and not finding.is_routine:
-        return step
+        return step if finding.next_step else None
     if seconds := _WAIT_SECONDS_BY_CODE.get(finding.code):
         message = f"{finding.summary} Wait up to {format_duration(seconds)}, and do not reboot other nodes."
         return replace(step, kind=NextStepKind.WAIT, message=message, wait_seconds=seconds)

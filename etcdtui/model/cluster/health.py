@@ -32,6 +32,8 @@ __all__ = [
     "is_latency_slow",
 ]
 
+ELECTION_SECONDS = 5.0  # twice the longest election timeout that OpenShift sets
+
 
 class HealthLevel(IntEnum):
     """The health level of a cluster. Its value is the exit code of ``etcdtui status``."""
@@ -124,6 +126,11 @@ class ClusterHealth:
         if [check.invariant for check in self.violations] == [Invariant.API_CURRENT]:  # not etcd's fault
             return all(row.is_healthy for row in self.members if not row.member.learner)
         return self.level is HealthLevel.HEALTHY or self.expected_members > 0
+
+    @property
+    def is_confirmed_by_etcd(self) -> bool:
+        """Whether the members themselves gave the verdict. The operator's report may be old."""
+        return self.source == "etcd" and self.level is not HealthLevel.UNKNOWN
 
     @property
     def needs_second_opinion(self) -> bool:

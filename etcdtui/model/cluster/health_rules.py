@@ -13,6 +13,7 @@ from dataclasses import replace
 
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import (
+    ELECTION_SECONDS,
     ClusterHealth,
     HealthLevel,
     are_nodes_forbidden,
@@ -26,8 +27,6 @@ from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import get_seen
-
-ELECTION_SECONDS = 5.0  # twice the longest election timeout that OpenShift sets
 
 
 @cache_per_view
@@ -104,8 +103,9 @@ def _assess_members(view: ClusterView, rows: tuple[MemberHealth, ...]) -> Cluste
 
 def _may_be_electing(view: ClusterView, voters: list[MemberHealth], quorum: Quorum) -> bool:
     leaderless = [row for row in voters if row.state in NO_QUORUM_STATES]
+    unknown_count = sum(row.state is MemberState.UNKNOWN for row in voters)
     # A member reports that it has no leader before its next read fails.
-    return len(leaderless) >= quorum.needed and any(
+    return len(leaderless) + unknown_count >= quorum.needed and any(
         view.now - (row.since or view.now) < ELECTION_SECONDS for row in leaderless
     )
 

@@ -107,7 +107,7 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
     """
     member_list = view.members.value
     node_name = sanitize(name, 100)
-    if member_list is None:
+    if member_list is None or not assess_cluster_health(view).is_confirmed_by_etcd:
         return f"Find out why {node_name} is down."
     if any(member.name == name for member in member_list.members):
         replace_key = view.hints.format_write_key(WriteKey.REPLACE, view.read_only)

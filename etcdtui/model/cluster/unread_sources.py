@@ -6,12 +6,15 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.model.backups.listing import is_manifest
 from etcdtui.model.cluster.health import is_host_outside_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.lock import Lock
-from etcdtui.model.cluster.member_state import MemberState
+from etcdtui.model.cluster.member_state import MemberHealth, MemberState
+from etcdtui.model.cluster.restart_loop import may_be_in_restart_loop
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, list_unknown
 
 
@@ -21,6 +24,7 @@ class SourceKind(StrEnum):
     API = "api"
     HOST = "host"
     MEMBER = "member"
+    CONTAINERS = "containers"
     LOCATION = "location"
 
 
@@ -52,6 +56,10 @@ def merge_unread_sources(*groups: Iterable[UnreadSource]) -> tuple[UnreadSource,
     return tuple(merged.values())
 
 
+def has_late_source(view: ClusterView, *kinds: SourceKind) -> bool:
+    return any(source.kind in kinds and source.unknown.is_late for source in list_unread_sources(view))
+
+
 def list_late_locks(view: ClusterView) -> tuple[Unknown, ...]:
     """Return the hosts that may yet answer with the lock of a running procedure."""
     return select_late(view.observe_lock(host) for host in _list_cluster_hosts(view))
@@ -61,6 +69,11 @@ def find_running_lock(view: ClusterView) -> Lock | None:
     """Return the lock of a procedure that is seen to be running."""
     locks = (view.observe_lock(host) for host in view.hosts)
     return next((x for x in locks if isinstance(x, Lock) and not (x.is_stale or x.end_reason)), None)
+
+
+def may_procedure_be_running(view: ClusterView) -> bool:
+    """Return whether a lock is held, or a host has yet to answer. A host that has failed does not count."""
+    return find_running_lock(view) is not None or bool(list_late_locks(view))
 
 
 def select_late(facts: Iterable[object]) -> tuple[Unknown, ...]:
@@ -88,14 +101,32 @@ def _iter_hosts(view: ClusterView) -> Iterator[UnreadSource]:
 
 def _iter_members(view: ClusterView) -> Iterator[UnreadSource]:
     for row in assess_cluster_health(view).members:
-        if row.state is not MemberState.UNKNOWN:
-            continue
-        subject = f"etcd on {row.member.label}"
-        if row.problem is not None:
-            unknown = Unknown.from_problem(subject, row.problem)
-        else:
-            unknown = Unknown(subject, UnknownReason.OUTDATED if row.status else UnknownReason.PENDING)
-        yield UnreadSource(SourceKind.MEMBER, row.member.label, unknown)
+        unknown = _explain_unknown_state(view, row) if row.state is MemberState.UNKNOWN else None
+        if unknown is not None:
+            yield UnreadSource(SourceKind.MEMBER, row.member.label, unknown)
+        elif (containers := find_unread_containers(view, row)) is not None:
+            yield UnreadSource(SourceKind.CONTAINERS, row.member.label, containers)
+
+
+def _explain_unknown_state(view: ClusterView, row: MemberHealth) -> Unknown:
+    subject = f"etcd on {row.member.label}"
+    if row.problem is None:
+        return Unknown(subject, UnknownReason.OUTDATED if row.status else UnknownReason.PENDING)
+    if row.problem.fault is not Fault.NOT_QUERIED:
+        return Unknown.from_problem(subject, row.problem)
+    if view.query_host or select_late(map(view.observe_host, view.hosts)):
+        return Unknown(subject, UnknownReason.PENDING)
+    return Unknown(subject, UnknownReason.FAILED, detail="no host can query it")
+
+
+def find_unread_containers(view: ClusterView, row: MemberHealth) -> Unknown | None:
+    """Return what is missing if the member may be in a restart loop, which only a probe of its host shows."""
+    probe = view.probes.get(row.member.id)
+    if not row.is_voting or (probe and probe.own_host) or not may_be_in_restart_loop(view, row):
+        return None
+    has_failed = probe is not None and probe.is_complete
+    reason = UnknownReason.FAILED if has_failed else UnknownReason.PENDING
+    return Unknown(f"the containers of {row.member.label}", reason)
 
 
 def _iter_locations(view: ClusterView) -> Iterator[UnreadSource]:
@@ -104,3 +135,9 @@ def _iter_locations(view: ClusterView) -> Iterator[UnreadSource]:
         gap = listing.copies.find_gap(f"the backup location {label}", view.now, float("inf"))
         if gap is not None and not listing.location.is_host:
             yield UnreadSource(SourceKind.LOCATION, label, gap)
+    read_hosts = {listing.location.name for listing in view.locations if listing.location.is_host}
+    for host in view.hosts:
+        facts = host.facts.value
+        if facts is not None and host.name not in read_hosts and any(map(is_manifest, facts.backups)):
+            unknown = Unknown(f"the backup manifests on {host.name}", UnknownReason.PENDING)
+            yield UnreadSource(SourceKind.LOCATION, host.name, unknown)

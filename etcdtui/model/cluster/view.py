@@ -22,13 +22,13 @@ from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.latency import SLOW_FSYNC_SECONDS, LatencySeries, ReadTimes
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
-from etcdtui.model.cluster.platform import ApiFacts, HostFacts
-from etcdtui.model.cluster.platform_facts import ApiPart, PlatformFacts, VersionFacts
+from etcdtui.model.cluster.platform import HostFacts
+from etcdtui.model.cluster.platform_facts import ApiPart, PlatformFacts
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList
 from etcdtui.model.sources.logins import PendingLogin
 from etcdtui.model.sources.readings import Reading
-from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, get_seen, list_unknown
+from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
@@ -215,44 +215,6 @@ class ClusterView:
         if isinstance(facts, Unknown):
             return facts
         return facts.lock and facts.lock.advance_by(host.facts.age(self.now) or 0.0)
-
-    @property
-    def current_api_facts(self) -> ApiFacts | None:
-        return self.last_api_facts if self.api.get_if_fresh(self.now, API_MAX_AGE_SECONDS) else None
-
-    @property
-    @cache_per_view
-    def last_api_facts(self) -> ApiFacts | None:
-        """Superseded by ``last_platform``, like ``current_api_facts`` by ``platform``."""
-        facts = self.api.value
-        if facts is None:
-            return None
-        operator, version = facts.seen_etcd_operator, get_seen(facts.version, None) or VersionFacts()
-        return ApiFacts(
-            version.version,
-            version.cluster_id,
-            version.updating,
-            version.installed,
-            operator.conditions,
-            get_seen(facts.nodes, ()),
-            get_seen(facts.other_nodes, ()),
-            get_seen(facts.pods, ()),
-            get_seen(facts.operators, ()),
-            get_seen(facts.pools, None),
-            operator.member_report,
-            operator.quorum_guard_off,
-            operator.nodes_behind,
-            operator.installing_node,
-            get_seen(facts.revision_voters, None),
-            describe_unknown(list_unknown(facts.revision_voters)),
-            get_seen(facts.lease_renewed, None),
-            operator.replicas,
-            get_seen(facts.topology, None) or "",
-            get_seen(facts.machines, ()),
-            get_seen(facts.csr_nodes, ()),
-            facts.authenticated,
-            tuple(describe_unknown([unknown]) for _, unknown in facts.iter_unknown_parts()),
-        )
 
     def add_probe(self, member_id: int, probe: MemberProbeResult) -> ClusterView:
         return replace(self, probes={**self.probes, member_id: probe})

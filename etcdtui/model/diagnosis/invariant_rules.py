@@ -119,6 +119,11 @@ def _diagnose_closed_peer_port(evidence: Evidence) -> Diagnosis | None:
     if violation is None or evidence.row.member.id not in violation.member_ids or not evidence.row.is_healthy:
         return None
     reasons = (*_format_reasons(violation), "it still votes, over the connections that do work")
+    if not evidence.host_was_inspected:  # only its host shows which URL it listens on
+        step = "Its host was not read. Check that it listens on its listed peer URL, and then the firewalls"
+        return Diagnosis(
+            Cause.NOT_READ, violation.summary, reasons, step=step, advice=RecommendedAction.REPAIR
+        )
     step = "Open the peer port in the hosts' firewalls, both ways. Do not replace the member"
     return Diagnosis(Cause.PEER_PORT_CLOSED, violation.summary, reasons, Confidence.CERTAIN, step)
 

@@ -8,7 +8,6 @@ from functools import lru_cache
 from etcdtui import text
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.file_names import format_manifest_name
-from etcdtui.model.backups.listing import is_manifest
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.cluster.backup_inventory import (
     describe_searched_directories,
@@ -17,6 +16,7 @@ from etcdtui.model.cluster.backup_inventory import (
 )
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.identity_key import IdentityKey
+from etcdtui.model.cluster.unread_sources import SourceKind, has_late_source
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
@@ -41,7 +41,7 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
             f"{text.format_duration(_get_backup_age(view, latest_off_cluster))} old.",
             _describe_backup_locations(latest_off_cluster),
         )
-    elif not _are_all_locations_checked(view):
+    elif has_late_source(view, SourceKind.HOST, SourceKind.LOCATION):
         return  # A location that has not been listed yet may have the missing backup.
     elif latest is None:
         yield _make_no_verified_backup_finding(view, health)
@@ -263,22 +263,6 @@ def _describe_manifest_mismatch(copy: BackupCopy) -> str:
     failed_checks = [check.name for check in copy.manifest.checks if not check.ok] if copy.manifest else []
     check_list = text.sanitize(text.join_with_and(failed_checks)) or "none passed"
     return f"{name} reports failed checks: {check_list}."
-
-
-def _are_all_locations_checked(view: ClusterView) -> bool:
-    """Return whether every location was listed or has failed, and all manifests on hosts were read."""
-    hosts_with_manifests = {listing.location.name for listing in view.locations if listing.location.is_host}
-    for host in view.hosts:
-        facts = host.facts.value
-        if facts is None and host.facts.problem is None and host.link.problem is None:
-            return False
-        if (
-            facts is not None
-            and host.name not in hosts_with_manifests
-            and any(map(is_manifest, facts.backups))
-        ):
-            return False
-    return all(listing.is_listed or listing.copies.problem for listing in _list_non_host_locations(view))
 
 
 def _list_non_host_locations(view: ClusterView) -> list[LocationView]:

@@ -260,13 +260,16 @@ def _check_local_clock(view: ClusterView, facts: HostFacts) -> Iterator[Finding]
     offset = facts.clock_offset or 0.0
     is_host_off = facts.time_source is not None and facts.time_source.reports_skew
     if abs(offset) > MAX_CLOCK_SKEW_SECONDS and not is_host_off and is_local_clock_wrong(view, facts):
+        step, doubt = "Set this machine's clock.", ""
+        if not facts.has_host_access:
+            step, doubt = "", " Their time servers were not read, so it may be the hosts that are wrong."
         yield Finding(  # identical for all hosts, so only one is kept
             FindingCode.LOCAL_CLOCK_OFF,
             "clock-here",
             Severity.WARNING,
             f"This machine's clock is {format_skew(-offset, facts.clock_error)}.",
-            "All hosts agree on a different time. Backup and certificate ages depend on this clock.",
-            "Set this machine's clock.",
+            f"All hosts agree on a different time.{doubt} Backup and certificate ages depend on this clock.",
+            step,
         )
 
 

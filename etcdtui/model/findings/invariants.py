@@ -62,6 +62,8 @@ def check_violations(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
         if cause is Cause.PEER_PORT_CLOSED:
             if find_problem(view, finding.member_id, Cause.WRONG_PEER_URL):
                 cause = Cause.WRONG_PEER_URL
+            elif unread := find_problem(view, finding.member_id, Cause.NOT_READ):
+                finding = replace(finding, next_step=unread.step.message, action=unread.step)
             failure_keys = tuple(map(make_failed_member_key, at_fault))
             finding = replace(finding, severity=Severity.WARNING, effect_of=failure_keys, cause=cause)
         yield finding

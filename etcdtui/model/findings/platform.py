@@ -30,7 +30,7 @@ from etcdtui.model.findings.finding import (
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.problems.remedies import make_approval_step
 from etcdtui.model.sources.problems import NO_RESPONSE_FAULTS, Fault, Problem
-from etcdtui.model.sources.unknown import get_seen
+from etcdtui.model.sources.unknown import Unknown, get_seen
 
 _STARTING_REASONS = ("PodInitializing", "ContainerCreating")
 
@@ -44,13 +44,16 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             duration_note = f" Ongoing for {text.format_duration(view.now - view.api.failing_since)}."
         is_unresponsive = problem.fault in NO_RESPONSE_FAULTS
         ssh_step = _advise_ssh_fallback(view) if is_unresponsive else ""
+        summary = (
+            "The Kubernetes API is not responding." if is_unresponsive else _describe_api_refusal(problem)
+        )
         step = ssh_step or problem.hint or _advise_working_without_api(view)
         yield Finding(
             FindingCode.API_UNAVAILABLE,
             "api",
             Severity.WARNING,
-            "The Kubernetes API is not responding." if is_unresponsive else _describe_api_refusal(problem),
-            problem.message + duration_note,
+            summary,
+            ((problem.message if summary != problem.message else "") + duration_note).strip(),
             ""
             if is_unresponsive and not view.hosts
             else step,  # the finding about etcd then says how to get in
@@ -222,13 +225,15 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     for departure in find_departures(nodes, view.now):
         if departure.node in explained:
             continue  # the finding about its member says so
+        # The deletion of a Machine also cordons its node, which must then stay so.
+        may_be_deleted = isinstance(view.platform.machines, Unknown) and not departure.ends_by_itself
         yield Finding(
             FindingCode.NODE_LEAVING,
             f"leaving-{departure.node}",
             Severity.WARNING if departure.is_overdue else Severity.ADVICE,
             departure.reason,
             "Do not take another control plane node down in the meantime.",
-            departure.next_step,
+            "" if may_be_deleted else departure.next_step,
             departure.node,
             is_routine=departure.ends_by_itself,
         )

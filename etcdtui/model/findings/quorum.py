@@ -6,8 +6,13 @@ from collections.abc import Iterator
 
 from etcdtui import text
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberState, advise_on_api_access
-from etcdtui.model.cluster.health_rules import ELECTION_SECONDS
+from etcdtui.model.cluster.health import (
+    ELECTION_SECONDS,
+    ClusterHealth,
+    HealthLevel,
+    MemberState,
+    advise_on_api_access,
+)
 from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.open_items import describe_blocked_rollout
 from etcdtui.model.cluster.topology import find_external_manager
@@ -76,7 +81,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             NO_HOSTS_FINDING_KEY,
             Severity.CRITICAL,
             "The state of etcd is unknown: the API does not answer, and no host is known.",
-            health.summary,
+            "",
             message,
             action=NextStep(NextStepKind.MANUAL, message, command=command, problem=FindingCode.STATE_UNKNOWN),
         )

@@ -54,7 +54,7 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
         Severity.WARNING if is_blind and is_api_needed else Severity.ADVICE,
         f"Not read: {describe_unknown((source.unknown for source in sources), brief=True)}.",
         " ".join(notes),
-        action.message if action else "",
+        action.message if action else f"To check your access, run: {view.hints.format_cli_command('doctor')}",
         action=action,
     )
 

@@ -16,14 +16,12 @@ from etcdtui.model.cluster.open_items import (
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.unread_sources import (
-    find_running_lock,
-    list_late_locks,
+    may_procedure_be_running,
 )
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
-from etcdtui.model.problems.held_steps import wait_for_late_facts
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import join_with_and, sanitize
@@ -35,7 +33,7 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         status = describe_restore_pod(node, kind)
         endangers_others = kind is RestorePod.QUORUM and health.quorum.voters > 1
         action = None
-        if is_rollout_due(view) is False and health.level is HealthLevel.HEALTHY and _is_cluster_idle(view):
+        if is_rollout_due(view) is False and _is_healthy_and_idle(view, health):
             command = format_redeployment_command("etcd")
             message = f"To replace the restore pod, run: {command}"
             action = NextStep(
@@ -53,9 +51,10 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         )
 
 
-def _is_cluster_idle(view: ClusterView) -> bool:
+def _is_healthy_and_idle(view: ClusterView, health: ClusterHealth) -> bool:
     """A running restore forces its own redeployments."""
-    return not list_late_locks(view) and find_running_lock(view) is None
+    is_healthy = health.level is HealthLevel.HEALTHY and health.is_confirmed_by_etcd
+    return is_healthy and not may_procedure_be_running(view)
 
 
 def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -102,7 +101,7 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
 def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report the pods beside etcd that a manual restore has stopped. Only a new revision returns them."""
     facts = view.platform
-    if isinstance(facts.operators, Unknown) or health.level is not HealthLevel.HEALTHY:
+    if isinstance(facts.operators, Unknown) or not _is_healthy_and_idle(view, health):
         return
     manifests = {
         host.name: host_facts.manifests
@@ -116,7 +115,6 @@ def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Find
             command = format_redeployment_command(pod)
             message = f"Force a redeployment: {command}"
             action = NextStep(NextStepKind.MANUAL, message, command=command, problem=FindingCode.POD_MISSING)
-            action = wait_for_late_facts(view, action, list_late_locks(view))
             yield Finding(
                 FindingCode.POD_MISSING,
                 f"missing-{pod}",

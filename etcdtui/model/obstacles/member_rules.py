@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, MemberHealth, MemberState
-from etcdtui.model.cluster.restart_loop import may_be_in_restart_loop
+from etcdtui.model.cluster.unread_sources import find_unread_containers
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.next_leader import list_unreachable_followers
 from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Acceptance, Obstacle, ObstacleKind
@@ -166,9 +166,9 @@ def _report_unread_host(view: ClusterView, row: MemberHealth) -> Iterator[Obstac
         yield Obstacle(
             Refusal.STALE_DATA, reason, CONNECTION_ADVICE, kind=ObstacleKind.UNCHECKED, source=facts
         )
-    elif may_be_in_restart_loop(view, row):
+    elif (containers := find_unread_containers(view, row)) is not None:
         reason = f"it is unknown whether {name} keeps being restarted, because its containers were not read"
-        source = Unknown(f"the containers of {name}", UnknownReason.FAILED)
+        source = replace(containers, reason=UnknownReason.FAILED)  # no probe is on its way
         hint = f"Diagnose it ({view.hints.format_diagnosis_hint('its row')})."
         yield Obstacle(
             Refusal.STALE_DATA, reason, hint, kind=ObstacleKind.UNCHECKED, source=source, unprobed_name=name

@@ -64,7 +64,7 @@ class Obstacle:
     kind: ObstacleKind = ObstacleKind.FAULT
     acceptance: Acceptance | None = None  # of a risk
     source: Unknown | None = None  # that was not checked
-    unprobed_name: str = ""  # of the member, if that source is a probe, which no view lists as unread
+    unprobed_name: str = ""  # of the member, if that source is its probe
 
     @classmethod
     def from_missing_data(cls, reason: str, hint: str = "", member_ids: tuple[int, ...] = ()) -> Obstacle:

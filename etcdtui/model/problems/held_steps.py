@@ -25,8 +25,7 @@ _MEMBERSHIP_CAUSES = (Cause.NO_MEMBER, Cause.UNSTARTED, Cause.FORMER_MEMBER, Cau
 def hold_back_step(view: ClusterView, health: ClusterHealth, node: ClusterNode, step: NextStep) -> NextStep:
     """Return the step, or the wait that takes its place."""
     if _changes_members(step) and find_running_lock(view):
-        message = "Wait for the running procedure, which may be dealing with this."
-        return _make_wait(step, message, LOCK_HELD_PROBLEM, PROCEDURE_SECONDS)
+        return make_procedure_wait(step)
     if step.kind in (NextStepKind.WAIT, NextStepKind.DIAGNOSE) or step.problem == Cause.NOT_READ:
         return step
     return wait_for_late_facts(view, step, _list_needed_facts(view, health, node, step))
@@ -39,6 +38,11 @@ def wait_for_late_facts(view: ClusterView, step: NextStep, facts: Sequence[objec
         return step
     missing = describe_missing_evidence(view, late)
     return make_answer_wait(view, step, f"The next step depends on {missing}. ")
+
+
+def make_procedure_wait(step: NextStep) -> NextStep:
+    message = "Wait for the running procedure, which may be dealing with this."
+    return _make_wait(step, message, LOCK_HELD_PROBLEM, PROCEDURE_SECONDS)
 
 
 def make_answer_wait(view: ClusterView, step: NextStep, lead_in: str = "") -> NextStep:

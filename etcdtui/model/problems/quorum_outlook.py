@@ -114,6 +114,9 @@ def _assess_voter(
     if by_cause is None and row.state is MemberState.UNRESPONSIVE and (intact or is_reachable):
         is_frozen = diagnosis is not None and diagnosis.cause is Cause.FROZEN
         return Prospect.STOPPED if is_frozen else Prospect.WAITING_FOR_PEERS
+    probe = view.probes.get(row.member.id)
+    if intact and by_cause is None and (probe is None or probe.own_host is None):
+        return Prospect.DATA_UNCERTAIN  # only its log shows damage outside the database
     if intact or (is_reachable and not surveyed):
         return by_cause or Prospect.STOPPED
     if not is_reachable:

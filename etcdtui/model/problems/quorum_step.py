@@ -12,11 +12,12 @@ from etcdtui.model.cluster.health import ClusterHealth, MemberState
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.unread_sources import (
     SourceKind,
+    find_running_lock,
     list_unread_sources,
 )
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, FIND_OVERLOAD_STEP, Cause
-from etcdtui.model.problems.held_steps import wait_for_late_facts
+from etcdtui.model.problems.held_steps import make_procedure_wait, wait_for_late_facts
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.quorum_outlook import Prospect, assess_quorum_outlook, format_choice_of_members
 from etcdtui.model.problems.remedies import make_restore_step
@@ -64,6 +65,8 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
 
 def _advise_restore(view: ClusterView) -> NextStep:
     """A host or a member that has yet to answer may bring the quorum back, or show a running restore."""
+    if find_running_lock(view):
+        return make_procedure_wait(make_restore_step(view))
     kinds = (SourceKind.HOST, SourceKind.MEMBER)
     unknowns = [source.unknown for source in list_unread_sources(view) if source.kind in kinds]
     return wait_for_late_facts(view, make_restore_step(view), unknowns)

@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TypeVar
 
-from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault, Problem
+from etcdtui.model.sources.problems import ACCESS_FAULTS, Problem
 from etcdtui.text import join_with_and, sanitize
 
 T = TypeVar("T")
@@ -54,8 +54,6 @@ class Unknown:
 
     @classmethod
     def from_problem(cls, subject: str, problem: Problem) -> Unknown:
-        if problem.fault is Fault.NOT_QUERIED:
-            return cls(subject, UnknownReason.PENDING, problem)
         is_forbidden = problem.fault in ACCESS_FAULTS
         return cls(subject, UnknownReason.FORBIDDEN if is_forbidden else UnknownReason.FAILED, problem)
 

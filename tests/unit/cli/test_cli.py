@@ -25,6 +25,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.sources.readings import Reading
 from etcdtui.stores.directory import DirectorySettings
 from etcdtui.stores.factory import BackupsConfig, StoreConfig
+from tests.support.clusters.finding_helpers import make_changed_host
 from tests.support.clusters.views import (
     make_down_endpoint,
     make_endpoint,
@@ -273,13 +274,14 @@ class TestStatus:
         view = make_healthy_view(
             hosts=(
                 make_host_view(1),
-                make_host_view(2, access_method=AccessMethod.API),
-                make_host_view(3, access_method=AccessMethod.API, link=Reading()),
+                replace(make_changed_host(2, has_host_access=False), access_method=AccessMethod.API),
+                make_host_view(3, access_method=AccessMethod.API, link=Reading(), facts=Reading()),
             )
         )
         lines = list(format_status(assess_cluster(view)))
-        assert lines[1] == "  Reachable only through the API: masternode2."
-        assert "through the API" not in "".join(format_status(assess_cluster(make_healthy_view())))
+        unread = "masternode2 (no SSH, so only the etcd pod is read); masternode3 (no answer yet)"
+        assert f"  · Not read: {unread}." in lines
+        assert "Not read" not in "".join(format_status(assess_cluster(make_healthy_view())))
 
     def test_status_text_of_a_healthy_cluster_counts_its_members_once_and_lists_each_check(self):
         view = make_healthy_view()

@@ -49,6 +49,7 @@ class FakeDiagnosedCluster(StillCluster):
 def run_diagnose(monkeypatch, capsys):
     def run(cluster, *, as_json):
         monkeypatch.setattr(diagnose, "load_cluster_config", lambda options: None)
+        monkeypatch.setattr(diagnose, "require_usable_kubeconfig", lambda config: None)
         monkeypatch.setattr(diagnose, "make_cluster", lambda config: cluster)
         options = argparse.Namespace(node="masternode3", audit=False, json=as_json)
         with assert_does_not_hang():

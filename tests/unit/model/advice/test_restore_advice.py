@@ -10,12 +10,12 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.errors import NotFound, Unreachable
+from etcdtui.model.advice import restore_advice
 from etcdtui.model.advice.restore_advice import (
     Alternative,
     AlternativeKind,
     RestoreAdvice,
     RestoreNeed,
-    advise_restore,
     describe_missing_ssh,
 )
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -43,6 +43,16 @@ from tests.support.clusters.views import (
     make_view_with_endpoints,
 )
 from tests.support.procedures.fakes import FakeContext, FakeRunner
+
+
+def advise_restore(view, survivors, *args):
+    """Like the survey, probe each stopped member whose data was found. Only its kubelet is at fault."""
+    stopped_names = {survivor.name for survivor in survivors if survivor.is_usable and not survivor.running}
+    for member in view.members.value.members if view.members.value else ():
+        if member.name in stopped_names and member.id not in view.probes:
+            host = HostInspection(member.name, has_manifest=True, runtime_responded=True, kubelet="inactive")
+            view = view.add_probe(member.id, MemberProbeResult(NOW, own_host=host, duration=1.0))
+    return restore_advice.advise_restore(view, survivors, *args)
 
 
 def make_view_without_quorum() -> ClusterView:
@@ -135,13 +145,22 @@ def test_stopped_member_with_intact_data_is_started_instead_of_restoring():
     assert without.need is RestoreNeed.YES and AlternativeKind.START not in list_alternative_kinds(without)
 
 
+def test_stopped_member_whose_log_was_not_read_makes_the_need_for_a_restore_unknown():
+    survivors = [make_survivor(1), make_survivor(3, running=True)]
+    assert (
+        restore_advice.advise_restore(make_view_without_quorum(), survivors, []).need is RestoreNeed.UNKNOWN
+    )
+
+
 def test_unreadable_data_makes_the_need_for_a_restore_unknown():
     """The cause may be a slow connection or a full disk, so enough data for quorum may still be there."""
     unread = make_survivor(1, position=None, unreadable=True, error="It did not answer in time.")
     advice = advise_restore(
         make_view_without_quorum(), [unread, make_survivor(3, running=True)], [make_aged_backup()]
     )
-    assert advice.answer == "UNKNOWN. The data of masternode1 could not be read, but may be intact."
+    assert (
+        advice.answer == "UNKNOWN. The data of masternode1 could not be checked in full, but may be intact."
+    )
     assert (
         get_start_alternative(advice).title == "Check etcd on masternode1"
         and get_start_alternative(advice).member_id == 0xA1
