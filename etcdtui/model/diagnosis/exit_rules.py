@@ -20,6 +20,7 @@ from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.text import format_count, format_duration
 
 _MAX_NEW_DATABASE_BYTES = 2**20  # In an empty directory, etcd creates a database far smaller than this.
+_MAX_BACKOFF_SECONDS = 330.0  # The kubelet waits up to 5 minutes before a restart.
 _MIN_PROBE_KILLS = 2
 _MIN_PROBE_RECOVERY_SECONDS = 300.0  # A failing probe takes minutes to stop etcd.
 _SHORT_RUN_SECONDS = 120.0  # A run that ends sooner may be part of a loop.
@@ -159,6 +160,9 @@ def diagnose_exited_process(evidence: Evidence) -> Diagnosis | None:
     in_backoff = pod is not None and pod.waiting == "CrashLoopBackOff" and pod.restarts >= container.attempt
     if container.probe_kills >= _MIN_PROBE_KILLS:
         return _diagnose_forced_restarts(evidence, container, ())
+    if in_backoff and _is_between_forced_restarts(evidence, container):
+        changed = _diagnose_changed_manifest(evidence, stopped, exit_reasons)
+        return changed or _diagnose_forced_restarts(evidence, container, ())
     if container.was_killed and (signal := container.find_signature("ended")):
         symptom = f"etcd on {evidence.name} was stopped by a signal"
         return _diagnose_unexplained_stop(evidence, symptom, (f"its log: {signal.line}", *exit_reasons))
@@ -204,6 +208,21 @@ def diagnose_repeated_exits(evidence: Evidence) -> Diagnosis | None:
     diagnosis = _diagnose_crash_loop(evidence, previous)
     may_replace = diagnosis.may_need_replacement and not evidence.is_responding
     return replace(diagnosis, reasons=(runs, *diagnosis.reasons), may_need_replacement=may_replace)
+
+
+def _is_between_forced_restarts(evidence: Evidence, exited: ContainerInfo) -> bool:
+    """Return whether etcd was asked to stop a moment ago, after another short run."""
+    if exited.exit_code not in CLEAN_EXIT_CODES or exited.started is None or exited.finished is None:
+        return False
+    host_now = evidence.probe.started_at + (evidence.clock_offset or 0.0)
+    return (
+        exited.attempt >= MIN_LOOP_RESTARTS
+        and exited.startup is StartupPhase.FINISHED
+        and exited.finished - exited.started <= _SHORT_RUN_SECONDS
+        and host_now - exited.finished <= _MAX_BACKOFF_SECONDS
+        and not exited.is_cause_resolved
+        and not _has_booted_since(evidence, exited.finished)
+    )
 
 
 def _is_loop_ongoing(evidence: Evidence, previous: ContainerInfo, previous_run: float, uptime: float) -> bool:

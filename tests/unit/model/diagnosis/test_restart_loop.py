@@ -105,3 +105,17 @@ def test_member_is_probed_after_a_recent_start_unless_its_pod_had_few_restarts(e
 def test_exit_is_explained_only_by_journal_lines_of_its_own_time(sections, expected):
     exited = explain_exit(ContainerInfo("aa", "exited", 4, 0, 5000.0, 5050.0), sections)
     assert (exited.failed_probe, exited.probe_kills, exited.is_cause_resolved) == expected
+
+
+@pytest.mark.parametrize("exit_code", [0, 143])
+@pytest.mark.parametrize(
+    ("changes", "is_loop"),
+    [({}, True), ({"run": 86400}, False), ({"restarts": 1}, False), ({"host_uptime": 5}, False)],
+)
+def test_stopped_member_is_in_a_loop_only_after_another_short_run(exit_code, changes, is_loop):
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
+    pod = PodFacts("etcd-masternode3", "masternode3", 3, 4, "Running", 5, "CrashLoopBackOff")
+    view = replace(view, api=make_api_reading(pods=(pod,)), api_configured=True)
+    diagnosis = assess_cluster(view).diagnose(0xA3, make_probe(uptime=None, exit_code=exit_code, **changes))
+    assert ("keeps being restarted" in diagnosis.summary) is is_loop
+    assert not is_loop or (diagnosis.cause is Cause.CRASH_LOOP and not diagnosis.may_need_replacement)
