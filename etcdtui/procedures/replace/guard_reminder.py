@@ -13,7 +13,6 @@ from typing import Any, ClassVar
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
@@ -134,8 +133,9 @@ def _count_awaited_voters(decision: object) -> int:
 
 def is_guard_back_on(reminder: GuardReminder, view: ClusterView) -> bool:
     """Return whether the API has since shown the quorum guard on, because somebody turned it on by hand."""
-    operator = view.platform.etcd_operator
-    if operator is None or isinstance(operator, Unknown) or operator.quorum_guard_off:
+    operator = view.platform.seen_etcd_operator
+    # The reminder stays unless the resource was read, and the operator has reported in it.
+    if not operator.conditions or operator.quorum_guard_off:
         return False
     # A reading from around the time when the guard was turned off may still show the old state.
     read_time = view.platform.readings.get(ApiPart.ETCD_OPERATOR, view.api).read_at or 0.0
