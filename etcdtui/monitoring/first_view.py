@@ -14,12 +14,18 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.measurements.slowness import has_any_slow_read, needs_profiling
-from etcdtui.model.cluster.unread_sources import SourceKind, has_late_source, list_late_locks
+from etcdtui.model.cluster.unread_sources import (
+    SourceKind,
+    has_late_source,
+    list_late_locks,
+    list_unread_sources,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.sources.wait_limits import (
     DIAGNOSIS_TIMEOUT,
     ETCD_CONNECT_TIMEOUT,
+    MANIFESTS_TIMEOUT,
     SOURCES_TIMEOUT,
     SSH_GRACE_SECONDS,
     STORES_GRACE_SECONDS,
@@ -67,6 +73,7 @@ def wait_before_deciding(cluster: WatchedCluster) -> ClusterView:
     """Wait for what a plan or the maintenance check rests on."""
     wait_for_sources(cluster)
     cluster.wait(are_invariants_checked, INVARIANTS_WAIT_TIMEOUT)
+    cluster.wait(_are_host_manifests_read, MANIFESTS_TIMEOUT)
     return _wait_for_verdict(cluster, is_verdict_confirmed)
 
 
@@ -90,6 +97,7 @@ def collect_status_view(
     cluster.wait(lambda view: not has_late_source(view, SourceKind.LOCATION), stores_timeout)
     cluster.wait(has_enough_metrics, min(METRICS_WAIT_TIMEOUT, timeout))
     cluster.wait(are_invariants_checked, min(INVARIANTS_WAIT_TIMEOUT, etcd_timeout))
+    cluster.wait(_are_host_manifests_read, min(MANIFESTS_TIMEOUT, timeout))
     wait_for_verdict = partial(_wait_for_verdict, cluster, _is_verdict_final)
     view = wait_for_verdict()
     # For an unhealthy cluster, the probes take the profile.
@@ -108,6 +116,11 @@ def collect_status_view(
         # SSH was only given a short time beside the API, but now a step depends on the hosts' locks.
         view = _add_late_answers(view, cluster.wait(lambda later: not list_late_locks(later), timeout))
     return view
+
+
+def _are_host_manifests_read(view: ClusterView) -> bool:
+    locations = (source for source in list_unread_sources(view) if source.kind is SourceKind.LOCATION)
+    return not any(view.find_host(source.name) for source in locations)
 
 
 def _add_late_answers(view: ClusterView, later: ClusterView) -> ClusterView:

@@ -206,7 +206,7 @@ def test_resumed_renewal_deletes_its_next_secret_only_if_the_others_are_healthy(
     assert count_deletions() == deletions
 
 
-@pytest.mark.parametrize("reason", set(UnknownReason) - {UnknownReason.NOT_CONFIGURED})
+@pytest.mark.parametrize("reason", sorted(set(UnknownReason) - {UnknownReason.NOT_CONFIGURED}))
 def test_machine_does_not_count_as_gone_while_the_nodes_are_unknown(simulate, reason):
     _, etcdtui = simulate(planned(GONE))
     distort_views(etcdtui, lambda view: without_parts(view, ApiPart.NODES, reason=reason))

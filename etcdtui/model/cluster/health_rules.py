@@ -103,7 +103,7 @@ def _assess_members(view: ClusterView, rows: tuple[MemberHealth, ...]) -> Cluste
 
 def _may_be_electing(view: ClusterView, voters: list[MemberHealth], quorum: Quorum) -> bool:
     leaderless = [row for row in voters if row.state in NO_QUORUM_STATES]
-    unknown_count = sum(row.state is MemberState.UNKNOWN for row in voters)
+    unknown_count = sum(row.state in (MemberState.UNKNOWN, MemberState.TLS_ERROR) for row in voters)
     # A member reports that it has no leader before its next read fails.
     return len(leaderless) + unknown_count >= quorum.needed and any(
         view.now - (row.since or view.now) < ELECTION_SECONDS for row in leaderless

@@ -120,11 +120,15 @@ def _explain_unknown_state(view: ClusterView, row: MemberHealth) -> Unknown:
 
 
 def find_unread_containers(view: ClusterView, row: MemberHealth) -> Unknown | None:
-    """Return what is missing if the member may be in a restart loop, which only a probe of its host shows."""
+    """Return what is missing if only a probe of the member's host could show why it restarts or is down."""
     probe = view.probes.get(row.member.id)
-    if not row.is_voting or (probe and probe.own_host) or not may_be_in_restart_loop(view, row):
+    if probe is not None and probe.own_host is not None:
         return None
     has_failed = probe is not None and probe.is_complete
+    is_host_up = row.host is not None and row.host.link.problem is None
+    is_unexplained = row.state is MemberState.DOWN and has_failed and is_host_up
+    if not is_unexplained and not (row.is_voting and may_be_in_restart_loop(view, row)):
+        return None
     reason = UnknownReason.FAILED if has_failed else UnknownReason.PENDING
     return Unknown(f"the containers of {row.member.label}", reason)
 

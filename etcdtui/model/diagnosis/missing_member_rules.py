@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
 from etcdtui.model.cluster.open_items import (
@@ -35,6 +36,7 @@ from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.unread_rules import (
     diagnose_unread,
 )
+from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, get_seen, list_unknown
 from etcdtui.text import sanitize
 
@@ -179,6 +181,10 @@ def _diagnose_absent_node(view: ClusterView, node: ClusterNode, name: str) -> Di
         return Diagnosis(Cause.NOT_ADDED_YET, "its new Node is not Ready yet", command=_OPERATOR_LOG_COMMAND)
     if node.host and isinstance(files := view.observe_host_files(node.host), Unknown) and files.is_late:
         return diagnose_unread(view, _UNKNOWN_SUMMARY, [files])
+    problem = node.host.link.problem if node.host and node.host.access_method is AccessMethod.SSH else None
+    if problem is not None and problem.fault is Fault.LOGIN:  # only a running host refuses a login
+        summary, step = "its host is up, but refuses the login", f"Get SSH access to {name}, then check again"
+        return Diagnosis(Cause.NOT_READ, summary, step=step, advice=RecommendedAction.REPAIR)
     if node.host is None or not node.host.link.read_at or node.host.link.problem:
         if node.api_node or node.machine:
             return _advise_plan(Cause.NODE_LOST, "its node is down", "Replace it, if it is gone for good")

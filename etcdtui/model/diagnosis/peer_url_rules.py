@@ -95,8 +95,8 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
             )
         step = f"Bring {node.name} back so that it can start"
         return replace(diagnosis, step=step, advice=RecommendedAction.REPAIR, may_need_replacement=True)
-    unknowns = list_unknown(platform.nodes, platform.machines) if evidence.view.api_configured else ()
-    if unknowns:
+    unknowns = list_unknown(platform.nodes, platform.machines, platform.etcd_operator)
+    if unknowns and evidence.view.api_configured:
         return diagnose_unread(evidence.view, f"{summary}. Its node is unknown", unknowns)
     if member.learner and since and evidence.view.now - since < WAIT_SECONDS[Cause.UNSTARTED]:
         return diagnosis  # it has just been added, and costs no vote

@@ -10,7 +10,13 @@ from collections.abc import Sequence
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.nodes import ClusterNode
-from etcdtui.model.cluster.unread_sources import find_running_lock, list_late_locks, select_late
+from etcdtui.model.cluster.unread_sources import (
+    SourceKind,
+    find_running_lock,
+    list_late_locks,
+    list_unread_sources,
+    select_late,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause
 from etcdtui.model.diagnosis.routine_rules import list_unread_routine_facts
@@ -67,6 +73,8 @@ def _list_needed_facts(
     facts: list[object] = []
     if step.kind is not NextStepKind.REPAIR:  # a repair takes the lock, so it finds another one by itself
         facts += list_late_locks(view)
+    label = node.row.member.label if node.row else ""
+    facts += (s.unknown for s in list_unread_sources(view) if s.kind is SourceKind.MEMBER and s.name == label)
     if health.level is HealthLevel.NO_QUORUM:
         return facts  # the API cannot answer
     if node.row is not None:

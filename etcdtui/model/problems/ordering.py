@@ -188,7 +188,8 @@ def _choose_action(health: ClusterHealth, problem: NodeProblem) -> Action | None
         return Action.ADD_NODE if kind is NextStepKind.REPLACE else Action.AWAIT_OPERATOR
     if kind is NextStepKind.REPAIR and diagnosis:
         return get_repair_action(diagnosis.cause)
-    if row.is_voting and is_reported_corrupt(health, row) and kind is not NextStepKind.REPLACE:
+    may_vote = row.is_voting or row.state in (MemberState.TLS_ERROR, MemberState.UNKNOWN)
+    if may_vote and is_reported_corrupt(health, row) and kind is not NextStepKind.REPLACE:
         return Action.STOP_CORRUPT
     if kind is NextStepKind.REPLACE and diagnosis:
         return Action.REMOVE if diagnosis.advice is RecommendedAction.REMOVE else Action.REPLACE
