@@ -120,17 +120,25 @@ def _explain_unknown_state(view: ClusterView, row: MemberHealth) -> Unknown:
 
 
 def find_unread_containers(view: ClusterView, row: MemberHealth) -> Unknown | None:
-    """Return what is missing if only a probe of the member's host could show why it restarts or is down."""
+    """Return what is missing if the member may be in a restart loop, which only a probe of its host shows."""
     probe = view.probes.get(row.member.id)
-    if probe is not None and probe.own_host is not None:
+    if not row.is_voting or (probe and probe.own_host) or not may_be_in_restart_loop(view, row):
         return None
     has_failed = probe is not None and probe.is_complete
-    is_host_up = row.host is not None and row.host.link.problem is None
-    is_unexplained = row.state is MemberState.DOWN and has_failed and is_host_up
-    if not is_unexplained and not (row.is_voting and may_be_in_restart_loop(view, row)):
-        return None
     reason = UnknownReason.FAILED if has_failed else UnknownReason.PENDING
     return Unknown(f"the containers of {row.member.label}", reason)
+
+
+def list_unprobed_stopped_members(view: ClusterView) -> tuple[UnreadSource, ...]:
+    """Return the stopped members on reachable hosts whose log was not read, so that they may not start."""
+    sources = []
+    for row in assess_cluster_health(view).members:
+        probe, name = view.probes.get(row.member.id), row.member.label
+        is_host_up = row.host is not None and row.host.link.problem is None
+        if row.state is MemberState.DOWN and is_host_up and not (probe and probe.own_host):
+            unknown = Unknown(f"the containers of {name}", UnknownReason.FAILED)
+            sources.append(UnreadSource(SourceKind.CONTAINERS, name, unknown))
+    return tuple(sources)
 
 
 def _iter_locations(view: ClusterView) -> Iterator[UnreadSource]:

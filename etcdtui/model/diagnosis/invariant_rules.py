@@ -119,7 +119,7 @@ def _diagnose_closed_peer_port(evidence: Evidence) -> Diagnosis | None:
     if violation is None or evidence.row.member.id not in violation.member_ids or not evidence.row.is_healthy:
         return None
     reasons = (*_format_reasons(violation), "it still votes, over the connections that do work")
-    if not evidence.host_was_inspected:  # only its host shows which URL it listens on
+    if evidence.probe.own_host_problem is not None:  # only its host shows which URL it listens on
         step = "Its host was not read. Check that it listens on its listed peer URL, and then the firewalls"
         return Diagnosis(
             Cause.NOT_READ, violation.summary, reasons, step=step, advice=RecommendedAction.REPAIR

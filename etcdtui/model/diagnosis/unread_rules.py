@@ -8,12 +8,10 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown
 
-LONGER_TIMEOUT_SECONDS = 60  # by then, every source has answered or failed
-
 
 def advise_waiting_for_answer(view: ClusterView) -> str:
-    """Return the step for a source that is late. It has no full stop, because it may end in a command."""
-    command = view.hints.format_cli_command("status", "--timeout", str(LONGER_TIMEOUT_SECONDS))
+    """Return the step for a source that is late."""
+    command = view.hints.format_cli_command("status --timeout 60")  # by then, it has answered or failed
     return view.hints.choose_wording("Wait for the answer.", f"Ask again, and wait longer: {command}")
 
 

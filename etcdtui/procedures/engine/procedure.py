@@ -15,6 +15,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import CancelEvent, TransferProgress
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.unread_sources import SourceKind
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import describe_unknown
 from etcdtui.openshift.paths import Layout
@@ -462,9 +463,15 @@ class Procedure:
         return get_kind(self.kind).writes or runs_commands
 
     @property
+    def notable_unread(self) -> tuple[UnreadSource, ...]:
+        """What was not read, except for the hosts that the plan gives up, which its summary explains."""
+        given_up = {(SourceKind.HOST, host) for host in self.retired_hosts}
+        return tuple(source for source in self.unread if (source.kind, source.name) not in given_up)
+
+    @property
     def unread_summary(self) -> LabelledLines:
         """The line that names what the plan was made without, or no line if everything was read."""
-        description = describe_unknown(source.unknown for source in self.unread)
+        description = describe_unknown(source.unknown for source in self.notable_unread)
         return (("Not read", description),) if description else ()
 
     def make_header(self) -> RunHeader:

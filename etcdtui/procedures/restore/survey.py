@@ -13,6 +13,7 @@ from etcdtui.model.cluster.surviving_data import Survivor
 from etcdtui.model.cluster.unread_sources import (
     SourceKind,
     UnreadSource,
+    list_unprobed_stopped_members,
     list_unread_sources,
     merge_unread_sources,
 )
@@ -70,7 +71,9 @@ class Survey:
             for host, reason in self.reports.items()
             if isinstance(reason, str)
         )
-        return merge_unread_sources(list_unread_sources(self.view), unsurveyed)
+        return merge_unread_sources(
+            list_unread_sources(self.view), unsurveyed, list_unprobed_stopped_members(self.view)
+        )
 
     @property
     def has_pacemaker(self) -> bool:

@@ -49,7 +49,9 @@ MAX_RESPONSE_BYTES = 64 * 1024 * 1024
 READ_TIMEOUTS, WRITE_TIMEOUTS = (3.0, 10.0), (3.0, 20.0)
 """Seconds to connect, and seconds for the whole response. A write also waits for webhooks and the quorum."""
 
-SHORT_READ_ATTEMPTS = 3  # with a short timeout, before one attempt with the full timeout
+# The attempts before the one with the full timeout, as multiples of the short timeout. The last is longer,
+# because the server may only be slow.
+SHORT_TIMEOUT_FACTORS = (1, 1, 3)
 BUSY_RETRY_DELAY = 0.7  # seconds
 
 MAX_IDLE_CONNECTIONS = 12  # monitoring reads the API's parts side by side
@@ -369,8 +371,7 @@ class ApiClient:
             self._read_times.record(time.monotonic() - started_at)
             return response
 
-        # Each attempt waits longer than the last, because the server may only be slow.
-        timeouts = [self._read_times.short_timeout * attempt for attempt in range(1, SHORT_READ_ATTEMPTS + 1)]
+        timeouts = [self._read_times.short_timeout * factor for factor in SHORT_TIMEOUT_FACTORS]
         for seconds, total_seconds in zip(timeouts, accumulate(timeouts), strict=True):
             if total_seconds > full_timeout:  # together, they take no longer than the full timeout
                 break

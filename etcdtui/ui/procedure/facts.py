@@ -153,12 +153,12 @@ def _render_plan_summary(run: DisplayedRun, width: int) -> list[Line]:
 
 def _render_plan_facts(procedure: Procedure, facts: LabelledLines, width: int) -> list[Line]:
     """Render the facts, then one line for what was not read. It omits the reasons if they do not fit."""
-    if not procedure.unread:
+    if not procedure.notable_unread:
         return render_labelled_facts(facts, width)
     ((label, description),) = procedure.unread_summary
     spare_width = width - _measure_label_column((*facts, (label, description)))
     if cell_len(description) > spare_width:
-        description = join_with_and([source.unknown.subject for source in procedure.unread])
+        description = join_with_and([source.unknown.subject for source in procedure.notable_unread])
     shortened = fit_to_width(sanitize(description, 1000), spare_width).rstrip()
     return render_labelled_facts((*facts, (label, shortened)), width)
 

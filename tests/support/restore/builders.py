@@ -12,6 +12,9 @@ from etcdtui.model.backups.host_files import BackupSet, ListedFile
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationView
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
+from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.member_state import MemberState, build_member_rows
+from etcdtui.model.cluster.probe import HostInspection, MemberProbeResult
 from etcdtui.model.cluster.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member
@@ -104,6 +107,18 @@ def make_survivors(*revisions: int, running: frozenset[int] = frozenset({1, 2, 3
     )
 
 
+def add_survey_probes(view, survivors):
+    """Like the survey, probe each stopped member whose data was found. Only its kubelet is at fault."""
+    if assess_cluster_health(view).quorum.has_majority:
+        return view  # whether they can start then decides nothing
+    names = {survivor.name for survivor in survivors if survivor.is_usable}
+    for member in [row.member for row in build_member_rows(view) if row.state is MemberState.DOWN]:
+        if member.name in names and member.id not in view.probes:
+            host = HostInspection(member.name, has_manifest=True, runtime_responded=True, kubelet="inactive")
+            view = view.add_probe(member.id, MemberProbeResult(view.now, own_host=host, duration=1.0))
+    return view
+
+
 def make_restore_survey(
     *copies: BackupCopy,
     view: ClusterView | None = None,
@@ -119,7 +134,8 @@ def make_restore_survey(
     base = view or make_view_without_quorum()
     full_view = replace(base, locations=locations)
     host_reports = {f"masternode{n}": (reports or {}).get(n, make_host_report(n)) for n in (1, 2, 3)}
-    return Survey(full_view, surviving or make_survivors(900, 900, 900), host_reports)
+    survivors = surviving or make_survivors(900, 900, 900)
+    return Survey(add_survey_probes(full_view, survivors), survivors, host_reports)
 
 
 def make_view_without_quorum(**changes: object) -> ClusterView:

@@ -43,16 +43,11 @@ from tests.support.clusters.views import (
     make_view_with_endpoints,
 )
 from tests.support.procedures.fakes import FakeContext, FakeRunner
+from tests.support.restore.builders import add_survey_probes
 
 
 def advise_restore(view, survivors, *args):
-    """Like the survey, probe each stopped member whose data was found. Only its kubelet is at fault."""
-    stopped_names = {survivor.name for survivor in survivors if survivor.is_usable and not survivor.running}
-    for member in view.members.value.members if view.members.value else ():
-        if member.name in stopped_names and member.id not in view.probes:
-            host = HostInspection(member.name, has_manifest=True, runtime_responded=True, kubelet="inactive")
-            view = view.add_probe(member.id, MemberProbeResult(NOW, own_host=host, duration=1.0))
-    return restore_advice.advise_restore(view, survivors, *args)
+    return restore_advice.advise_restore(add_survey_probes(view, survivors), survivors, *args)
 
 
 def make_view_without_quorum() -> ClusterView:
