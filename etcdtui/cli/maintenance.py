@@ -36,7 +36,11 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         description="Check whether a control plane node can safely be taken down now, for example for a "
         "reboot. Changes nothing.",
         examples=("etcdtui maintenance masternode2",),
-        codes={0: "the node can be taken down", 1: "it must stay up", 3: "the state is unknown"},
+        codes={
+            0: "the node can be taken down",
+            1: "it must stay up, or a check is missing",
+            3: "its member is unknown",
+        },
     )
     command.add_argument("node", metavar="NODE", help="the node that you want to take down")
     command.set_defaults(run=_run_maintenance_command, error_exit_code=EXIT_UNKNOWN)
@@ -49,7 +53,7 @@ def _run_maintenance_command(options: argparse.Namespace) -> int:
 
 
 def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int:
-    """Print whether the node can be taken down now. Return 0 if it can, 1 if not, and 3 if unknown."""
+    """Print whether the node can be taken down now. Return 0 if it can, 1 if not, 3 without a member."""
     from etcdtui.cli.status_text import unread_to_json
     from etcdtui.model.advice.node_maintenance import check_take_down
     from etcdtui.monitoring.diagnoses import diagnose_members

@@ -72,6 +72,7 @@ def wait_for_sources(
 def wait_before_deciding(cluster: WatchedCluster) -> ClusterView:
     """Wait for what a plan or the maintenance check rests on."""
     wait_for_sources(cluster)
+    cluster.wait(lambda view: not list_late_locks(view), ETCD_CONNECT_TIMEOUT)  # SSH may still be logging in
     cluster.wait(are_invariants_checked, INVARIANTS_WAIT_TIMEOUT)
     cluster.wait(_are_host_manifests_read, MANIFESTS_TIMEOUT)
     return _wait_for_verdict(cluster, is_verdict_confirmed)

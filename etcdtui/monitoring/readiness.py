@@ -26,9 +26,11 @@ def is_view_complete(view: ClusterView) -> bool:
 
     Stores are ignored, because a verdict about etcd does not wait for them.
     """
-    if not view.hosts and not view.api_configured:
-        return False
-    if _is_api_awaited(view):
+    return _have_hosts_answered(view) and not _is_api_awaited(view)
+
+
+def _have_hosts_answered(view: ClusterView) -> bool:
+    if not view.hosts and (not view.api_configured or _is_api_awaited(view)):
         return False
     if not view.hosts and get_seen(view.last_platform.nodes, ()):
         return False  # its hosts are about to be added
@@ -110,7 +112,12 @@ def is_verdict_awaiting_login(view: ClusterView) -> bool:
 
 def are_logins_finished(view: ClusterView) -> bool:
     """Return whether no login is worth waiting for, and the hosts have been read over SSH where it works."""
-    return not is_awaiting_login(view) and has_tried_ssh(view) and are_hosts_inspected(view)
+    return (
+        not is_awaiting_login(view)
+        and has_tried_ssh(view)
+        and are_hosts_inspected(view)
+        and is_view_complete(view)
+    )
 
 
 def has_tried_ssh(view: ClusterView) -> bool:
@@ -119,7 +126,7 @@ def has_tried_ssh(view: ClusterView) -> bool:
 
 
 def are_hosts_inspected(view: ClusterView) -> bool:
-    """Return whether the view is complete, and every host that SSH reaches has been read over SSH.
+    """Return whether all hosts and members have answered or failed, over SSH where that works.
 
     That reveals more about a host than reading it from the etcd pod.
     """
@@ -129,7 +136,7 @@ def are_hosts_inspected(view: ClusterView) -> bool:
         for host in view.hosts
         if host.access_method.has_host_access and host.link.problem is None
     )
-    return is_view_complete(view) and not any(only_read_from_pod)
+    return _have_hosts_answered(view) and not any(only_read_from_pod)
 
 
 def is_startup_finished(view: ClusterView) -> bool:

@@ -31,6 +31,8 @@ def diagnose_unread(view: ClusterView, summary: str, unknowns: Sequence[Unknown]
         step = "Open the cluster with a kubeconfig: the etcd operator adds the members through the API"
     elif UnknownReason.FORBIDDEN in reasons:
         step = "Check again with a login that can read it"
+    elif view.api_gap is None:
+        step = f"Find out why that request fails ({view.hints.format_cli_command('doctor')})"
     else:
         step = "Make the API reachable: the etcd operator adds the members through it"
     return Diagnosis(Cause.NOT_READ, summary, (), Confidence.UNSURE, step, advice=RecommendedAction.REPAIR)

@@ -86,10 +86,11 @@ def _report_unchecked(situation: Situation, source: Unknown, question: str) -> I
         return
     if situation.health.level is HealthLevel.NO_QUORUM and source.is_late:
         source = replace(source, reason=UnknownReason.FAILED)  # the API cannot answer, so waiting is useless
+    is_forbidden = source.reason is UnknownReason.FORBIDDEN
     yield Obstacle(
         Refusal.NO_API,
         f"it is unknown whether {question}. Not read: {describe_unknown([source])}",
-        "Try again when the API answers.",
+        "Use a login that can read it." if is_forbidden else "Try again when the API answers.",
         kind=ObstacleKind.UNCHECKED,
         source=source,
     )

@@ -75,6 +75,7 @@ class HostTransport:
         self._attempts: dict[AccessMethod, _ConnectAttempt] = {}
         self._pinger: Ping | None = None
         self._ssh_has_worked = False
+        self._is_retrying_ssh = False  # its last attempt has failed
         self._reconnect_requested = False
         self._needs_new_pinger = False
         # Set once it is known which access method commands should use.
@@ -95,9 +96,10 @@ class HostTransport:
 
     @property
     def awaits_ssh(self) -> bool:
-        """Whether SSH may soon take over from the API, because its attempt has not failed so far."""
+        """Whether SSH may soon take over from the API, because it has not failed so far."""
         attempt = self._attempts.get(AccessMethod.SSH)
-        return self._active_method is AccessMethod.API and attempt is not None and attempt.error is None
+        is_promising = attempt is not None and attempt.error is None and not self._is_retrying_ssh
+        return self._active_method is AccessMethod.API and is_promising
 
     @property
     def etcd_query_layout(self) -> Layout:
@@ -300,6 +302,8 @@ class HostTransport:
             and self._runtime.monotonic() - attempt.finished_at > retry_interval
         ):
             attempt.pinger.close()
+            if method is AccessMethod.SSH:
+                self._is_retrying_ssh = attempt.error is not None
             attempt = None
         if attempt is None:
             attempt = self._attempts[method] = _ConnectAttempt(
@@ -316,7 +320,7 @@ class HostTransport:
         )
         self._active_method = method
         if method is AccessMethod.SSH:
-            self._ssh_has_worked = True
+            self._ssh_has_worked, self._is_retrying_ssh = True, False
             self._drop_finished_attempts()
 
         return self._set_pinger(pinger)

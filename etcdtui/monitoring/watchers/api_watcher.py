@@ -122,9 +122,9 @@ class ApiWatcher(Watcher):
             listing = BackgroundCall("listing nodes", partial(self._list_nodes, api), PROMPT_ANSWER_SECONDS)
             if isinstance(outcome := listing.wait(), Failure):
                 raise outcome.error
+        self._next_facts_at = time.monotonic() + FACTS_INTERVAL
         self._read_parts(api)
         self._is_healthy = True
-        self._next_facts_at = time.monotonic() + FACTS_INTERVAL
         self._on_response()
 
     def _list_nodes(self, api: ApiClient) -> None:
@@ -178,6 +178,9 @@ class ApiWatcher(Watcher):
 
     def record_error(self, error: EtcdTuiError) -> None:
         self._is_healthy = False
+        if isinstance(error, AuthFailed):
+            self._has_listed_nodes = False  # the next poll tries the login with one request, not with all
+        self._readings.forget_problems()
         self.state.record_api_failure(make_problem(error))
 
     def release(self) -> None:

@@ -22,6 +22,7 @@ from etcdtui.monitoring.readiness import (
     are_locations_listed,
     are_logins_finished,
     is_awaiting_login,
+    is_view_complete,
 )
 from etcdtui.parallel import BackgroundCall, Failure, Timeout, Value
 from etcdtui.procedures.doctor import hosts
@@ -212,7 +213,7 @@ def are_hosts_known(view: ClusterView) -> bool:
     if view.api.problem is None:
         problems += [host.link.problem for host in view.hosts if host.access_method is AccessMethod.API]
     has_timed_out = any(problem and problem.fault is Fault.SILENT for problem in problems)
-    return are_hosts_inspected(view) and not has_timed_out
+    return is_view_complete(view) and are_hosts_inspected(view) and not has_timed_out
 
 
 def _check_hosts(cluster: Cluster, config: ClusterConfig, timeout: float) -> list[DoctorResult]:

@@ -222,7 +222,7 @@ def _check_new_leader_is_eligible(context: StepContext, transfer: LeadershipTran
         return refuse_unconfirmed_member_list(view)
     result = check_can_lead(view, transfer.to, transfer.name)
     return (
-        result if result.allowed else replace(result, reason=f"{result.reason} Otherwise, make a new plan.")
+        result if result.allowed else replace(result, reason=f"{result.reason} If that stays so, plan again.")
     )
 
 

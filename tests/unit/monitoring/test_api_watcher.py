@@ -227,3 +227,18 @@ def test_api_that_forbids_every_part_fails_as_a_whole(watcher, monkeypatch):
     monkeypatch.setattr(FakeApi, "get", forbid)
     assert isinstance(poll_once(watcher), Forbidden)
     assert watcher.state.view().api_gap.reason is UnknownReason.FORBIDDEN
+
+
+@pytest.mark.parametrize(
+    "error", [pytest.param(KeyError("items"), marks=pytest.mark.logs_exception("KeyError")), TimeoutError()]
+)
+def test_part_that_raises_an_unexpected_exception_has_failed_and_is_not_late(watcher, monkeypatch, error):
+    def get_list(self, path, *_):
+        if path == PODS_PATH:
+            raise error
+        return []
+
+    monkeypatch.setattr(api_watcher, "time", time)
+    monkeypatch.setattr(FakeApi, "get_list", get_list)
+    assert poll_once(watcher) is None
+    assert watcher.state.view().platform.pods.reason is UnknownReason.FAILED

@@ -147,6 +147,17 @@ def test_api_is_used_without_waiting_when_ssh_has_already_failed():
     assert transport.access_method is AccessMethod.API and not transport.awaits_ssh
 
 
+def test_ssh_that_has_failed_once_is_not_awaited_while_it_is_retried(monkeypatch):
+    ssh = FakeRunner(ConnectionRefused("nothing is listening there"))
+    transport = make_transport(ssh, FakeRunner())
+    transport.ping(WAIT_TIMEOUT)
+    monkeypatch.setattr(host_transport, "SSH_RETRY_INTERVAL", 0.0)
+    ssh.released.clear()
+    transport.ping(WAIT_TIMEOUT)
+    assert transport.access_method is AccessMethod.API and not transport.awaits_ssh
+    ssh.released.set()
+
+
 def test_lost_ssh_falls_back_to_the_api_and_returns_on_reconnect():
     ssh, api = FakeRunner(), FakeRunner()
     transport = make_transport(ssh, api)

@@ -32,6 +32,7 @@ HAD_NO_QUORUM_FACT = "had_no_quorum"  # the wait ended during a lasting loss of 
 PROMPT_AFTER_SECONDS = 60.0  # soon, because a rollout that never ends may be the reason for the restore
 USUAL_WAIT_SECONDS = 600.0
 LASTING_QUORUM_LOSS_SECONDS = 45.0  # an election was seen to take 35 s after the leader's restart
+LAST_ROLLOUT_MAX_AGE_SECONDS = 900.0  # by then, it has ended, or has stopped together with the API
 LASTING_API_FAILURE_SECONDS = 30.0
 
 
@@ -104,14 +105,16 @@ def check_no_installer(
 def _describe_possible_rollout(view: ClusterView, hosts: Sequence[ControlPlaneNode]) -> str:
     """Describe a rollout that is or may be about to reach one of these hosts, or return "".
 
-    An API that stays unreadable does not block a restore, unless its last answer showed a rollout.
+    An API that stays unreadable does not block a restore, unless a recent answer showed a rollout.
     """
     operator = view.platform.etcd_operator
     if not isinstance(operator, Unknown):
         affected = _join_next_nodes(operator, hosts) if operator else ""
         return f"The etcd operator is rolling out a revision to {affected}." if affected else ""
     last_seen = view.last_platform.seen_etcd_operator
-    if any(host.node in (last_seen.installing_node, *last_seen.nodes_behind) for host in hosts):
+    age = view.last_platform.readings.get(ApiPart.ETCD_OPERATOR, view.api).age(view.now) or 0.0
+    was_due = any(host.node in (last_seen.installing_node, *last_seen.nodes_behind) for host in hosts)
+    if was_due and age < LAST_ROLLOUT_MAX_AGE_SECONDS:
         return f"The etcd operator was rolling out a revision. Waiting for {describe_unknown([operator])}."
     return f"Waiting for {describe_unknown([operator])}." if _may_answer_soon(view, operator) else ""
 

@@ -40,6 +40,10 @@ CONNECT_OUTPUT = (
     b"etcdtui try\nclient " + REFUSED_LINES % b"client" + b"peer " + REFUSED_LINES % b"peer" + b"end\n"
 )
 INSPECT_OUTPUT = b"etcdtui member\nhostname masternode3\nmanifest no\nend\n"
+STOPPED_KUBELET_OUTPUT = (
+    b"etcdtui member\nhostname masternode3\nmanifest yes\ndata\ndatabase 1089536\nwal 2\n"
+    b"unit LoadState=loaded\nunit ActiveState=inactive\nruntime 0\nend\n"
+)
 ScriptResponse = bytes | Exception | Callable[[], bytes]
 
 
@@ -145,8 +149,11 @@ class BlockedResponse:
 
 def test_hanging_host_is_skipped_when_the_other_results_are_conclusive(monkeypatch):
     monkeypatch.setattr(member_probe, "QUICK_RESULT_SECONDS", 0.2)
-    cluster, blocked = FakeCluster(), BlockedResponse(CONNECT_OUTPUT)
+    monkeypatch.setattr(member_probe, "PROBE_TIMEOUT", 2 * HANG_SECONDS)
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
+    cluster, blocked = FakeCluster(current_view=view), BlockedResponse(CONNECT_OUTPUT)
     cluster.hosts["masternode2"].connect_response = blocked
+    cluster.hosts["masternode3"].inspect_response = STOPPED_KUBELET_OUTPUT
     with assert_does_not_hang():
         probe, updates = cluster.run_probe()
     assert {attempt.host for attempt in probe.attempts} == {"masternode1", "masternode3"}
