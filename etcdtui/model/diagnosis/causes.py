@@ -405,6 +405,7 @@ WAIT_SECONDS = {
     Cause.NOT_READ: 120.0,  # by then, a source has answered or failed
     Cause.STARTING: 360.0,  # the kubelet's back-off lasts up to 5 minutes
     **dict.fromkeys((Cause.UNSTARTED, Cause.CATCHING_UP, Cause.DEFRAGMENTING, Cause.COMPACTING), 600.0),
+    Cause.CRASH_LOOP: 120.0,  # only for a run that has outlived the one before
     Cause.ROLLOUT: 300.0,
     Cause.SENDING_SNAPSHOT: 600.0,
     Cause.NOT_ADDED_YET: 1800.0,  # several rollouts may come first

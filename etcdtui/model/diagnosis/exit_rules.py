@@ -17,6 +17,7 @@ from etcdtui.model.diagnosis.causes import (
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.reversible_causes import CheckOutcome, check_configuration, check_mount
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import format_count, format_duration
 
 _MAX_NEW_DATABASE_BYTES = 2**20  # In an empty directory, etcd creates a database far smaller than this.
@@ -160,7 +161,8 @@ def diagnose_exited_process(evidence: Evidence) -> Diagnosis | None:
     in_backoff = pod is not None and pod.waiting == "CrashLoopBackOff" and pod.restarts >= container.attempt
     if container.probe_kills >= _MIN_PROBE_KILLS:
         return _diagnose_forced_restarts(evidence, container, ())
-    if in_backoff and _is_between_forced_restarts(evidence, container):
+    may_be_in_backoff = in_backoff or isinstance(evidence.view.platform.pods, Unknown)
+    if may_be_in_backoff and _is_between_forced_restarts(evidence, container):
         changed = _diagnose_changed_manifest(evidence, stopped, exit_reasons)
         return changed or _diagnose_forced_restarts(evidence, container, ())
     if container.was_killed and (signal := container.find_signature("ended")):
@@ -202,7 +204,11 @@ def diagnose_repeated_exits(evidence: Evidence) -> Diagnosis | None:
         # If it does not vote now, the other rules say why, and that may be why it is restarted.
         is_starting_again = previous.probe_kills >= _MIN_PROBE_KILLS and not evidence.is_responding
         if evidence.row.is_voting or is_starting_again:
-            return _diagnose_forced_restarts(evidence, previous, (runs,))
+            diagnosis = _diagnose_forced_restarts(evidence, previous, (runs,))
+            if uptime > previous_run and not previous.failed_probe:
+                step = "It has run longer this time. Wait up to 2 minutes to see whether it stays up"
+                return replace(diagnosis, advice=RecommendedAction.WAIT, step=step, command="")
+            return diagnosis
         if was_asked_to_stop:
             return None
     diagnosis = _diagnose_crash_loop(evidence, previous)

@@ -11,7 +11,7 @@ from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.probe import ContainerInfo, HostInspection, MemberProbeResult
 from etcdtui.model.cluster.restart_loop import may_be_in_restart_loop
-from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.model.sources.readings import Reading
@@ -54,6 +54,20 @@ def test_member_that_is_stopped_again_and_again_without_a_journal_is_no_dependab
     assessment = assess_cluster(make_healthy_view().add_probe(0xA3, make_probe()))
     assert assessment.get_diagnosis(0xA3).cause is Cause.CRASH_LOOP
     assert assessment.dependable_quorum.fault_tolerance == 0
+
+
+def test_run_that_has_outlived_the_last_one_is_waited_for_but_is_no_dependable_vote_yet():
+    assessment = assess_cluster(make_healthy_view().add_probe(0xA3, make_probe(run=60, uptime=70)))
+    assert assessment.get_diagnosis(0xA3).advice is RecommendedAction.WAIT
+    assert assessment.dependable_quorum.fault_tolerance == 0
+
+
+def test_stopped_member_in_a_loop_is_recognised_without_the_api():
+    view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
+    diagnosis = assess_cluster(without_parts(view, ApiPart.PODS)).diagnose(
+        0xA3, make_probe(uptime=None, exit_code=143)
+    )
+    assert diagnosis.cause is Cause.CRASH_LOOP and not diagnosis.may_need_replacement
 
 
 def test_member_between_two_probe_kills_is_not_a_candidate_for_replacement():
