@@ -59,13 +59,14 @@ class HostKeyCheck:
             changed.message = f"{reason} {changed.message}".lstrip()
             raise
         except HostKeyUnknown as unknown:
+            error = unknown
             if reason:
                 # A trusted key is added to the first file.
                 blocked_files = {source.name for source in known.unread if not source.can_append}
                 can_trust = blocked_files.isdisjoint(hop.known_hosts[:1])
-                raise known_hosts.KnownHostsUnreadable(unknown, reason, can_trust=can_trust) from unknown
-            unknown.hint = " ".join((unknown.hint, *known.notes[:MAX_NOTES]))
-            raise
+                error = known_hosts.KnownHostsUnreadable(unknown, reason, can_trust=can_trust)
+            error.hint = " ".join((error.hint, *known.notes[:MAX_NOTES]))
+            raise error from None
 
     def _run_known_hosts_command(
         self, invocation_reason: str, key: paramiko.PKey | None = None

@@ -180,7 +180,7 @@ def _read_file(file: str) -> KnownHosts:
         return fail(exc.strerror or describe_exception(exc), can_append=False)
     known = parse_known_hosts(data, file)
     if known.notes and not known.entries:
-        return fail("none of its lines is a host key", can_append=True)
+        return known.merge(fail("none of its lines is a host key", can_append=True))
     return known
 
 
