@@ -66,8 +66,10 @@ def list_late_locks(view: ClusterView) -> tuple[Unknown, ...]:
 
 
 def find_running_lock(view: ClusterView) -> Lock | None:
-    """Return the lock of a procedure that is seen to be running."""
-    locks = (view.observe_lock(host) for host in view.hosts)
+    """Return the lock of a running procedure. While no host's lock can be read, the last ones seen count."""
+    locks = [view.observe_lock(host) for host in view.hosts]
+    if all(isinstance(lock, Unknown) for lock in locks):
+        locks = [view.recall_lock(host) for host in view.hosts]
     return next((x for x in locks if isinstance(x, Lock) and not (x.is_stale or x.end_reason)), None)
 
 

@@ -212,9 +212,12 @@ class ClusterView:
     def observe_lock(self, host: HostView) -> Lock | Unknown | None:
         """Return the lock on the host as it is now, or None if the host has none."""
         facts = self.observe_host_files(host)
-        if isinstance(facts, Unknown):
-            return facts
-        return facts.lock and facts.lock.advance_by(host.facts.age(self.now) or 0.0)
+        return facts if isinstance(facts, Unknown) else self.recall_lock(host)
+
+    def recall_lock(self, host: HostView) -> Lock | None:
+        """Return the lock that the host had when it was last read, as it would be now without a refresh."""
+        lock = host.facts.value.lock if host.facts.value else None
+        return lock and lock.advance_by(host.facts.age(self.now) or 0.0)
 
     def add_probe(self, member_id: int, probe: MemberProbeResult) -> ClusterView:
         return replace(self, probes={**self.probes, member_id: probe})

@@ -12,6 +12,7 @@ from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.platform import NodeFacts, OperatorCondition, OperatorMemberReport, PodFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.unread_sources import find_running_lock
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import NO_HOSTS_FINDING_KEY, Severity
@@ -150,6 +151,19 @@ JUST_ADDED = OperatorCondition("EtcdMembersProgressing", "True", changed_at=NOW 
 def test_learner_that_may_be_joining_is_not_removed(changes):
     (step,) = list_learner_steps(make_view_with_stray_learner(**make_two_node_cluster() | changes))
     assert step.kind is NextStepKind.WAIT or step.problem == Cause.NOT_READ
+
+
+@pytest.mark.parametrize(
+    ("seconds_ago", "other_hosts", "is_running"),
+    [(10, (), True), (400, (), False), (10, (make_host_view(2),), False)],
+)
+def test_last_seen_lock_counts_until_it_is_stale_or_another_host_has_none(
+    seconds_ago, other_hosts, is_running
+):
+    host = make_changed_host(1, lock=Lock("r", "me", "Restore", "prod", 60, 1))
+    facts = replace(host.facts, read_at=NOW - seconds_ago, problem=TIMEOUT)
+    view = make_healthy_view(hosts=(replace(host, facts=facts), *other_hosts))
+    assert (find_running_lock(view) is not None) is is_running
 
 
 def test_learner_with_a_name_that_does_not_answer_is_not_critical():
