@@ -122,9 +122,12 @@ def _explain_unknown_state(view: ClusterView, row: MemberHealth) -> Unknown:
 
 
 def find_unread_containers(view: ClusterView, row: MemberHealth) -> Unknown | None:
-    """Return what is missing if the member may be in a restart loop, which only a probe of its host shows."""
+    """Return what is missing if a voter is corrupt or may be in a restart loop, and its host is unprobed."""
     probe = view.probes.get(row.member.id)
-    if not row.is_voting or (probe and probe.own_host) or not may_be_in_restart_loop(view, row):
+    if not row.is_voting or (probe and probe.own_host):
+        return None
+    is_corrupt = row.status is not None and row.member.id in row.status.corrupt_members
+    if not (is_corrupt or may_be_in_restart_loop(view, row)):
         return None
     has_failed = probe is not None and probe.is_complete
     reason = UnknownReason.FAILED if has_failed else UnknownReason.PENDING

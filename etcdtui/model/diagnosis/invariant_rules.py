@@ -119,7 +119,9 @@ def _diagnose_closed_peer_port(evidence: Evidence) -> Diagnosis | None:
     if violation is None or evidence.row.member.id not in violation.member_ids or not evidence.row.is_healthy:
         return None
     reasons = (*_format_reasons(violation), "it still votes, over the connections that do work")
-    if evidence.probe.own_host_problem is not None:  # only its host shows which URL it listens on
+    own_host = evidence.probe.own_host  # only it shows which URL the member listens on
+    is_pod_only = own_host is not None and not own_host.has_host_access and not evidence.expected_peer_url
+    if evidence.probe.own_host_problem is not None or is_pod_only:
         step = "Its host was not read. Check that it listens on its listed peer URL, and then the firewalls"
         return Diagnosis(
             Cause.NOT_READ, violation.summary, reasons, step=step, advice=RecommendedAction.REPAIR

@@ -44,6 +44,8 @@ def list_unread(view, withheld):
 
 
 def _is_same(source, item):
+    if (source.kind, item.source) == (SourceKind.LOCATION, Source.FACTS):
+        return item.name == source.name  # a host's manifests are read after its facts
     if source.kind not in _KINDS_BY_SOURCE[item.source]:
         return False
     is_whole_api = source.kind is SourceKind.API and not source.name

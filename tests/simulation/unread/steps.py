@@ -59,7 +59,7 @@ _INDEPENDENT_PROBLEMS = (
     Cause.CSR_PENDING,
     FindingCode.NODE_NOT_READY,
 )
-_MOUNT_CHECK_COMMAND = "findmnt -T /var/lib/etcd; systemctl --failed; lsblk -f"  # it only reads
+_READING_COMMANDS = ("findmnt -T /var/lib/etcd; systemctl --failed; lsblk -f", "ip address")
 _MEMBERSHIP_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
 
 
@@ -67,7 +67,7 @@ def is_change(step):
     if step.kind is not NextStepKind.MANUAL:
         return step.kind not in (NextStepKind.WAIT, NextStepKind.DIAGNOSE)
     checks_host_first = step.problem in (Cause.DATA_WIPED, Cause.UNSTARTED) and step.fallback is not None
-    checks_host_first |= step.command == _MOUNT_CHECK_COMMAND
+    checks_host_first |= step.command in _READING_COMMANDS
     compares_hashes = step.problem == Cause.DIVERGED and not step.node
     return not (
         checks_host_first or compares_hashes or step.problem in (*_REACHING_PROBLEMS, *_READING_PROBLEMS)
