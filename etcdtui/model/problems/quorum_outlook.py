@@ -11,6 +11,7 @@ from enum import IntEnum
 from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
+from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES, Cause, RecommendedAction
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
@@ -102,6 +103,9 @@ def _assess_voter(
     by_cause = _PROSPECT_BY_CAUSE.get(diagnosis.cause) if diagnosis else None
     if diagnosis is not None and diagnosis.advice is RecommendedAction.REMOVE:
         return Prospect.LOST
+    node = find_member_node(view, row.member.id)
+    if not row.member.started and not (node and (node.host or node.api_node or node.machine)):
+        return Prospect.LOST  # it has no data and no known host; the API that could name one needs quorum
     if by_cause is Prospect.LOST and diagnosis is not None and diagnosis.may_need_replacement:
         by_cause = Prospect.DATA_UNCERTAIN  # a reversible cause has not been ruled out
     link = row.host.link if row.host else None

@@ -25,6 +25,7 @@ PAIRS = [name for name in STATES if name.startswith(("same/", "two/"))]
 OTHERS = [name for name in STATES if name not in PAIRS]
 TIER_BY_STATE = (
     dict.fromkeys((*OTHERS, *sample_states(PAIRS, 200)), "all")
+    | {"incident/unstarted-and-damaged/4.16": "ci"}
     | dict.fromkeys((*sample_states(OTHERS, 40), *sample_states(PAIRS, 50)), "ci")
     | dict.fromkeys(QUICK_STATES, "quick")
 )
