@@ -28,6 +28,8 @@ FACTS_INTERVAL = 10.0  # seconds
 PROBE_TIMEOUT = 3.0  # seconds, unless the API is known to be slow; a busy server takes longer than one
 # For this long, the parts wait for each other, so that a prompt API changes the view only once.
 PROMPT_ANSWER_SECONDS = 0.5
+# For this long, one part is read after the other, because a nearby API answers faster than TLS connects.
+ONE_CONNECTION_SECONDS = 0.25
 # A poll waits this long for a part. One that takes longer must not let the others become outdated.
 PARTS_TIMEOUT = 25.0
 # Served from the API server's cache, so it does not depend on etcd.
@@ -142,6 +144,7 @@ class ApiWatcher(Watcher):
             if sequence not in self._calls or not self._calls[sequence].is_running:
                 read = partial(self._read_sequence, api, sequence)
                 self._calls[sequence] = BackgroundCall(f"reading {sequence[0].subject}", read)
+                self._calls[sequence].wait_at_most(started_at + ONE_CONNECTION_SECONDS - time.monotonic())
         for seconds in (PROMPT_ANSWER_SECONDS, PARTS_TIMEOUT):
             outcomes = [
                 call.wait_at_most(started_at + seconds - time.monotonic()) for call in self._calls.values()
