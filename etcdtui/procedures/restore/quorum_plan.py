@@ -13,25 +13,14 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.restore_advice import advise_restore
-from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.model.cluster.surviving_data import (
-    Survivor,
-    find_newest_survivor,
-    list_unread_survivors,
-)
-from etcdtui.openshift.restore_scripts import can_restore_quorum
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.restore import selection
 from etcdtui.procedures.restore.decision import (
-    NEWER_DATA_RISK,
     QUORUM_RESTORE_KIND,
-    UNREADABLE_DATA_RISK,
     QuorumDecision,
 )
 from etcdtui.procedures.restore.earlier_runs import (
@@ -47,13 +36,12 @@ from etcdtui.procedures.restore.plan import (
     require_known_member_hosts,
     require_restore_possible,
 )
-from etcdtui.procedures.restore.selection import RecoveryHostCandidate
 from etcdtui.procedures.restore.step_order import make_quorum_restore_steps, make_restore_procedure
 from etcdtui.procedures.restore.survey import Survey
-from etcdtui.text import format_number, join_with_and
+from etcdtui.procedures.restore.survivor_choice import assess_survivor_loss, choose_survivor
+from etcdtui.text import format_number
 
 KIND = QUORUM_RESTORE_KIND
-AVAILABILITY_NOTE = "A quorum restore needs OpenShift 4.18 or later."
 
 
 @dataclass(frozen=True, slots=True)
@@ -113,11 +101,11 @@ def plan_quorum_restore(
             "Restore a backup only to undo a deletion.",
             code=Refusal.NOTHING_TO_DO,
         )
-    candidate, reasons = _choose_recovery_host(survey, host)
+    candidate, reasons = choose_survivor(survey, host)
     survivor, host_report = candidate.survivor, candidate.report
     assert survivor is not None and survivor.position is not None
     require_known_member_hosts(survey)
-    lost, risks = _assess_data_loss(survey, survivor)
+    lost, risks = assess_survivor_loss(survey, survivor)
     decision = QuorumDecision(
         cluster=view.name,
         stamp=stamp,
@@ -148,93 +136,6 @@ def plan_quorum_restore(
     return replace(
         build(procedure_id, view.name, decision, reasons), warning=warning, unread=survey.unread_sources
     )
-
-
-# -- decisions
-
-
-def _choose_recovery_host(
-    survey: Survey, requested_host: str | None
-) -> tuple[RecoveryHostCandidate, tuple[str, ...]]:
-    """Return the recovery host and the reasons for choosing it. Raises NotAllowed."""
-    view = survey.view
-    suitable: list[RecoveryHostCandidate] = []
-    rejections: list[str] = []
-    for host in selection.find_hosts_by_name(view, requested_host):
-        candidate_or_reason = selection.assess_host(survey, host, sizes=(0, 0))  # no backup is copied
-        if not isinstance(candidate_or_reason, RecoveryHostCandidate):
-            rejections.append(f"{host.name}: {candidate_or_reason}")
-        elif problem := _explain_why_unsuitable(candidate_or_reason):
-            rejections.append(f"{host.name}: {problem}")
-        else:
-            suitable.append(candidate_or_reason)
-    if not suitable:
-        raise NotAllowed(
-            f"No host can run a quorum restore now. {'; '.join(rejections)}.",
-            f"{AVAILABILITY_NOTE} Start a stopped member to regain quorum, or restore a backup.",
-            code=Refusal.NO_HOST,
-        )
-    newest_survivor = find_newest_survivor(candidate.survivor for candidate in suitable if candidate.survivor)
-    best_candidate = next(candidate for candidate in suitable if candidate.survivor is newest_survivor)
-    assert newest_survivor is not None and newest_survivor.position is not None
-    reasons = (
-        f"It runs on {best_candidate.host.name}, whose data is at revision "
-        f"{format_number(newest_survivor.position.revision)}.",
-        *(f"Not possible on {rejection}." for rejection in rejections),
-    )
-    return best_candidate, reasons
-
-
-def _explain_why_unsuitable(candidate: RecoveryHostCandidate) -> str:
-    """Return why the host cannot run a quorum restore, or "" if it can."""
-    if candidate.script.traits.stops_all_pods or not can_restore_quorum(candidate.report):
-        return "it lacks quorum-restore.sh or its pod manifest"
-    if candidate.survivor is not None and candidate.survivor.cannot_start:
-        return "etcd cannot start with its data"
-    survivor = candidate.survivor
-    if survivor is None or not survivor.is_usable:
-        problem = survivor.error.rstrip(".") if survivor else ""
-        detail = f": {problem}" if problem else ""
-        return f"it has no usable data from this cluster{detail}"
-    return ""
-
-
-def _assess_data_loss(survey: Survey, survivor: Survivor) -> tuple[str, tuple[AcceptableRisk, ...]]:
-    """Describe the data that only other members have, or may have, and return the risks to accept."""
-    losses: list[str] = []
-    risks: list[AcceptableRisk] = []
-    newest_survivor = find_newest_survivor(survey.survivors)
-    assert survivor.position is not None
-    if newest_survivor is not None and newest_survivor.position is not None:
-        lost_revisions = newest_survivor.position.revision - survivor.position.revision
-        if lost_revisions > 0:
-            message = (
-                f"{newest_survivor.name} has {format_revision_count(lost_revisions)} that "
-                f"{survivor.name} lacks."
-            )
-            losses.append(f"{format_revision_count(lost_revisions)} of {newest_survivor.name}")
-            risks.append(
-                AcceptableRisk(
-                    NEWER_DATA_RISK,
-                    "Accept the loss of newer data",
-                    message,
-                    f"lose {lost_revisions} revisions",
-                )
-            )
-    unreadable_members = list_unread_survivors(survey.survivors, assess_cluster(survey.view).health)
-    if unreadable_members:
-        message = f"The data of {join_with_and(unreadable_members)} cannot be read, and may be newer."
-        losses.append(f"what only {join_with_and(unreadable_members)} may have")
-        risks.append(
-            AcceptableRisk(
-                UNREADABLE_DATA_RISK,
-                "Accept the loss of unreadable data",
-                message,
-                f"go on without {join_with_and(unreadable_members)}",
-            )
-        )
-    loss_text = " and ".join(losses) or f"nothing: {survivor.name} has the newest data"
-    return loss_text, tuple(risks)
 
 
 def build(
