@@ -348,6 +348,7 @@ class SimulatedCluster:
         state = data.state
         errors = [f"memberID:{member_id} alarm:{kind} " for member_id, kind in state.alarms]
         used_bytes = state.live_bytes + state.history_bytes
+        index = state.index // 2 if host.etcd.is_catching_up else state.index
         status = EndpointStatus(
             cluster_id=state.cluster_id,
             member_id=data.member_id,
@@ -356,8 +357,8 @@ class SimulatedCluster:
             db_in_use=used_bytes,
             leader_id=quorum.leader_id if quorum else 0,
             raft_term=state.term,
-            raft_index=state.index,
-            raft_applied=state.index,
+            raft_index=index,
+            raft_applied=index,
             revision=state.revision,
             learner=state.find_member(data.member_id).learner,
             errors=tuple(errors),

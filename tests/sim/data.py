@@ -42,6 +42,8 @@ class EtcdState:
     alarms: tuple[tuple[int, str], ...] = ()  # member ID and kind
     live_bytes: int = 48 << 10
     history_bytes: int = 0  # what a compaction frees
+    inherited_writes: tuple[tuple[str, int], ...] = ()  # how many writes it has of each earlier origin
+    base_revision: int = 0  # how many of its revisions are not writes of this origin
 
     def __deepcopy__(self, memo):
         return self
@@ -49,6 +51,23 @@ class EtcdState:
     @property
     def voters(self):
         return tuple(member for member in self.members if not member.learner)
+
+    @property
+    def writes(self):
+        """How many writes it has of each origin. The revisions that a restore skipped are none."""
+        return {**dict(self.inherited_writes), self.origin: self.revision - self.base_revision}
+
+    def count_missing_writes(self, other):
+        """Return how many writes ``other`` has that this state lacks."""
+        own = self.writes
+        return sum(max(0, count - own.get(origin, 0)) for origin, count in other.writes.items())
+
+    def found_cluster(self, origin, **changes):
+        """Return the first state of a new cluster with this data."""
+        inherited = tuple(self.writes.items())
+        return replace(
+            self, origin=origin, inherited_writes=inherited, base_revision=self.revision, **changes
+        )
 
     @property
     def keys(self):

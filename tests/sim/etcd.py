@@ -75,7 +75,7 @@ class Quorum:
     def promote_member(self, member_id):
         if not self._get_member(member_id).learner:
             raise EtcdError("etcdserver: can only promote a learner member")
-        if member_id not in self.connected_ids:
+        if not any(h.etcd.data.member_id == member_id and not h.etcd.is_catching_up for h in self.hosts):
             raise EtcdError("etcdserver: can only promote a learner member which is in sync with leader")
         self.update_member(member_id, learner=False)
 
@@ -97,6 +97,7 @@ class Etcd:
         self.quota = 8 << 30
         self.quorums = []  # more than one only if the hosts run separate clusters
         self.election_ends_at = 0.0  # until then, no member has a leader
+        self.catch_up_seconds = 0.0  # how long a learner needs after each start
         self._last_member_id, self._restore_count = 0xB3, 0
         self._databases, self._states_by_database = {}, {}
 
@@ -171,7 +172,14 @@ class Etcd:
                 self.settle()
             else:
                 etcd.data.modified = now
+                etcd.is_catching_up = self._is_catching_up(etcd)
                 self._write_revision_file(host)
+
+    def _is_catching_up(self, etcd):
+        if self._scheduler.now() - etcd.started_at >= START_SECONDS + self.catch_up_seconds:
+            return False
+        member = etcd.data.state.find_member(etcd.data.member_id)
+        return member is not None and member.learner
 
     def _write_revision_file(self, host):
         if "etcd-rev" in self._release.containers and not host.pods["etcd"].manifest.restore:
@@ -257,6 +265,7 @@ class Etcd:
         else:
             quorum.update_member(member.id, name=host.name, client_urls=(host.client_url,))
             etcd.data = host.files[DATA] = MemberData(member.id, quorum.state)
+            etcd.is_catching_up = self._is_catching_up(etcd)
 
     def _open_data(self, host):
         if line := self._explain_crash(host, host.data):
@@ -275,7 +284,7 @@ class Etcd:
             bump = DEFAULT_REVISION_BUMP if raft_index is None else raft_index + raft_index // 5
         number = self._restore_count = self._restore_count + 1
         member = Member(self.make_member_id(), host.name, (host.peer_url,), (host.client_url,))
-        state = replace(state, origin=f"restore {number}", cluster_id=0xC1 + number, members=(member,))
+        state = state.found_cluster(f"restore {number}", cluster_id=0xC1 + number, members=(member,))
         # The raft index starts again.
         state = _bump_revision(replace(state, index=1, term=1), bump)
         host.etcd.data = host.files[DATA] = MemberData(member.id, state)
@@ -288,7 +297,7 @@ class Etcd:
             return
         self._restore_count += 1
         origin = f"quorum restore {self._restore_count}"
-        state = replace(data.state, origin=origin, members=(data.state.find_member(data.member_id),))
+        state = data.state.found_cluster(origin, members=(data.state.find_member(data.member_id),))
         raft_index = read_raft_index(host, LAYOUT.data)
         data.state = _bump_revision(state, DEFAULT_REVISION_BUMP if raft_index is None else raft_index // 5)
         host.etcd.data = data
@@ -306,4 +315,5 @@ def _append_digest(database):
 def _bump_revision(state, amount):
     if not amount:
         return state
-    return replace(state, revision=state.revision + amount, compacted=state.revision + amount)
+    revision = state.revision + amount
+    return replace(state, revision=revision, compacted=revision, base_revision=state.base_revision + amount)

@@ -58,7 +58,15 @@ def _read(shell, path):
     return file.content if isinstance(file, File) else None
 
 
+def _is_unreadable(shell, path):
+    return shell.host.has_read_errors and isinstance(
+        shell.files.get(path.removesuffix("/snap/db")), MemberData
+    )
+
+
 def _fail_to_read(shell, path):
+    if _is_unreadable(shell, path):
+        return shell.fail(f"{path}: Input/output error")
     return shell.fail(f"{path}: No such file or directory")
 
 
@@ -273,7 +281,7 @@ def print_returning_manifest(shell, resources, pod, *paths):
 @imitates("restore/page")
 def print_sectors(shell, path, first, count):
     content = _read(shell, path)
-    if content is None:
+    if content is None or _is_unreadable(shell, path):
         return 1
     shell.stdout += content[int(first) * 512 :][: int(count) * 512]
     return 0
@@ -306,6 +314,8 @@ def make_safety_copy(shell, data, safety_copy, old_data, remaining_file):
     files.make_directory(safety_copy)
     if files.exists(f"{data}/member") and not files.exists(f"{safety_copy}/member"):
         shell.print(f"copying {data}/member to {safety_copy}")
+        if _is_unreadable(shell, f"{data}/member"):
+            return _fail_to_read(shell, f"{data}/member")
         files.copy_tree(f"{data}/member", f"{safety_copy}/member.part")
         shell.sleep(COPY_SECONDS)
         files.move(f"{safety_copy}/member.part", f"{safety_copy}/member")
@@ -319,7 +329,7 @@ def make_safety_copy(shell, data, safety_copy, old_data, remaining_file):
     if files.exists(f"{old_data}/member"):
         shell.print(f"moving {old_data}/member to {safety_copy}/member-of-an-earlier-restore")
         shell.move(f"{old_data}/member", f"{safety_copy}/member-of-an-earlier-restore")
-    shell.print(f"64\t{safety_copy}")
+    return shell.print(f"64\t{safety_copy}")
 
 
 @imitates("restore/start_pods")
@@ -438,13 +448,15 @@ def stat_file(shell, path):
 @imitates(host_download._SHA256_SCRIPT)
 def print_digest(shell, path):
     content = _read(shell, path)
-    return _fail_to_read(shell, path) if content is None else shell.print(hashlib.sha256(content).hexdigest())
+    if content is None or _is_unreadable(shell, path):
+        return _fail_to_read(shell, path)
+    return shell.print(hashlib.sha256(content).hexdigest())
 
 
 @imitates("backup/send")
 def send_file(shell, path, mebibytes, digest_mode):
     content = _read(shell, path)
-    if content is None:
+    if content is None or _is_unreadable(shell, path):
         return shell.fail(f"{path}: cannot be read", 66)
     shell.stdout += content[int(mebibytes) << 20 :]
     if digest_mode == "sum":

@@ -29,6 +29,8 @@ class EtcdContainer:
     stalled_at: float | None = None
     defragmented: tuple[float, float] | None = None  # the start and end of the latest defragmentation
     awaits_member: bool = False
+    is_catching_up: bool = False  # a learner that is too far behind to be promoted
+    ignores_clients: bool = False  # it hangs for them, but still votes
     finished_at: float | None = None
     exit_code: int | None = None
     last_line: str = ""
@@ -82,6 +84,7 @@ class Host:
         self.restart_exit_code = None  # if set, each run of etcd ends with it soon after its start
         self.start_script_error = ""  # the container exits with this line before it looks for its member
         self.disk = DiskSpace("/var", 100 * GIB, 50 * GIB)
+        self.has_read_errors = False  # commands can list its members' databases, but not read them
         self.data_is_mount_point = False
         self.unmounted_files = None  # those on etcd's disk, while that is not mounted
         self.clock_offset, self.time_source = 0.0, TimeSource("ntp1", 0.0, 60.0)
@@ -116,7 +119,7 @@ class Host:
 
     @property
     def is_etcd_answering(self):
-        return self.is_etcd_working and self.etcd.ready_at is not None
+        return self.is_etcd_working and self.etcd.ready_at is not None and not self.etcd.ignores_clients
 
     def has_valid_certificate(self, kind):
         certificate = self.certificates.get(kind)

@@ -27,6 +27,7 @@ class Thread:
     wait_number: int = 0  # a wake-up for an earlier wait is ignored
     started_at: float = 0.0  # in elapsed seconds
     job: object = None  # the background job that it runs
+    starter: Process | None = None  # of the thread that started it: for a command, the program that sent it
 
 
 class Scheduler:
@@ -70,6 +71,7 @@ class Scheduler:
                 process.threads.remove(thread)
 
         thread = Thread(greenlet(run, parent=self._loop), process, started_at=self.elapsed)
+        thread.starter = self.current.starter if self.current.process is process else self.current.process
         process.threads.append(thread)
         self.wake(thread)
 
