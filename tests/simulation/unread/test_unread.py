@@ -92,7 +92,7 @@ def overlook_unread_survivors(monkeypatch):
 
 
 def ask_nothing_in_quorum_restore(monkeypatch):
-    monkeypatch.setattr(quorum_plan, "_assess_data_loss", lambda *arguments: ("nothing", ()))
+    monkeypatch.setattr(quorum_plan, "assess_survivor_loss", lambda *arguments: ("nothing", ()))
 
 
 RESTART_KUBELET = replace(REPLACE_SECOND, kind=NextStepKind.MANUAL, problem=Cause.KUBELET_STOPPED)
