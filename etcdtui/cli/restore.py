@@ -126,7 +126,7 @@ def show_restore_plan(
             backup_error = NotAllowed(error.message, error.hint, code=code)
         survey = operations.survey_for_restore()
         advice = advise_restore(
-            survey.view, survey.survivors, survey.view.known_backups, survey.hosts_with_quorum_restore
+            survey.view, survey.data.databases, survey.view.known_backups, survey.hosts_with_quorum_restore
         )
         try:
             if backup_error is not None:

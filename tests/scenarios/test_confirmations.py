@@ -5,12 +5,11 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.errors import Unreachable
-from etcdtui.etcd.snapshot.bbolt import UnreadableDatabase
 from etcdtui.procedures.engine.procedure import uncover_gates
 from etcdtui.procedures.replace import replace_plan
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.restore import databases
 from etcdtui.procedures.restore import plan as restore_plan
-from etcdtui.procedures.restore.steps import larger_loss
 from etcdtui.procedures.states import StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
@@ -117,43 +116,22 @@ def test_restore_that_loses_a_host_while_counting_the_loss_fails_and_asks_after_
     simulate, monkeypatch
 ):
     cluster, etcdtui = simulate(lose_quorum, release="4.16")
-    read_database_file = larger_loss.read_database_file
+    read_database_file = databases.read_database_file
 
     def lose_connection_once(*args):
-        monkeypatch.setattr(larger_loss, "read_database_file", read_database_file)
+        monkeypatch.setattr(databases, "read_database_file", read_database_file)
         raise Unreachable("The connection was lost.")
 
-    monkeypatch.setattr(larger_loss, "read_database_file", lose_connection_once)
     user = User().at("begin", StepState.DONE, lambda: raise_revision([cluster.hosts[NODE_2]], 50))
+    user.at(
+        "raise",
+        StepState.DONE,
+        lambda: monkeypatch.setattr(databases, "read_database_file", lose_connection_once),
+    )
     etcdtui.run(etcdtui.plan_restore(host=NODE_1), user.answers("restore", UserChoice.RETRY, UserChoice.STOP))
     failure, question = user.questions[-2:]
     assert "The connection was lost." in failure.message and UserChoice.SKIP not in failure.choices
     assert question.gate.refresh().has_changed and not cluster.list_changes("cluster-restore.sh")
-
-
-def test_restore_asks_once_more_if_a_stopped_database_is_unreadable(simulate, monkeypatch):
-    cluster, etcdtui = simulate(lose_quorum, release="4.16")
-
-    def fail_to_read(*args):
-        raise UnreadableDatabase("Input/output error")
-
-    monkeypatch.setattr(larger_loss, "read_database_file", fail_to_read)
-    etcdtui.run(etcdtui.plan_restore(host=NODE_1), leave_after("restore"))
-    (gate,) = (question.gate for question in etcdtui.user.questions if question.step == "restore")
-    assert NODE_2 in dict(gate.facts)["Unknown"] and cluster.list_changes("cluster-restore.sh")
-
-
-def test_restore_does_not_count_the_data_of_another_cluster_as_lost(simulate, monkeypatch):
-    cluster, etcdtui = simulate(lose_quorum, release="4.16")
-    read_database_file = larger_loss.read_database_file
-
-    def read_foreign_database(*args):
-        database = read_database_file(*args)
-        return replace(database, position=replace(database.position, revision=10**9, members=(7, 8, 9)))
-
-    monkeypatch.setattr(larger_loss, "read_database_file", read_foreign_database)
-    etcdtui.run(etcdtui.plan_restore(host=NODE_1), leave_after("restore"))
-    assert etcdtui.user.questions[-1].step == "begin" and cluster.list_changes("cluster-restore.sh")
 
 
 def test_restore_of_an_earlier_version_keeps_all_its_questions(simulate):

@@ -112,7 +112,9 @@ def encode_database(state):
     members = sorted(
         (b"%x" % member.id, json.dumps(encode_member(member, "id")).encode()) for member in state.members
     )
-    meta = [(b"consistent_index", state.index.to_bytes(8, "big"))]
+    roles = {"voters": [member.id for member in state.voters]}
+    roles["learners"] = [member.id for member in state.members if member.learner]
+    meta = [(b"confState", json.dumps(roles).encode()), (b"consistent_index", state.index.to_bytes(8, "big"))]
     if state.compacted:
         meta += [
             (name, _encode_revision(state.compacted))

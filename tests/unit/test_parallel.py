@@ -12,6 +12,7 @@ import pytest
 
 from etcdtui.errors import InternalError, NameNotResolved, Unreachable
 from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.openshift.paths import Layout
 from etcdtui.parallel import BackgroundCall, Failure, Timeout, Value, call_for_each
 from etcdtui.procedures.doctor.checkup import CheckTask
 from etcdtui.procedures.doctor.results import DoctorCode, Topic
@@ -39,7 +40,7 @@ def make_defective_cluster():
         runtime=THREADED_RUNTIME,
         view=make_healthy_view,
         runner=defect,
-        get_layout=defect,
+        get_layout=lambda host: Layout(),
         probe_member=defect,
     )
 

@@ -21,6 +21,7 @@ from etcdtui.etcd.snapshot.meta_buckets import (
     parse_compaction_revision,
     parse_members,
     parse_number,
+    parse_raft_members,
     parse_text,
 )
 from etcdtui.etcd.snapshot.revisions import parse_revision
@@ -54,6 +55,9 @@ def _parse_position(pages: PageReader, root: int) -> DataPosition:
     """Read the raft index, term, revision, members and version. ``root`` is the page of the bucket list."""
     buckets = _read_entries(pages, root, b"")
     raft = _read_bucket(pages, buckets, b"meta")
+    members = parse_members(_read_bucket(pages, buckets, b"members"))
+    # The members bucket cannot tell: etcd 3.5.1 to 3.5.19 do not record a promotion there.
+    _, learner_ids = parse_raft_members(raft)
     return DataPosition(
         index=parse_number(raft, b"consistent_index"),
         # A compaction may have removed the entry of the last revision.
@@ -63,8 +67,9 @@ def _parse_position(pages: PageReader, root: int) -> DataPosition:
             parse_compaction_revision(raft, b"scheduledCompactRev") or 0,
         ),
         term=parse_number(raft, b"term") or None,
-        members=tuple(member.id for member in parse_members(_read_bucket(pages, buckets, b"members"))),
+        members=tuple(member.id for member in members),
         version=parse_text(_read_bucket(pages, buckets, b"cluster"), b"clusterVersion"),
+        learners=tuple(member.name for member in members if member.id in learner_ids),
     )
 
 

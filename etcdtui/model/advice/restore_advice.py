@@ -9,10 +9,11 @@ from typing import Final
 
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.backup_inventory import describe_searched_directories, is_from_other_cluster
+from etcdtui.model.cluster.backup_inventory import describe_searched_directories
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, describe_member_state
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.surplus_member import is_surplus_member
@@ -21,8 +22,6 @@ from etcdtui.model.cluster.surviving_data import (
     Survivor,
     describe_survivor,
     find_newest_survivor,
-    list_unread_survivors,
-    measure_backup_gap,
     rank_survivors,
 )
 from etcdtui.model.cluster.topology import find_external_manager
@@ -138,19 +137,15 @@ def advise_restore(
     ``quorum_hosts`` are the hosts that have quorum-restore.sh, or None if that is unknown.
     """
     health = assess_cluster(view).health
-    ranked = rank_survivors(survivors)
-    newest = find_newest_survivor(ranked)
-    unread = list_unread_survivors(ranked, health)
-    gaps = tuple(
-        measure_backup_gap(
-            backup, newest, foreign=is_from_other_cluster(view, backup), now=view.now, unread=unread
-        )
-        for backup in backups
-    )
+    data = DataInventory(view, tuple(survivors))
+    ranked, newest, unread = rank_survivors(data.members), data.newest_database, data.unread_names
+    gaps = tuple(map(data.compare_backup, backups))
     need, reason, alternatives = _assess_need(view, health, ranked, gaps)
     quorum_lost = health.level is HealthLevel.NO_QUORUM and not find_external_manager(view)
     crashing = {p.node.name for p in assess_cluster(view).problems if p.cause is Cause.CRASH_LOOP}
-    best_startable = find_newest_survivor(s for s in ranked if not s.cannot_start and s.name not in crashing)
+    best_startable = find_newest_survivor(
+        s for s in ranked if s.can_continue and not s.cannot_start and s.name not in crashing
+    )
     may_have_script = quorum_hosts is None or bool(quorum_hosts)
     if quorum_lost and best_startable is not None and may_have_script:
         alternatives = (*alternatives, _make_quorum_restore_alternative(best_startable, quorum_hosts))

@@ -9,13 +9,13 @@ term of a running member is ignored, because it grows with each election even wi
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
+from itertools import combinations
 
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.revision_bump import format_revision_count, includes_revision_bump
-from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.text import format_duration, format_number, join_with_and
 
 
@@ -24,7 +24,8 @@ class DataPosition:
     """How far a member's data has advanced.
 
     ``index`` and ``term`` belong to the last applied raft entry (the consistent index). The term is None
-    before etcd 3.5, and both are None before the first write. ``members`` holds member IDs.
+    before etcd 3.5, and both are None before the first write. ``members`` holds member IDs, and
+    ``learners`` the names of those that do not vote.
     """
 
     index: int | None
@@ -32,11 +33,12 @@ class DataPosition:
     term: int | None = None
     members: tuple[int, ...] = ()
     version: str = ""  # of the cluster, for example 3.5.0
+    learners: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class Survivor:
-    """The etcd data on one host.
+    """A database on one host: read, certainly absent, damaged, or unknown.
 
     If ``running`` is set, the member responds and reported ``position`` itself. Otherwise the position was
     read from disk. ``last_write_time`` is in epoch seconds.
@@ -54,6 +56,33 @@ class Survivor:
     has_no_data: bool = False
     unreadable: bool = False  # it may have intact data, which could not be read
     cannot_start: bool = False  # the diagnosis shows that etcd crashes on this data
+    needs_new_log: bool = False  # etcd crashes, but maybe only on its log, which a copy of the database drops
+    is_learner: bool = False
+    path: str = ""  # of the database file
+    is_moved: bool = False  # old data that is not in etcd's own directory
+
+    @property
+    def revision(self) -> int:
+        """The revision of its data, or 0 if none was read."""
+        return self.position.revision if self.position else 0
+
+    @property
+    def member_ids(self) -> tuple[int, ...]:
+        return self.position.members if self.position else ()
+
+    @property
+    def label(self) -> str:
+        return f"the old data on {self.host}" if self.is_moved else self.name
+
+    @property
+    def is_unread(self) -> bool:
+        """Whether it may have, or have had, writes that no other database has."""
+        return self.position is None and not (self.foreign or self.has_no_data)
+
+    @property
+    def can_continue(self) -> bool:
+        """Whether its member can become the only one. A learner cannot: etcd would have no voter."""
+        return self.is_usable and not self.is_learner and (self.needs_new_log or not self.cannot_start)
 
     @property
     def is_usable(self) -> bool:
@@ -69,6 +98,20 @@ class Survivor:
         return "is not responding" if self.position is not None else "is in an unknown state"
 
 
+def is_same_cluster(member_ids: Collection[int], other_member_ids: Collection[int]) -> bool | None:
+    """Return whether data with these two member lists is from one etcd cluster, or None if that is unknown.
+
+    A restore from a snapshot changes every ID, and a replacement changes one. A single common member settles
+    nothing: a quorum restore keeps the ID of its survivor, but so do two replacements.
+    """
+    ids, other_ids = set(member_ids), set(other_member_ids)
+    if not ids or not other_ids:
+        return None
+    if ids == other_ids or len(ids & other_ids) > 1:
+        return True
+    return None if ids & other_ids else False
+
+
 def rank_survivors(survivors: Iterable[Survivor]) -> tuple[Survivor, ...]:
     """Sort the survivors by how new their data is. Data that cannot be compared comes last."""
     candidates = list(survivors)
@@ -77,10 +120,14 @@ def rank_survivors(survivors: Iterable[Survivor]) -> tuple[Survivor, ...]:
         candidate.position is not None and candidate.position.term is not None for candidate in usable
     )
 
+    # After a restore, the old members may count on with a raft log of their own.
+    member_lists = (candidate.member_ids for candidate in usable if candidate.member_ids)
+    have_one_log = all(is_same_cluster(*pair) for pair in combinations(member_lists, 2))
+
     def sort_key(survivor: Survivor) -> tuple[int, int, int]:
         position = survivor.position
-        if position is None:
-            return (0, 0, 0)
+        if position is None or not have_one_log:
+            return (0, 0, survivor.revision)
         term = position.term if all_have_terms else None
         return term or 0, position.index or 0, position.revision
 
@@ -96,19 +143,7 @@ def find_newest_survivor(survivors: Iterable[Survivor]) -> Survivor | None:
     if not ranked:
         return None
     tied = [candidate for candidate in ranked if _has_same_revision(candidate, ranked[0])]
-    return next((candidate for candidate in tied if candidate.running), ranked[0])
-
-
-def list_unread_survivors(survivors: Iterable[Survivor], health: ClusterHealth) -> tuple[str, ...]:
-    """Name the members whose data could not be read and may be the newest. A quorum has every write."""
-    candidates = tuple(survivors)
-    if health.quorum.has_majority and any(survivor.running for survivor in candidates):
-        return ()
-    return tuple(
-        survivor.name
-        for survivor in candidates
-        if survivor.position is None and not (survivor.foreign or survivor.has_no_data)
-    )
+    return min(tied, key=lambda candidate: (not candidate.running, candidate.needs_new_log))
 
 
 def _has_same_revision(survivor: Survivor, other: Survivor) -> bool:
@@ -132,13 +167,15 @@ def describe_survivor(
     description = (
         f"{survivor.name} {survivor.state}: revision {format_number(position.revision)}{write_time}."
     )
+    if survivor.is_learner:
+        description += " It is a learner."
     if newest is None or newest.position is None:
         return description
     lost = newest.position.revision - position.revision
-    if survivor.host == newest.host:
+    if (survivor.host, survivor.path) == (newest.host, newest.path):
         return f"{description} Newest known data." if is_any_unread else f"{description} Newest data."
     if lost > 0:
-        return f"{description} {format_revision_count(lost)} behind {newest.name}."
+        return f"{description} {format_revision_count(lost)} behind {newest.label}."
     return f"{description} Equally new."
 
 
@@ -214,16 +251,16 @@ def measure_backup_gap(
     result = BackupGap(backup.stamp, "", seconds, revisions, backup_age=backup.age(now))
     if unread and not result.is_behind:
         description = (
-            f"{subject} has everything that {newest.name} has, but {join_with_and(unread)} may have more."
+            f"{subject} has everything that {newest.label} has, but {join_with_and(unread)} may have more."
         )
         return BackupGap(backup.stamp, description)
     result = replace(result, is_lower_bound=bool(unread))
     if revisions is not None and revisions < 0:
-        description = f"{subject} is {format_revision_count(-revisions)} ahead of {newest.name}."
+        description = f"{subject} is {format_revision_count(-revisions)} ahead of {newest.label}."
     elif not result.is_behind:
-        description = f"{subject} has everything that {newest.name} has."
+        description = f"{subject} has everything that {newest.label} has."
     else:
-        description = f"{subject} lacks {result.loss} that {newest.name} has."
+        description = f"{subject} lacks {result.loss} that {newest.label} has."
     return replace(result, description=description)
 
 
@@ -232,11 +269,8 @@ def has_comparable_revisions(backup: Backup, newest: Survivor | None) -> bool:
 
     A restore changes every member ID, and the new cluster continues from an older or a bumped revision.
     """
-    backup_member_ids = {member.id for member in backup.manifest.members} if backup.manifest else set()
-    current_member_ids = set(newest.position.members) if newest and newest.position else set()
-    if not backup_member_ids or not current_member_ids:
-        return True  # nothing indicates a restore in between
-    return bool(backup_member_ids & current_member_ids)
+    backup_member_ids = [member.id for member in backup.manifest.members] if backup.manifest else []
+    return is_same_cluster(backup_member_ids, newest.member_ids if newest else ()) is not False
 
 
 def format_backup_label(backup: Backup, now: float) -> str:

@@ -2,19 +2,17 @@
 
 from __future__ import annotations
 
+from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.model.backups.verification import DATABASE_COPY_CAVEAT
-from etcdtui.model.cluster.backup_inventory import get_cluster_identity, is_from_other_cluster
+from etcdtui.model.cluster.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.surviving_data import (
-    Survivor,
-    find_newest_survivor,
     format_backup_label,
-    measure_backup_gap,
 )
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.restore.decision import (
@@ -26,9 +24,10 @@ from etcdtui.procedures.restore.decision import (
 
 
 def list_restore_risks(
-    view: ClusterView, backup: Backup, chosen_backup: ChosenBackup, survivors: tuple[Survivor, ...]
+    data: DataInventory, backup: Backup, chosen_backup: ChosenBackup
 ) -> tuple[AcceptableRisk, ...]:
     """Return all risks of restoring this backup now."""
+    view = data.view
     backup_label = format_backup_label(backup, view.now)
     risks = (
         _find_quorum_risk(view),
@@ -36,7 +35,7 @@ def list_restore_risks(
         _find_release_risk(view, chosen_backup.version, backup_label),
         _find_consistency_risk(backup, backup_label),
         _find_rehearsal_risk(backup, backup_label),
-        _find_data_loss_risk(view, backup, survivors, backup_label),
+        _find_data_loss_risk(data, backup, backup_label),
     )
     return tuple(risk for risk in risks if risk is not None)
 
@@ -145,28 +144,24 @@ def _find_rehearsal_risk(backup: Backup, backup_label: str) -> AcceptableRisk | 
     )
 
 
-def _find_data_loss_risk(
-    view: ClusterView, backup: Backup, survivors: tuple[Survivor, ...], backup_label: str
-) -> AcceptableRisk | None:
+def _find_data_loss_risk(data: DataInventory, backup: Backup, backup_label: str) -> AcceptableRisk | None:
     """Return a risk if a member that is still running may have newer data than the backup."""
-    newest_survivor = find_newest_survivor(survivor for survivor in survivors if survivor.running)
-    if newest_survivor is None:
+    newest_survivor = data.newest_database
+    if newest_survivor is None or not any(member.running and member.is_usable for member in data.members):
         return None
-    data_gap = measure_backup_gap(
-        backup, newest_survivor, foreign=is_from_other_cluster(view, backup), now=view.now
-    )
+    data_gap = data.compare_backup(backup)
     if not data_gap.is_behind:
         return None
     lost_revisions = data_gap.revisions
     if lost_revisions is None and data_gap.seconds is None:
         loss_message = (
-            f"Writes on {newest_survivor.name} may be lost: "
+            f"Writes on {newest_survivor.label} may be lost: "
             f"the {backup_label} cannot be compared with its data."
         )
     else:
         lost_text = format_revision_count(lost_revisions) if lost_revisions else "later writes"
         loss_message = (
-            f"You will lose {lost_text} that {newest_survivor.name} has and the {backup_label} does not."
+            f"You will lose {lost_text} that {newest_survivor.label} has and the {backup_label} does not."
         )
     return AcceptableRisk(
         NEWER_DATA_RISK,

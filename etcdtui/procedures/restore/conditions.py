@@ -31,11 +31,8 @@ from etcdtui.procedures.restore.steps.check_etcd import (
     is_restored_member_list,
 )
 from etcdtui.procedures.restore.steps.check_hosts import check_recovery_host_ready
-from etcdtui.procedures.restore.steps.quorum_script import (
-    check_loss_accepted,
-    check_survivor_has_data,
-    make_larger_loss_gate,
-)
+from etcdtui.procedures.restore.steps.larger_loss import check_loss_accepted, make_larger_loss_gate
+from etcdtui.procedures.restore.steps.quorum_script import check_survivor_has_data
 from etcdtui.procedures.restore.steps.run_script import check_restore_directory
 from etcdtui.procedures.restore.survey_data import is_host_reachable
 from etcdtui.procedures.restore.undo.undo_gate import make_undo_by_restore_gate

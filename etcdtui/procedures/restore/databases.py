@@ -1,19 +1,22 @@
-"""Reads the etcd databases that a restore finds or leaves on the hosts."""
+"""Reads the etcd databases on a host for the list of all data: the member's own, and those moved aside."""
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable
+from dataclasses import replace
 
-from etcdtui.errors import NotFound, Unreachable
+from etcdtui.errors import CommandFailed, NotFound, Unreachable
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
-from etcdtui.model.cluster.surviving_data import DataPosition
+from etcdtui.model.advice.data_inventory import DataInventory
+from etcdtui.model.cluster.surviving_data import DataPosition, Survivor, is_same_cluster
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
-from etcdtui.procedures.restore.decision import ControlPlaneNode
-from etcdtui.remote.etcd_data import READ_TIMEOUT, DatabaseOnDisk, read_database_file
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.remote.etcd_data import READ_TIMEOUT, read_database_file
 from etcdtui.shell import load_script
 
-MAX_DATABASES_PER_HOST = 6  # the most recently written ones
+MAX_MOVED_DATABASES_PER_HOST = 5  # the most recently written ones
 
 _LIST_DATABASES_SCRIPT = load_script("restore/databases")
 
@@ -22,55 +25,86 @@ def get_database_path(member_directory: str) -> str:
     return f"{member_directory}/snap/db"
 
 
-def read_database(cluster: ClusterAccess, node: ControlPlaneNode, path: str) -> DatabaseOnDisk | None:
-    """Return None if the file is missing, damaged, or changing too fast. Raises the Runner's errors."""
+def get_own_database_path(cluster: ClusterAccess, host: str) -> str:
+    layout = cluster.get_layout(host)
+    return get_database_path(f"{layout.resolve(layout.data)}/member")
+
+
+def read_database(cluster: ClusterAccess, host: str, path: str) -> Survivor:
+    """Return the file's entry: read, absent, damaged or unreadable. Raises the Runner's errors."""
+    entry = Survivor(host, host, path=path, is_moved=path != get_own_database_path(cluster, host))
     try:
-        return read_database_file(cluster.runner(node.host), node.layout.sudo, path)
-    except (NotFound, DamagedDatabase, UnreadableDatabase):
-        return None
+        database = read_database_file(cluster.runner(host), cluster.get_layout(host).sudo, path)
+    except NotFound as error:
+        return replace(entry, error=error.message, has_no_data=True)
+    except DamagedDatabase as error:
+        return replace(entry, error=error.message)
+    except (UnreadableDatabase, CommandFailed) as error:
+        return replace(entry, error=error.message, unreadable=True)
+    return replace(
+        entry, position=database.position, last_write_time=database.modified_at, size=database.size
+    )
 
 
-def read_current_position(cluster: ClusterAccess, node: ControlPlaneNode) -> DataPosition | None:
-    """Return the position of the data in etcd's own directory, or None if it is missing or damaged.
+def read_moved_databases(cluster: ClusterAccess, host: str) -> tuple[Survivor, ...]:
+    """Return the old databases in and next to etcd's directory. Raises the Runner's errors."""
+    layout = cluster.get_layout(host)
+    args = ("sh", "-c", _LIST_DATABASES_SCRIPT, "etcdtui-databases", layout.resolve(layout.data))
+    paths = query_host_state(cluster, host, (*layout.sudo, *args), timeout=READ_TIMEOUT)
+    if paths is None:
+        return (make_unlisted_entry(host, describe_unreadable_host(host)),)
+    moved_paths = [path for path in paths if path != get_own_database_path(cluster, host)]
+    return tuple(read_database(cluster, host, path) for path in moved_paths[:MAX_MOVED_DATABASES_PER_HOST])
 
-    A busy member writes faster than its file can be read, so it is asked instead. Raises UnreadableDatabase
-    if neither works.
-    """
-    view = cluster.view()
+
+def make_unlisted_entry(host: str, error: str) -> Survivor:
+    """Return the entry that stands for whatever old data a host has, if that could not be listed."""
+    return Survivor(host, host, error=error, unreadable=True, is_moved=True)
+
+
+def mark_foreign(databases: Iterable[Survivor], member_ids: Collection[int]) -> tuple[Survivor, ...]:
+    """Mark the databases that are certainly not from the cluster with these members."""
+    return tuple(
+        replace(database, foreign=True)
+        if is_same_cluster(database.member_ids, member_ids) is False
+        else database
+        for database in databases
+    )
+
+
+def list_member_ids(view: ClusterView) -> set[int]:
     member_list = view.members.value
+    return {member.id for member in member_list.members if member.listed} if member_list else set()
+
+
+def read_stopped_data(cluster: ClusterAccess, decision: RestoreTargets) -> DataInventory:
+    """Return the data on the hosts that a running restore has stopped. Raises Unreachable."""
+    databases: list[Survivor] = []
+    for node in decision.stopped_nodes:
+        try:
+            databases.append(read_database(cluster, node.host, get_database_path(node.member_directory)))
+            databases += read_moved_databases(cluster, node.host)
+        except Unreachable as error:
+            advice = f"Try again. If {node.host} does not come back, abandon this run and plan again."
+            raise Unreachable(error.message, advice) from error
+    view = cluster.view()
+    recovery = next(database for database in databases if database.host == decision.recovery.host)
+    # The list alone is not enough: the last etcd to answer may have been that of another cluster.
+    listed_ids = list_member_ids(view)
+    own_ids = {*listed_ids, *recovery.member_ids} if listed_ids and recovery.member_ids else set()
+    return DataInventory(view, mark_foreign(databases, own_ids))
+
+
+def read_current_database(cluster: ClusterAccess, node: ControlPlaneNode) -> Survivor:
+    """Return the entry of the data in etcd's own directory.
+
+    A busy member writes faster than its file can be read, so it is asked instead.
+    """
+    view, path = cluster.view(), get_database_path(node.member_directory)
+    member_ids = tuple(list_member_ids(view))
     for endpoint in view.endpoints:
         status = endpoint.status.get_if_fresh(view.now, endpoint.max_age)
-        if endpoint.url == node.client_url and status and status.leader_id and member_list:
-            member_ids = tuple(member.id for member in member_list.members)
-            if status.member_id in member_ids:
-                return DataPosition(status.raft_applied, status.revision, members=member_ids)
-    path = get_database_path(node.member_directory)
-    try:
-        return read_database_file(cluster.runner(node.host), node.layout.sudo, path).position
-    except (NotFound, DamagedDatabase):
-        return None
-
-
-def iter_databases(cluster: ClusterAccess, node: ControlPlaneNode) -> Iterator[DatabaseOnDisk]:
-    """Yield the readable ones among a host's current and old databases. Raises Unreachable."""
-    layout = node.layout
-    argv = (
-        *layout.sudo,
-        "sh",
-        "-c",
-        _LIST_DATABASES_SCRIPT,
-        "etcdtui-databases",
-        layout.resolve(layout.data),
-    )
-    paths = query_host_state(cluster, node.host, argv, timeout=READ_TIMEOUT)
-    if paths is None:
-        raise Unreachable(describe_unreadable_host(node.host))
-    yield from filter(None, (read_database(cluster, node, path) for path in paths[:MAX_DATABASES_PER_HOST]))
-
-
-def is_same_cluster(member_ids: Collection[int], other_member_ids: Collection[int]) -> bool:
-    """Return whether two member lists can be those of one cluster, perhaps before and after a replacement.
-
-    One common member is not enough, because a quorum restore keeps the ID of its survivor.
-    """
-    return set(member_ids) == set(other_member_ids) or len(set(member_ids) & set(other_member_ids)) > 1
+        if endpoint.url == node.client_url and status and status.leader_id and status.member_id in member_ids:
+            position = DataPosition(status.raft_applied, status.revision, members=member_ids)
+            return Survivor(node.host, node.host, running=True, position=position, path=path)
+    return read_database(cluster, node.host, path)

@@ -127,6 +127,7 @@ class OldData:
     archives: tuple[OldFile, ...]
     last_revision: int
     had_quorum: bool
+    unread_hosts: tuple[str, ...] = ()  # they may have newer data
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -153,6 +154,7 @@ class RestoreTargets:
     data_size: int
     highest_revision: int = 0
     earlier_revision: int = 0
+    unread_hosts: tuple[str, ...] = ()  # the stated loss allows for newer data on them
     accept: tuple[AcceptableRisk, ...] = ()
     api: bool = True  # whether the API can be used to request and watch rollouts
     guard: bool = False  # the quorum guard has to be turned off

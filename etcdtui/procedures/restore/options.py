@@ -66,7 +66,7 @@ class RestoreOptions:
 def build_restore_options(survey: Survey, unfinished_message: str = "") -> RestoreOptions:
     """Return the options that a survey allows, with the backups sorted newest first."""
     view = survey.view
-    advice = advise_restore(view, survey.survivors, view.known_backups, survey.hosts_with_quorum_restore)
+    advice = advise_restore(view, survey.data.databases, view.known_backups, survey.hosts_with_quorum_restore)
     try:
         proposed_backup = selection.find_backup(view, None)
     except NotAllowed:
@@ -95,7 +95,7 @@ def _make_backup_option(survey: Survey, backup: Backup, gap: BackupGap, proposed
         selection.find_backup(survey.view, backup.stamp)  # refuses an ambiguous stamp
     except NotAllowed as refusal:
         return BackupOption(backup, gap, refusal)
-    risks = list_restore_risks(survey.view, backup, chosen_backup, survey.survivors)
+    risks = list_restore_risks(survey.data, backup, chosen_backup)
     return BackupOption(backup, gap, risks=risks, proposed=proposed)
 
 

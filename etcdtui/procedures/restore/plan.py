@@ -8,10 +8,10 @@ from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.data_inventory import list_hosts
 from etcdtui.model.advice.restore_advice import RestoreAdvice, advise_restore, describe_missing_ssh
 from etcdtui.model.backups.host_files import group_files_into_sets
-from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
-from etcdtui.model.cluster.surviving_data import find_newest_survivor, has_comparable_revisions
+from etcdtui.model.cluster.surviving_data import has_comparable_revisions
 from etcdtui.model.cluster.topology import PACEMAKER, find_external_manager
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.openshift import releases
@@ -114,10 +114,10 @@ def plan_restore(
     decision = replace(
         decision,
         lost=selection.describe_data_loss(selected_backup, survey),
-        accept=list_restore_risks(view, selected_backup, backup_files, survey.survivors),
-        counted=has_comparable_revisions(selected_backup, find_newest_survivor(survey.survivors)),
+        accept=list_restore_risks(survey.data, selected_backup, backup_files),
+        counted=has_comparable_revisions(selected_backup, survey.data.newest_database),
     )
-    advice = advise_restore(view, survey.survivors, (selected_backup,), survey.hosts_with_quorum_restore)
+    advice = advise_restore(view, survey.data.databases, (selected_backup,), survey.hosts_with_quorum_restore)
     warning = format_restore_warning(survey, decision, advice)
     return replace(
         build(procedure_id, view.name, decision, (*reasons, decision.raising)),
@@ -146,7 +146,6 @@ def make_restore_decision(
     bump, bump_message = revision_bump.decide_revision_bump(
         candidate.script.traits.bump, candidate.host.name, etcd_version
     )
-    own_backups = (backup for backup in view.known_backups if not is_from_other_cluster(view, backup))
     return RestoreDecision(
         cluster=view.name,
         stamp=stamp,
@@ -163,7 +162,8 @@ def make_restore_decision(
         lost="",
         data_size=candidate.report.data_size or 0,
         highest_revision=survey.highest_revision,
-        earlier_revision=max([earlier_revision, *(backup.revision or 0 for backup in own_backups)]),
+        earlier_revision=max(earlier_revision, survey.data.highest_revision_of_any_cluster),
+        unread_hosts=list_hosts(survey.data.unread),
         api=view.api_configured,
         guard=len(view.hosts) > 1 and releases.get_release_features(version).has_quorum_guard is not False,
         etcd_only=stops_only_etcd,

@@ -12,6 +12,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.data_inventory import list_hosts
 from etcdtui.model.advice.restore_advice import advise_restore
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
@@ -101,7 +102,7 @@ def plan_quorum_restore(
             "Restore a backup only to undo a deletion.",
             code=Refusal.NOTHING_TO_DO,
         )
-    candidate, reasons = choose_survivor(survey, host)
+    candidate, reasons = choose_survivor(survey, host, needs_quorum_script=True)
     survivor, host_report = candidate.survivor, candidate.report
     assert survivor is not None and survivor.position is not None
     require_known_member_hosts(survey)
@@ -121,7 +122,8 @@ def plan_quorum_restore(
         lost=lost,
         data_size=host_report.data_size or 0,
         highest_revision=survey.highest_revision,
-        earlier_revision=earlier_revision,
+        earlier_revision=max(earlier_revision, survey.data.highest_revision_of_any_cluster),
+        unread_hosts=list_hosts(survey.data.unread),
         accept=risks,
         api=view.api_configured,
         guard=len(view.hosts) > 1,
@@ -131,7 +133,7 @@ def plan_quorum_restore(
         merges_questions=True,
     )
     require_client_url(decision.recovery)
-    advice = advise_restore(view, survey.survivors, view.known_backups, survey.hosts_with_quorum_restore)
+    advice = advise_restore(view, survey.data.databases, view.known_backups, survey.hosts_with_quorum_restore)
     warning = format_restore_warning(survey, decision, advice)
     return replace(
         build(procedure_id, view.name, decision, reasons), warning=warning, unread=survey.unread_sources

@@ -16,7 +16,6 @@ from etcdtui.guidance.current_hints import (
     format_key_hint,
 )
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, LocationKind
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.backups.revision_bump import format_revision_count
@@ -26,7 +25,6 @@ from etcdtui.model.cluster.surviving_data import (
     find_newest_survivor,
     format_backup_label,
     has_comparable_revisions,
-    list_unread_survivors,
 )
 from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView, HostView
@@ -464,10 +462,8 @@ def describe_data_loss(backup: Backup, survey: Survey) -> str:
     """
     backup_time = time.strftime("%Y-%m-%d %H:%M", time.localtime(backup.taken_at or 0.0))
     period_text = f"everything written since {backup_time}" if backup.taken_at else "everything written later"
-    newest_survivor = find_newest_survivor(survey.survivors)
-    survivor_revision = (
-        newest_survivor.position.revision if newest_survivor and newest_survivor.position else 0
-    )
+    data = survey.data
+    newest_survivor, survivor_revision = data.newest_database, data.highest_stored_revision
     highest_revision = survey.highest_revision
     if (
         backup.revision is None
@@ -475,14 +471,13 @@ def describe_data_loss(backup: Backup, survey: Survey) -> str:
         or not has_comparable_revisions(backup, newest_survivor)
     ):
         return period_text
-    bound = "at least " if list_unread_survivors(survey.survivors, assess_cluster(survey.view).health) else ""
+    bound = "at least " if data.unread else ""
     survivor_has_only_part = backup.revision < survivor_revision < highest_revision
     if newest_survivor is None or not survivor_has_only_part:
         lost_text = format_revision_count(highest_revision - backup.revision)
         return f"{bound}{lost_text}: {period_text}"
-    survivor_text = (
-        f"{bound}{format_revision_count(survivor_revision - backup.revision)} that {newest_survivor.name} has"
-    )
+    stored_text = format_revision_count(survivor_revision - backup.revision)
+    survivor_text = f"{bound}{stored_text} that {newest_survivor.label} has"
     return (
         f"{survivor_text}, and {format_number(highest_revision - survivor_revision)} more seen earlier: "
         f"{period_text}"

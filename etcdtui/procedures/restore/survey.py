@@ -9,6 +9,7 @@ from urllib.parse import urlsplit
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.cluster.surviving_data import Survivor
 from etcdtui.model.cluster.unread_sources import (
     SourceKind,
@@ -38,6 +39,7 @@ from etcdtui.procedures.restore.survey_data import (
     find_member_on_host,
     find_survivors,
     ignore_progress,
+    start_moved_data_search,
 )
 from etcdtui.remote.runner import Runner
 
@@ -53,15 +55,15 @@ class Survey:
     survivors: tuple[Survivor, ...]
     reports: Mapping[str, HostReport | str]
     former_client_urls: Mapping[str, str] = field(default_factory=dict)  # by host
+    moved: tuple[Survivor, ...] = ()  # the databases that were moved aside
+
+    @property
+    def data(self) -> DataInventory:
+        return DataInventory(self.view, (*self.survivors, *self.moved))
 
     @property
     def highest_revision(self) -> int:
-        """The highest revision that any member has reported, or that its usable data has."""
-        reported = [
-            endpoint.status.value.revision for endpoint in self.view.endpoints if endpoint.status.value
-        ]
-        on_disk = [data.position.revision for data in self.survivors if data.is_usable and data.position]
-        return max([*reported, *on_disk], default=0)
+        return self.data.highest_revision
 
     @property
     def unread_sources(self) -> tuple[UnreadSource, ...]:
@@ -99,6 +101,7 @@ def survey_hosts(cluster: ClusterAccess, on_progress: SurveyProgressCallback = i
     Blocks for two rounds of at most half a minute each. ``on_progress`` receives the progress of each host.
     """
     view, survivors = find_survivors(cluster, SURVEY_TIMEOUT, on_progress)
+    collect_moved_data = start_moved_data_search(cluster, view, survivors)
 
     def query_host(host: HostView) -> HostReport:
         on_progress(SurveyProgress(host.name, "Reading its scripts, certificates and disks."))
@@ -125,7 +128,7 @@ def survey_hosts(cluster: ClusterAccess, on_progress: SurveyProgressCallback = i
         host.name: _get_report_or_reason(host, call.wait())
         for host, call in zip(view.hosts, calls, strict=True)
     }
-    return Survey(view, survivors, reports)
+    return Survey(view, survivors, reports, moved=collect_moved_data())
 
 
 def _get_report_or_reason(host: HostView, outcome: Outcome[HostReport]) -> HostReport | str:

@@ -5,23 +5,30 @@ Nothing is stopped or copied. A host that does not respond in time is listed as 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from urllib.parse import urlsplit
 
-from etcdtui.errors import EtcdTuiError, InternalError, NotFound
-from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
+from etcdtui.errors import EtcdTuiError, InternalError
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES
+from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES, Cause
+from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.membership.members import EndpointStatus, Member, MemberList
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.monitoring.readiness import are_logins_finished, is_awaiting_login
-from etcdtui.parallel import BackgroundCall, Finished, Outcome, Timeout, Value
+from etcdtui.parallel import BackgroundCall, Failure, Finished, Outcome, Timeout, Value
 from etcdtui.procedures.engine.procedure import ClusterAccess
-from etcdtui.remote.etcd_data import DatabaseOnDisk, read_database_position
+from etcdtui.procedures.restore.databases import (
+    get_own_database_path,
+    list_member_ids,
+    make_unlisted_entry,
+    mark_foreign,
+    read_database,
+    read_moved_databases,
+)
 from etcdtui.text import format_number
 
 LOGIN_POLL_INTERVAL = 0.2  # seconds
@@ -46,16 +53,6 @@ def ignore_progress(_: SurveyProgress) -> None:
     """Ignore all progress."""
 
 
-@dataclass(frozen=True, slots=True)
-class _HostData:
-    """The database on a host's disk, or the reason why it could not be read."""
-
-    on_disk: DatabaseOnDisk | None = None
-    error: str = ""
-    absent: bool = False
-    may_be_intact: bool = True  # if its data could not be read
-
-
 def find_survivors(
     cluster: ClusterAccess,
     timeout: float = SURVEY_TIMEOUT,
@@ -71,7 +68,7 @@ def find_survivors(
     calls = [
         BackgroundCall(
             f"reading the data of {host.name}",
-            partial(_read_database, cluster, host.name, on_progress),
+            partial(_read_own_database, cluster, host.name, on_progress),
             timeout,
             partial(_report_host_data, host, on_progress),
             cluster.runtime,
@@ -85,10 +82,43 @@ def find_survivors(
     current_hosts = {host.name: host for host in view.hosts}
     member_list = view.members.value
     survivors = (
-        _make_survivor(view, member_list, current_hosts.get(host.name, host), data)
+        replace(
+            _make_survivor(view, member_list, current_hosts.get(host.name, host), data),
+            path=get_own_database_path(cluster, host.name),
+        )
         for host, data in zip(hosts, all_data, strict=True)
     )
     return view, (*survivors, *_list_members_without_host(view, member_list))
+
+
+def start_moved_data_search(
+    cluster: ClusterAccess, view: ClusterView, survivors: Sequence[Survivor]
+) -> Callable[[], tuple[Survivor, ...]]:
+    """Start reading the old databases on all hosts, and return the function that waits for them."""
+    calls = [
+        BackgroundCall(
+            f"reading the old data of {host.name}",
+            partial(read_moved_databases, cluster, host.name),
+            SURVEY_TIMEOUT + view.login_allowance,
+            runtime=cluster.runtime,
+        )
+        for host in view.hosts
+    ]
+    names = {survivor.host: survivor.name for survivor in survivors}
+    stored_ids = {member_id for survivor in survivors for member_id in survivor.member_ids}
+
+    def collect() -> tuple[Survivor, ...]:
+        moved: list[Survivor] = []
+        for host, call in zip(view.hosts, calls, strict=True):
+            outcome = call.wait()
+            if isinstance(outcome, Value):
+                moved += outcome.value
+            else:
+                moved.append(make_unlisted_entry(host.name, _describe_failure(host, outcome)))
+        named = (replace(database, name=names.get(database.host, database.name)) for database in moved)
+        return mark_foreign(named, list_member_ids(view) or stored_ids)
+
+    return collect
 
 
 def _wait_for_logins(cluster: ClusterAccess, on_progress: SurveyProgressCallback) -> None:
@@ -103,35 +133,33 @@ def _wait_for_logins(cluster: ClusterAccess, on_progress: SurveyProgressCallback
         cluster.runtime.sleep(LOGIN_POLL_INTERVAL)
 
 
-def _read_database(
+def _read_own_database(
     cluster: ClusterAccess, host_name: str, on_progress: SurveyProgressCallback
-) -> DatabaseOnDisk:
-    layout = cluster.get_layout(host_name)
+) -> Survivor:
     on_progress(SurveyProgress(host_name, "Reading its data in place."))
-    return read_database_position(cluster.runner(host_name), layout.sudo, layout.resolve(layout.data))
+    return read_database(cluster, host_name, get_own_database_path(cluster, host_name))
 
 
-def _make_host_data(host: HostView, outcome: Outcome[DatabaseOnDisk]) -> _HostData:
+def _make_host_data(host: HostView, outcome: Outcome[Survivor]) -> Survivor:
     if isinstance(outcome, Value):
-        return _HostData(outcome.value)
+        return outcome.value
+    return Survivor(host.name, host.name, error=_describe_failure(host, outcome), unreadable=True)
+
+
+def _describe_failure(host: HostView, outcome: Failure | Timeout) -> str:
     if isinstance(outcome, Timeout):
-        return _HostData(error="It did not respond in time.")
-    if isinstance(outcome.error, NotFound):
-        return _HostData(error=outcome.error.message, absent=True, may_be_intact=False)
-    if isinstance(outcome.error, DamagedDatabase):
-        return _HostData(error=outcome.error.message, may_be_intact=False)
-    return _HostData(error=describe_read_failure(host, outcome.error))
+        return "It did not respond in time."
+    return describe_read_failure(host, outcome.error)
 
 
 def _report_host_data(
-    host: HostView, on_progress: SurveyProgressCallback, outcome: Finished[DatabaseOnDisk]
+    host: HostView, on_progress: SurveyProgressCallback, outcome: Finished[Survivor]
 ) -> None:
     data = _make_host_data(host, outcome)
-    if data.on_disk:
-        revision = format_number(data.on_disk.position.revision)
-        on_progress(SurveyProgress(host.name, f"Its data is at revision {revision}."))
+    if data.position:
+        on_progress(SurveyProgress(host.name, f"Its data is at revision {format_number(data.revision)}."))
     else:
-        on_progress(SurveyProgress(host.name, data.error, failed=not data.absent))
+        on_progress(SurveyProgress(host.name, data.error, failed=not data.has_no_data))
 
 
 def is_host_reachable(host: HostView) -> bool:
@@ -151,64 +179,54 @@ def describe_read_failure(host: HostView, error: EtcdTuiError) -> str:
 
 
 def _make_survivor(
-    view: ClusterView, member_list: MemberList | None, host: HostView, data: _HostData
+    view: ClusterView, member_list: MemberList | None, host: HostView, disk: Survivor
 ) -> Survivor:
     """Describe the data on one host, from its running member and from its disk."""
-    disk = data.on_disk
     member = find_member_on_host(view, host)
     endpoint = view.find_endpoint(member) if member else None
     status = endpoint.status.get_if_fresh(view.now, endpoint.max_age) if endpoint else None
-    clock_offset = host.facts.value.clock_offset if host.facts.value else None
-    position = _merge_positions(status, disk.position if disk else None)
-    listed_ids: set[int] = set()
-    if member_list:
-        listed_ids = {listed_member.id for listed_member in member_list.members if listed_member.listed}
-    stored_ids = set(position.members) if position else set()
-    # The data is from another cluster if it shares no member with this one, or has another cluster ID.
-    foreign = bool(listed_ids and stored_ids and listed_ids.isdisjoint(stored_ids))
-    if status is not None and member_list is not None and member_list.cluster_id and status.cluster_id:
-        foreign = foreign or status.cluster_id != member_list.cluster_id
-    diagnosis = assess_cluster(view).get_diagnosis(member.id) if member and status is None else None
-    written_at: float | None
-    if disk:
-        written_at = disk.modified_at - (clock_offset or 0.0)
-        size_bytes = disk.size
-    else:
-        written_at = endpoint.status.read_at if status and endpoint else None
-        size_bytes = status.db_size if status else 0
-    is_corrupt = status is not None and status.member_id in status.corrupt_members
+    name = member.label if member else host.node or host.name
+    (survivor,) = mark_foreign((replace(disk, name=name),), list_member_ids(view))
+    if disk.last_write_time is not None:
+        clock_offset = host.facts.value.clock_offset if host.facts.value else None
+        survivor = replace(survivor, last_write_time=disk.last_write_time - (clock_offset or 0.0))
+    if status is None or endpoint is None:
+        diagnosis = assess_cluster(view).get_diagnosis(member.id) if member else None
+        # It may not have applied its own promotion, and would then start as a learner.
+        is_stored_as_learner = disk.position is not None and name in disk.position.learners
+        return replace(
+            survivor,
+            cannot_start=diagnosis is not None and diagnosis.cause in FATAL_DATA_CAUSES,
+            needs_new_log=diagnosis is not None and _may_crash_on_log(diagnosis),
+            is_learner=is_stored_as_learner or (member is not None and member.learner),
+        )
+    listed_cluster_id = member_list.cluster_id if member_list else 0
+    has_other_id = bool(listed_cluster_id and status.cluster_id and status.cluster_id != listed_cluster_id)
     return Survivor(
-        name=member.label if member else host.node or host.name,
+        name=name,
         host=host.name,
-        running=status is not None,
-        position=position,
-        last_write_time=written_at,
-        size=size_bytes,
-        current_term=status.raft_term if status else None,
-        foreign=foreign,
-        error="" if position else data.error,
-        has_no_data=position is None and data.absent,
-        unreadable=position is None and data.may_be_intact,
-        cannot_start=is_corrupt or (diagnosis is not None and diagnosis.cause in FATAL_DATA_CAUSES),
+        running=True,
+        position=_merge_positions(status, disk.position),
+        last_write_time=survivor.last_write_time if disk.position else endpoint.status.read_at,
+        size=disk.size or status.db_size,
+        current_term=status.raft_term,
+        foreign=survivor.foreign or has_other_id,
+        cannot_start=status.member_id in status.corrupt_members,
+        is_learner=status.learner,
     )
 
 
-def _merge_positions(status: EndpointStatus | None, disk: DataPosition | None) -> DataPosition | None:
-    """Combine a running member's status with its data on disk.
+def _may_crash_on_log(diagnosis: DiagnosisReport) -> bool:
+    """Return whether etcd's write-ahead log is damaged, or etcd crashes for no known reason."""
+    return diagnosis.cause is Cause.CRASH_LOOP or any(entry.name == "wal" for entry in diagnosis.log_entries)
 
-    The status takes precedence, but only the data on disk has the term.
-    """
-    if status is None:
-        return disk
+
+def _merge_positions(status: EndpointStatus, disk: DataPosition | None) -> DataPosition:
+    """Combine a running member's status with its data on disk, which alone has the term and the members."""
     if disk is None:
         return DataPosition(status.raft_applied, status.revision)
-    return DataPosition(
-        max(status.raft_applied, disk.index or 0),
-        max(status.revision, disk.revision),
-        disk.term,
-        disk.members,
-        disk.version,
-    )
+    index, revision = max(status.raft_applied, disk.index or 0), max(status.revision, disk.revision)
+    return replace(disk, index=index, revision=revision)
 
 
 def find_member_on_host(view: ClusterView, host: HostView) -> Member | None:

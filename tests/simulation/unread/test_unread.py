@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.model.advice import restore_advice
+from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict
 from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.cluster import health_rules
@@ -88,7 +88,7 @@ def name_nothing_in_plans(monkeypatch):
 
 
 def overlook_unread_survivors(monkeypatch):
-    monkeypatch.setattr(restore_advice, "list_unread_survivors", lambda *arguments: ())
+    monkeypatch.setattr(DataInventory, "unread", ())
 
 
 def ask_nothing_in_quorum_restore(monkeypatch):

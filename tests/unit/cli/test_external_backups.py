@@ -19,6 +19,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import LocalFileError
+from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.backups.grouping import group_copies_into_backups
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup
 from etcdtui.model.backups.origin import Origin, identify_origin
@@ -376,7 +377,9 @@ def test_imported_database_copy_is_still_flagged_as_a_database_copy(content, tmp
         tmp_path,
     )
     view = make_matching_view(tmp_path)
-    risks = list_restore_risks(view, backup, selection.choose_backup_files(view, backup, "masternode1"), ())
+    risks = list_restore_risks(
+        DataInventory(view, ()), backup, selection.choose_backup_files(view, backup, "masternode1")
+    )
     assert "database-copy" in [risk.key for risk in risks]
     assert reverify_backup(backup, ReadProgress(), view).is_good
     code, report = run_verify(capsys, require_local_snapshot(backup))

@@ -1,90 +1,148 @@
-"""Asks again before the script of a restore if the stopped hosts may have newer data than was confirmed."""
+"""Asks again before the script of a restore if the stopped hosts may have more data than was confirmed."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
 from dataclasses import replace
 from typing import Final
 
-from etcdtui.errors import NotFound, Unreachable
-from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
-from etcdtui.model.cluster.surviving_data import DataPosition
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.data_inventory import DataInventory, list_hosts
+from etcdtui.model.backups.revision_bump import format_revision_count
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, StepContext, keep_ages_current
-from etcdtui.procedures.restore.databases import get_database_path, read_database
-from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision
+from etcdtui.procedures.restore.chosen_backup import get_backup
+from etcdtui.procedures.restore.databases import read_stopped_data
+from etcdtui.procedures.restore.decision import (
+    QuorumDecision,
+    RestoreDecision,
+    RestoreTargets,
+)
 from etcdtui.procedures.restore.steps.run_script import make_restore_gate
 from etcdtui.procedures.restore.steps.stale_watches import ACCEPTED_LAST_REVISION, describe_loss
-from etcdtui.remote.etcd_data import read_database_file
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
 
-ACCEPTED_UNREADABLE_HOSTS: Final = "unreadable_hosts"  # in ``Gate.accepts``
+# In ``Gate.accepts``
+ACCEPTED_UNREADABLE_HOSTS: Final = "unreadable_hosts"
+ACCEPTED_LOST_REVISIONS: Final = "lost_revisions"
+
+
+def _list_unaccepted_hosts(context: StepContext, decision: RestoreTargets, data: DataInventory) -> list[str]:
+    """List the hosts whose data cannot be read, although the confirmed loss relied on it."""
+    accepted = (*decision.unread_hosts, *_list_accepted_hosts(context))
+    return [host for host in list_hosts(data.unread) if host not in accepted]
+
+
+def _list_accepted_hosts(context: StepContext) -> list[str]:
+    """List the hosts whose unreadable data the user gave up at a second question."""
+    return str(context.get_accepted(ACCEPTED_UNREADABLE_HOSTS) or "").split()
+
+
+# -- from a backup
 
 
 @deferred
 def ask_if_loss_grew(context: StepContext, decision: RestoreDecision) -> Gate:
     """Ask if data is newer than planned, as when etcd had quorum for a while, or if it cannot be read."""
-    positions, unreadable_hosts = [], []
-    for node in decision.reachable_others:
-        try:
-            positions += _read_positions(context, decision, node)
-        except UnreadableDatabase:  # A failure would let one bad disk block the restore.
-            unreadable_hosts.append(node.host)
-    revision = _find_last_revision(context, decision, positions)
+    data = read_stopped_data(context, decision)
+    copied_revision = context.get_fact("safe", "revision") or 0
+    revision = max(decision.highest_revision, copied_revision, data.highest_stored_revision)
     facts = []
     if revision > decision.highest_revision:
         facts.append(("Changed", "a stopped member has newer data than when this was planned"))
-    if unreadable_hosts:
-        facts.append(
-            ("Unknown", f"the data on {join_with_and(unreadable_hosts)} is unreadable and may be newer")
-        )
+    if unread := join_with_and(_list_unaccepted_hosts(context, decision, data)):
+        facts.append(("Unknown", f"the data on {unread} is unreadable and may be newer"))
     if not facts:
         return Gate()
-    accepts = {ACCEPTED_LAST_REVISION: revision, ACCEPTED_UNREADABLE_HOSTS: " ".join(unreadable_hosts)}
+    accepts = {ACCEPTED_LAST_REVISION: revision, ACCEPTED_UNREADABLE_HOSTS: " ".join(list_hosts(data.unread))}
+    lost = describe_loss(replace(decision, unread_hosts=list_hosts(data.unread)), revision)
 
     def build_gate() -> Gate:
-        gate = make_restore_gate(decision, describe_loss(decision, revision), context.now())
+        gate = make_restore_gate(decision, lost, context.now())
         return replace(gate, facts=(*facts, *gate.facts), has_changed=True, accepts=accepts)
 
     return keep_ages_current(build_gate)
 
 
-def _read_positions(
-    context: StepContext, decision: RestoreDecision, node: ControlPlaneNode
-) -> list[DataPosition]:
-    positions = []
-    for directory in (decision.get_moved_data_path(node), node.member_directory):
-        path = get_database_path(directory)
-        try:
-            positions.append(read_database_file(context.runner(node.host), node.layout.sudo, path).position)
-        except (NotFound, DamagedDatabase):
-            continue
-        except Unreachable as error:
-            advice = f"Try again. If {node.host} does not come back, abandon this run and plan again."
-            raise Unreachable(error.message, advice) from error
-    return positions
+# -- from a survivor
 
 
-def _find_last_revision(
-    context: StepContext, decision: RestoreDecision, positions: Sequence[DataPosition]
-) -> int:
-    """Return the highest revision of this cluster. Like the plan, leave out the data of other clusters."""
-    known_revision: int = max(decision.highest_revision, context.get_fact("safe", "revision") or 0)
-    revisions = (
-        position.revision
-        for position in positions
-        if position.revision > known_revision and not _is_foreign(context, decision, position)
+def _get_planned_revision(decision: RestoreTargets) -> int:
+    if isinstance(decision, RestoreDecision):
+        return decision.backup.revision
+    assert isinstance(decision, QuorumDecision)
+    return decision.revision
+
+
+def _count_lost_revisions(context: StepContext, decision: RestoreTargets, data: DataInventory) -> int:
+    """Return how far the data that is kept is behind the newest, now that all hosts are stopped."""
+    if isinstance(decision, RestoreDecision):
+        return max(0, data.highest_stored_revision - get_backup(decision, context).revision)
+    survivor = next(member for member in data.members if member.host == decision.recovery.host)
+    # The script's own check refuses a survivor that cannot be read.
+    return max(0, data.highest_stored_revision - (survivor.revision or decision.highest_revision))
+
+
+def _read_other_data(context: StepContext, decision: RestoreTargets) -> tuple[int, list[str]]:
+    """Return the revisions that are lost, and the other hosts that have become unreadable."""
+    data = read_stopped_data(context, decision)
+    hosts = [
+        host for host in _list_unaccepted_hosts(context, decision, data) if host != decision.recovery.host
+    ]
+    return _count_lost_revisions(context, decision, data), hosts
+
+
+def _get_accepted_revisions(context: StepContext, decision: RestoreTargets) -> int:
+    planned = max(0, decision.highest_revision - _get_planned_revision(decision))
+    return max(planned, context.get_accepted(ACCEPTED_LOST_REVISIONS) or 0)
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_loss_accepted(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check that the others have not got further ahead, as they do if they had quorum for a while."""
+    count, unread_hosts = _read_other_data(context, decision)
+    if unread_hosts:
+        return CheckResult(
+            False, f"The data on {join_with_and(unread_hosts)} cannot be read, and may be newer."
+        )
+    message = f"{decision.recovery.host} lacks {format_revision_count(count)} of the stopped members."
+    return CheckResult(count <= _get_accepted_revisions(context, decision), message)
+
+
+@deferred
+def make_larger_loss_gate(context: StepContext, decision: RestoreTargets) -> Gate:
+    count, unread_hosts = _read_other_data(context, decision)
+    accepted_count = _get_accepted_revisions(context, decision)
+    unread, reasons, phrase = join_with_and(unread_hosts), [], f"lose {count} revisions"
+    if count > accepted_count or not unread:
+        reasons.append(
+            f"another member has {format_revision_count(count)} that {decision.recovery.host} lacks"
+        )
+    if unread:
+        phrase = phrase if reasons else f"go on without {unread}"
+        reasons.append(f"the data on {unread} cannot be read, and may be newer")
+    return Gate(
+        GateKind.PHRASE,
+        phrase,
+        f"You {'will' if count > accepted_count else 'may'} lose more than planned: {'; '.join(reasons)}. "
+        f"To keep that data, stop here, then {format_key(WriteKey.UNDO_RESTORE)}.",
+        action="Accept",
+        accepts={
+            ACCEPTED_LOST_REVISIONS: max(count, accepted_count),
+            ACCEPTED_UNREADABLE_HOSTS: " ".join((*_list_accepted_hosts(context), *unread_hosts)),
+        },
     )
-    return max(revisions, default=known_revision)
 
 
-def _is_foreign(context: StepContext, decision: RestoreDecision, position: DataPosition) -> bool:
-    member_list, recovery = context.view().members.value, decision.recovery
-    if member_list is None or not position.members:
-        return False
-    # The list alone is not enough: the last etcd to answer may have been that of the other cluster.
-    database = read_database(context, recovery, get_database_path(recovery.member_directory))
-    if database is None:
-        return False
-    own_ids = {*(member.id for member in member_list.members), *database.position.members}
-    return own_ids.isdisjoint(position.members)
+def describe_accepted_loss(decision: RestoreTargets, context: StepContext) -> str:
+    """Describe what continuing from a survivor loses, including what a second question added."""
+    count, later_hosts = context.get_accepted(ACCEPTED_LOST_REVISIONS), _list_accepted_hosts(context)
+    if not count and not later_hosts:
+        return decision.lost
+    losses = [f"at least {format_revision_count(count)} of other members"] if count else []
+    if unread := join_with_and([*decision.unread_hosts, *later_hosts]):
+        losses.append(f"what only {unread} may have")
+    return " and ".join(losses)

@@ -10,16 +10,9 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.openshift import releases
-from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
-from etcdtui.procedures.restore.databases import (
-    get_database_path,
-    is_same_cluster,
-    iter_databases,
-    read_database,
-)
 from etcdtui.procedures.restore.decision import QuorumDecision
 from etcdtui.procedures.restore.host_state import (
     read_restore_host_state,
@@ -37,6 +30,7 @@ from etcdtui.procedures.restore.steps.failed_script import (
     make_failure_diagnoser,
     report_state_after_cancel,
 )
+from etcdtui.procedures.restore.steps.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.raise_revision import make_raise_revision_step
 from etcdtui.procedures.restore.steps.run_script import (
     check_script_completed,
@@ -53,8 +47,6 @@ from etcdtui.procedures.restore.steps.usual_pod import make_usual_pod_step
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcd_data import read_database_position
 from etcdtui.text import format_number
-
-LOST_REVISIONS = "lost_revisions"  # in ``Gate.accepts``
 
 
 def make_quorum_script_steps(decision: QuorumDecision) -> tuple[Step, ...]:
@@ -82,7 +74,7 @@ def _make_run_script_step(decision: QuorumDecision) -> Step:
         ),
         host=host,
         gate=_make_script_gate(decision, decision.lost),
-        make_gate=lambda context: _make_script_gate(decision, _describe_accepted_loss(decision, context)),
+        make_gate=lambda context: _make_script_gate(decision, describe_accepted_loss(decision, context)),
         prechecks=(*list_script_checks(decision), _check_survivor_revision(decision)),
         goal=Goal(check_script_completed(decision, releases.QUORUM_RESTORE_SCRIPT_NAME), timeout=1.0),
         already_done=check_restored_etcd_started(decision),
@@ -106,49 +98,6 @@ def _make_script_gate(decision: QuorumDecision, lost: str) -> Gate:
         ),
         command=shlex.join((*recovery.layout.sudo, decision.script_path)),
         action="Restore",
-    )
-
-
-def _describe_accepted_loss(decision: QuorumDecision, context: StepContext) -> str:
-    count = context.get_accepted(LOST_REVISIONS)
-    return f"at least {format_revision_count(count)} of other members" if count else decision.lost
-
-
-def _count_lost_revisions(decision: QuorumDecision, context: StepContext) -> int:
-    """Return how far the survivor is behind the newest data, now that all hosts are stopped."""
-    recovery = decision.recovery
-    survivor = read_database(context, recovery, get_database_path(recovery.member_directory))
-    if survivor is None:
-        return 0  # the step's own check refuses that
-    # An abandoned restore may have moved their data to other paths than this one would.
-    positions = (
-        database.position for node in decision.reachable_others for database in iter_databases(context, node)
-    )
-    revisions = [
-        other.revision for other in positions if is_same_cluster(other.members, survivor.position.members)
-    ]
-    return max(0, max(revisions, default=0) - survivor.position.revision)
-
-
-@precheck(Refusal.STATE_CHANGED)
-def check_loss_accepted(context: StepContext, decision: QuorumDecision) -> CheckResult:
-    """Check that the others have not got further ahead, as they do if they had quorum for a while."""
-    accepted = context.get_accepted(LOST_REVISIONS) or decision.highest_revision - decision.revision
-    count = _count_lost_revisions(decision, context)
-    message = f"{decision.recovery.host} lacks {format_revision_count(count)} of the stopped members."
-    return CheckResult(count <= max(0, accepted), message)
-
-
-@deferred
-def make_larger_loss_gate(context: StepContext, decision: QuorumDecision) -> Gate:
-    count = _count_lost_revisions(decision, context)
-    return Gate(
-        GateKind.PHRASE,
-        f"lose {count} revisions",
-        f"You will lose more than planned: another member has {format_revision_count(count)} that "
-        f"{decision.recovery.host} lacks. To keep them, stop here, then {format_key(WriteKey.UNDO_RESTORE)}.",
-        action="Accept",
-        accepts={LOST_REVISIONS: count},
     )
 
 
@@ -204,10 +153,7 @@ def _make_wait_for_etcd_step(decision: QuorumDecision) -> Step:
                 f"etcd on {host} is at revision {format_number(status.revision)}, but its data was at "
                 f"{format_number(decision.revision)}. This is not the same data.",
             )
-        # Every risk of a quorum restore is a loss of data.
-        loss_message = "No data is lost."
-        if decision.accept or context.get_accepted(LOST_REVISIONS):
-            loss_message = f"Lost: {_describe_accepted_loss(decision, context).rstrip('.')}."
+        loss_message = f"Lost: {describe_accepted_loss(decision, context).rstrip('.')}."
         return CheckResult(
             True,
             f"etcd on {host} is healthy without the old members, "

@@ -6,11 +6,13 @@ of the restored data, which falls short if an earlier restore has raised it sinc
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import Final
 
 from etcdtui.errors import CommandFailed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.data_inventory import DataInventory, list_hosts
 from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
 from etcdtui.monitoring.api_servers import read_cached_revisions
 from etcdtui.procedures.engine.changes import StepChange
@@ -18,18 +20,19 @@ from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
 from etcdtui.procedures.restore import revision_bump
 from etcdtui.procedures.restore.chosen_backup import get_backup
-from etcdtui.procedures.restore.databases import iter_databases, read_database
+from etcdtui.procedures.restore.databases import read_database, read_stopped_data
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan, may_have_started_etcd
 from etcdtui.procedures.restore.survey import fetch_host_report, find_host_view
 from etcdtui.remote.host_download import compute_digest_on_host
 from etcdtui.shell import load_script
-from etcdtui.text import format_number
+from etcdtui.text import format_number, join_with_and
 
 RAISE_STEP_KEY: Final = "raise"
 HIGHEST_FACT: Final = "highest"  # the highest revision that was found
 START_FACT: Final = "start"  # the revision at which etcd is set to start
 RAISED_DIGEST_FACT: Final = "sha256"  # of the raised snapshot, if there is one
+UNREADABLE_HOSTS_FACT: Final = "unreadable_hosts"  # their revision may be higher than the one that was found
 
 COMMAND_TIMEOUT = 60.0  # seconds
 RAISE_SNAPSHOT_TIMEOUT = 900.0
@@ -96,16 +99,11 @@ def list_api_server_hosts(decision: RestoreTargets, context: StepContext) -> lis
     return sorted({node.host for node in decision.stopped_nodes} - arbiters)
 
 
-def _find_highest_revision(decision: RestoreTargets, context: StepContext) -> int:
+def _find_highest_revision(decision: RestoreTargets, context: StepContext, data: DataInventory) -> int:
     """Return the highest revision in the journal, in the stopped databases and in the API servers' caches."""
-    on_disk = [
-        database.position.revision
-        for node in decision.stopped_nodes
-        for database in iter_databases(context, node)
-    ]
     servers = read_cached_revisions(context, list_api_server_hosts(decision, context))
     cached = [server.value or 0 for server in servers]
-    return max([get_highest_seen_revision(decision, context), *on_disk, *cached])
+    return max([get_highest_seen_revision(decision, context), data.highest_revision_of_any_cluster, *cached])
 
 
 def _get_restored_revision(decision: RestoreTargets, context: StepContext) -> int:
@@ -117,7 +115,23 @@ def _get_restored_revision(decision: RestoreTargets, context: StepContext) -> in
 
 @deferred_work
 def _raise_revision(context: StepContext, report: Reporter, decision: RestoreTargets) -> CheckResult:
-    highest = _find_highest_revision(decision, context)
+    data = read_stopped_data(context, decision)
+    result = _set_start_revision(context, report, decision, _find_highest_revision(decision, context, data))
+    # The margin covers a member that failed or is off. One that cannot be read may have run until now.
+    hosts = list_hosts(database for database in data.databases if database.unreadable)
+    if not result.allowed or not hosts:
+        return result
+    warned = pass_with_warnings(
+        result.reason,
+        f"A database on {join_with_and(hosts)} cannot be read. Its revision may be higher, "
+        "so you must restart the API's clients.",
+    )
+    return replace(warned, facts={**result.facts, **warned.facts, UNREADABLE_HOSTS_FACT: list(hosts)})
+
+
+def _set_start_revision(
+    context: StepContext, report: Reporter, decision: RestoreTargets, highest: int
+) -> CheckResult:
     restored = _get_restored_revision(decision, context)
     needed_bump = max(0, highest - restored) + DEFAULT_REVISION_BUMP
     if decision.etcd_only:
@@ -169,8 +183,12 @@ def _raise_snapshot(
             f"etcd on {node.host} is too old to raise the revision, so you must restart the API's clients.",
         )
         return CheckResult(True, warned.reason, {**warned.facts, HIGHEST_FACT: highest})
-    raised = read_database(context, node, raised_path) if result.ok else None
-    start = raised.position.revision + revision_bump.compute_script_bump(decision, None) if raised else 0
+    raised = read_database(context, node.host, raised_path) if result.ok else None
+    start = (
+        raised.revision + revision_bump.compute_script_bump(decision, None)
+        if raised and raised.position
+        else 0
+    )
     if start <= highest:
         problem = f"{raised_path} does not have the new revision" if result.ok else result.reason
         return CheckResult(

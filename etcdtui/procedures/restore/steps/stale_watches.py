@@ -16,6 +16,7 @@ from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.revision_bump import MIN_REVISION_MARGIN
 from etcdtui.procedures.restore.steps.raise_revision import (
     RAISE_STEP_KEY,
+    UNREADABLE_HOSTS_FACT,
     get_highest_seen_revision,
     list_api_server_hosts,
 )
@@ -43,6 +44,7 @@ class StaleWatchRisk:
     was_bumped: bool = False
     watch_result: WatchResult | None = None
     watch_message: str = ""
+    unreadable_hosts: str = ""  # their revision may have been higher still
 
     @property
     def summary(self) -> str:
@@ -60,6 +62,8 @@ class StaleWatchRisk:
             if self.watch_result is WatchResult.UNTRIED:
                 return f"{CLIENTS_UP_TO_DATE_NOTE}; {self.watch_message}"
             return CLIENTS_UP_TO_DATE_NOTE
+        if self.unreadable_hosts:
+            return f"the revision on {self.unreadable_hosts} could not be read, and may have been higher"
         if self.was_bumped:
             return f"it was raised above that, but {self.watch_message}, so clients do not relist"
         if self.start_revision > self.highest_revision:
@@ -97,13 +101,15 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
     watch_message = f"{step_message[:1].lower()}{step_message[1:].rstrip('.')}" if watch_result else ""
     missed_relist = watch_result is not None and watch_result.missed_relist
     clients_will_relist = was_bumped and not missed_relist
+    unreadable_hosts = context.get_fact(RAISE_STEP_KEY, UNREADABLE_HOSTS_FACT) or ()
     return StaleWatchRisk(
         start_revision=start_revision,
         highest_revision=highest_revision,
-        clients_may_be_stale=not (clients_will_relist or nothing_lost),
+        clients_may_be_stale=bool(unreadable_hosts) or not (clients_will_relist or nothing_lost),
         was_bumped=was_bumped,
         watch_result=watch_result,
         watch_message=watch_message,
+        unreadable_hosts=join_with_and(unreadable_hosts),
     )
 
 
@@ -119,7 +125,8 @@ def describe_loss(decision: RestoreDecision, last_revision: int) -> str:
     if not decision.counted or last_revision <= decision.backup.revision:
         return period_text
     # Without quorum, a host that is off may have been ahead of the others.
-    bound = "at least " if decision.powered_off_others and not decision.had_quorum else ""
+    may_be_more = (decision.powered_off_others or decision.unread_hosts) and not decision.had_quorum
+    bound = "at least " if may_be_more else ""
     return f"{bound}{format_revision_count(last_revision - decision.backup.revision)}: {period_text}"
 
 

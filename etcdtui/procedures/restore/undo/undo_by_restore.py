@@ -12,8 +12,9 @@ from etcdtui.errors import CommandFailed, NotAllowed
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.data_inventory import list_hosts
 from etcdtui.model.backups.manifest import ManifestFile
-from etcdtui.model.cluster.surviving_data import DataPosition
+from etcdtui.model.cluster.surviving_data import Survivor, is_same_cluster
 from etcdtui.procedures.backup.verify_on_host import list_backup_directory
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.history import RunHistory
@@ -21,7 +22,7 @@ from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.restore import selection
-from etcdtui.procedures.restore.databases import get_database_path, is_same_cluster, read_database
+from etcdtui.procedures.restore.databases import get_database_path, read_database
 from etcdtui.procedures.restore.decision import (
     ChosenBackup,
     ControlPlaneNode,
@@ -36,6 +37,7 @@ from etcdtui.procedures.restore.plan import (
     require_client_url,
     require_restore_possible,
 )
+from etcdtui.procedures.restore.steps.raise_revision import RAISE_STEP_KEY, START_FACT
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.text import join_with_and
 
@@ -50,52 +52,101 @@ def iter_kept_data_locations(restore: RestoreTargets) -> Iterator[tuple[str, str
 
 def find_old_data(
     cluster: ClusterAccess,
+    survey: Survey,
     restore: RestoreTargets,
     history: RunHistory,
     other_locations: Sequence[tuple[str, str]],
 ) -> OldData:
-    """Find what is left of the data from before ``restore`` on the reachable hosts. Raises NotAllowed.
+    """Find what is left of the data from before ``restore`` on every reachable host. Raises NotAllowed.
 
-    ``other_locations`` are hosts and directories to search besides the restore's own.
+    ``other_locations`` are hosts and directories to which other runs may have moved it.
     """
     reachable_hosts = list_reachable_hosts(cluster.view())
     nodes = {node.host: node for node in restore.stopped_nodes if node.host in reachable_hosts}
     copied_revision = history.get_step("safe").facts.get("revision") or 0
-    script_copy = OldFile(restore.recovery.host, get_database_path(f"{restore.moved_data}/member"))
     backups = list(_iter_fresh_backups(cluster, restore, nodes))
+    snapshots = {(snapshot.host, snapshot.path) for snapshot, _ in backups}
     locations = (*iter_kept_data_locations(restore), *other_locations)
-    files = [OldFile(host, get_database_path(directory)) for host, directory in dict.fromkeys(locations)]
-    positions: dict[OldFile, DataPosition] = {}
-    for file in (*files, script_copy, *(snapshot for snapshot, _ in backups)):
-        database = read_database(cluster, nodes[file.host], file.path) if file.host in nodes else None
-        # Every restore uses the script's directory, so its name does not say whose data it holds.
-        if database and (file != script_copy or database.position.revision == copied_revision):
-            positions[replace(file, size=database.size, revision=database.position.revision)] = (
-                database.position
-            )
-    if not positions:
+    kept_paths = [
+        *((host, get_database_path(directory)) for host, directory in locations),
+        *sorted(snapshots),
+    ]
+    kept = [read_database(cluster, host, path) for host, path in dict.fromkeys(kept_paths) if host in nodes]
+    strays = [entry for entry in survey.data.databases if (entry.host, entry.path) not in kept_paths]
+    old_ids = _identify_old_cluster(kept, snapshots, restore.highest_revision)
+    old_ids = old_ids or history.get_step("safe").facts.get("members") or ()
+    databases = [entry for entry in kept if entry.position and is_same_cluster(entry.member_ids, old_ids)]
+    # Elsewhere, as on a host that was off, data may also be from long before the restore, or from after it.
+    lowest = max((entry.revision for entry in databases), default=copied_revision or restore.highest_revision)
+    start_revision = _find_start_revision(history)
+    databases += [
+        entry
+        for entry in strays
+        if _is_from_old_cluster(entry, old_ids, start_revision)
+        and (entry.revision >= lowest or not entry.is_moved)
+    ]
+    if not databases:
         raise _make_missing_data_error(restore, nodes.values())
-    databases = _rank_databases(positions, restore.highest_revision)
+    files = tuple(
+        OldFile(entry.host, entry.path, entry.size, entry.revision, (entry.host, entry.path) in snapshots)
+        for entry in sorted(databases, key=lambda entry: (entry.cannot_start, -entry.revision))
+    )
     archives = (OldFile(restore.recovery.host, restore.saved_resources), *(archive for _, archive in backups))
     return OldData(
-        databases,
+        files,
         tuple(archive for archive in archives if archive.host in nodes),
-        last_revision=max(restore.highest_revision, copied_revision, databases[0].revision),
+        last_revision=max(restore.highest_revision, copied_revision, *(file.revision for file in files)),
         had_quorum=restore.had_quorum,
+        unread_hosts=_list_unread_hosts(restore, (*kept, *strays), databases),
     )
 
 
-def _rank_databases(positions: Mapping[OldFile, DataPosition], planned_revision: int) -> tuple[OldFile, ...]:
-    """Return the databases of the cluster that the restore replaced, newest first.
+def _identify_old_cluster(
+    kept: Sequence[Survivor], snapshots: Collection[tuple[str, str]], planned_revision: int
+) -> Sequence[int]:
+    """Return the members of the cluster that the restore replaced, or nothing if no kept data is readable.
 
     A host may have had data of an earlier cluster, even at a higher revision. The right cluster is that of
     the fresh backup, or else the one that is closest to the revision at which the restore was planned.
     """
-    newest_first = sorted(positions, key=lambda file: -file.revision)
+    newest_first = sorted((entry for entry in kept if entry.position), key=lambda entry: -entry.revision)
+    if not newest_first:
+        return ()
     revision = planned_revision or newest_first[0].revision
-    reference = min(newest_first, key=lambda file: (not file.is_backup, abs(file.revision - revision)))
-    members = positions[reference].members
-    return tuple(file for file in newest_first if is_same_cluster(positions[file].members, members))
+    reference = min(
+        newest_first,
+        key=lambda entry: ((entry.host, entry.path) not in snapshots, abs(entry.revision - revision)),
+    )
+    return reference.member_ids
+
+
+def _find_start_revision(history: RunHistory) -> int | None:
+    """Return the revision at which the restored etcd started, if that was recorded."""
+    recorded = (
+        history.get_step(RAISE_STEP_KEY).facts.get(START_FACT),
+        history.get_step("etcd").facts.get("revision"),
+    )
+    return min(filter(None, recorded), default=None)
+
+
+def _is_from_old_cluster(database: Survivor, old_ids: Sequence[int], start_revision: int | None) -> bool:
+    is_same = is_same_cluster(database.member_ids, old_ids)
+    if is_same is False or not database.member_ids:
+        return False
+    if start_revision is None or (is_same and len(old_ids) > 1):
+        return bool(is_same)
+    return database.revision < start_revision  # a quorum restore keeps the ID of its survivor
+
+
+def _list_unread_hosts(
+    restore: RestoreTargets, entries: Sequence[Survivor], found: Sequence[Survivor]
+) -> tuple[str, ...]:
+    """List the hosts whose old data could not be read, and may be newer than what was found."""
+    read_hosts = {entry.host for entry in found if entry.revision >= restore.highest_revision}
+    hosts = list_hosts(entry for entry in entries if entry.unreadable and entry.host not in read_hosts)
+    # A quorum had every write of the hosts that were off.
+    behind = [node.host for node in restore.powered_off_others] if restore.had_quorum else []
+    return tuple(host for host in hosts if host not in behind)
 
 
 def _iter_fresh_backups(

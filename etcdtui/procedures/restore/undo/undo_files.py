@@ -10,13 +10,13 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.surviving_data import DataPosition
+from etcdtui.model.cluster.surviving_data import DataPosition, Survivor, is_same_cluster
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob
 from etcdtui.procedures.restore.databases import (
     get_database_path,
-    is_same_cluster,
-    read_current_position,
+    read_current_database,
     read_database,
 )
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
@@ -144,7 +144,10 @@ def check_data_is_of_one_cluster(files: MovedFiles, cluster: ClusterAccess) -> C
         returning = files.find_data(cluster, node) if node in files.nodes_with_data else ""
         directories = (returning, node.member_directory, files.targets.get_moved_data_path(node))
         for directory in filter(None, dict.fromkeys(directories)):
-            position = _read_position(cluster, node, directory)
+            database = _read_database(cluster, node, directory)
+            position = database.position
+            if database.unreadable and directory != returning:  # it would be given up
+                return refuse_as_unknown(f"{database.error} It may be newer. Try again. {_advise_new_undo()}")
             if position is None:
                 continue
             positions[f"{directory} on {node.host}"] = position
@@ -165,11 +168,10 @@ def check_data_is_of_one_cluster(files: MovedFiles, cluster: ClusterAccess) -> C
     return CheckResult(True, "All readable data is from the cluster as it was before the restore.")
 
 
-def _read_position(cluster: ClusterAccess, node: ControlPlaneNode, directory: str) -> DataPosition | None:
+def _read_database(cluster: ClusterAccess, node: ControlPlaneNode, directory: str) -> Survivor:
     if directory == node.member_directory:
-        return read_current_position(cluster, node)
-    database = read_database(cluster, node, get_database_path(directory))
-    return database.position if database else None
+        return read_current_database(cluster, node)
+    return read_database(cluster, node.host, get_database_path(directory))
 
 
 def _advise_new_undo() -> str:

@@ -56,6 +56,8 @@ def describe_undo_by_restore(decision: RestoreDecision, source: OldFile | None =
     warning = ""
     if not decision.old_data.had_quorum:
         warning = "The old cluster was not known to have quorum. If its data was at fault, that returns."
+    if unread := join_with_and(decision.old_data.unread_hosts):
+        warning = f"{warning} The old data on {unread} cannot be read, and may be newer.".strip()
     result = f"new members with {origin} {source.host}, revision {format_number(source.revision)}"
     if off_hosts := join_with_and([node.host for node in decision.powered_off_others]):
         result += f"; they have quorum without {off_hosts}, which must stay off"

@@ -171,7 +171,7 @@ def _plan_undo(context: PlanContext, run: RunRecord) -> Procedure:
         )
     survey = survey_hosts(cluster)
     other_locations = _list_other_data_locations(context, run, restore, undo, earlier_undos)
-    old_data = find_old_data(cluster, restore, history, other_locations)
+    old_data = find_old_data(cluster, survey, restore, history, other_locations)
     second_restore, reasons = decide_second_restore(context, survey, old_data, undo.since or run.started_at)
     procedure = build(procedure_id, run.cluster, replace(decision, second_restore=second_restore))
     warning = f"{procedure.warning} {warn_about_foreign_pods(survey, second_restore)}".strip()

@@ -25,7 +25,7 @@ from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.restore import survey, survey_data
+from etcdtui.procedures.restore import databases, survey, survey_data
 from etcdtui.procedures.restore.survey import survey_hosts
 from etcdtui.procedures.restore.survey_data import find_member_on_host, find_survivors
 from etcdtui.remote.etcd_data import DatabaseOnDisk
@@ -457,14 +457,14 @@ def test_host_scan_combines_the_status_of_running_members_with_data_on_disk(monk
         "masternode3": DatabaseOnDisk(DataPosition(940, 845, 7, (0xA1, 0xA2, 0xA3)), 8192, NOW - 90),
     }
 
-    def read_position(runner: FakeRunner, sudo: tuple[str, ...], directory: str) -> DatabaseOnDisk:
-        assert directory == "/var/lib/etcd" and sudo == ("sudo", "-n")
+    def read_position(runner: FakeRunner, sudo: tuple[str, ...], path: str) -> DatabaseOnDisk:
+        assert path == "/var/lib/etcd/member/snap/db" and sudo == ("sudo", "-n")
         result = disks[runner.host]
         if isinstance(result, Exception):
             raise result
         return result
 
-    monkeypatch.setattr(survey_data, "read_database_position", read_position)
+    monkeypatch.setattr(databases, "read_database_file", read_position)
     context = FakeContext(view, *(FakeRunner(f"masternode{n}") for n in (1, 2, 3)))
     _, (first, second, third) = find_survivors(context)
     assert not first.running and first.position == DataPosition(960, 860, 7, (0xA1, 0xA2, 0xA3))
@@ -491,10 +491,11 @@ def test_host_scan_uses_the_same_status_reading_to_rank_members_and_count_lost_w
                 ),
             )
 
-    def read_position(runner: FakeRunner, sudo: tuple[str, ...], directory: str) -> DatabaseOnDisk:
+    def read_position(runner: FakeRunner, sudo: tuple[str, ...], path: str) -> DatabaseOnDisk:
         raise NotFound("There is no database.")
 
-    monkeypatch.setattr(survey_data, "read_database_position", read_position)
+    monkeypatch.setattr(databases, "read_database_file", read_position)
+    monkeypatch.setattr(survey_data, "read_moved_databases", lambda cluster, host: ())
     monkeypatch.setattr(survey, "fetch_host_report", lambda context, host: None)
     result = survey_hosts(FakeWritingCluster(None, *(FakeRunner(f"masternode{n}") for n in (1, 2, 3))))
     newest, member_status = find_newest_survivor(result.survivors), result.view.endpoints[0].status.value
@@ -503,13 +504,13 @@ def test_host_scan_uses_the_same_status_reading_to_rank_members_and_count_lost_w
 
 
 def test_data_of_another_cluster_is_recognized_by_its_member_ids(monkeypatch):
-    def read_position(runner: FakeRunner, sudo: tuple[str, ...], directory: str) -> DatabaseOnDisk:
+    def read_position(runner: FakeRunner, sudo: tuple[str, ...], path: str) -> DatabaseOnDisk:
         if runner.host == "masternode2":
             raise NotFound("There is no database of etcd in /var/lib/etcd on masternode2.")
         ids = (0xA1, 0xA2) if runner.host == "masternode1" else (0xB1,)
         return DatabaseOnDisk(DataPosition(1, 1, 1, ids), 4096, NOW)
 
-    monkeypatch.setattr(survey_data, "read_database_position", read_position)
+    monkeypatch.setattr(databases, "read_database_file", read_position)
     view = replace(
         make_healthy_view(), endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
     )

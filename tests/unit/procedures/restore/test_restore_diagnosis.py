@@ -8,7 +8,7 @@ from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed, advise_restore
 from etcdtui.model.cluster.probe import ContainerInfo, HostInspection, MemberProbeResult
 from etcdtui.model.cluster.surviving_data import DataPosition
-from etcdtui.procedures.restore import survey_data
+from etcdtui.procedures.restore import databases, survey_data
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import (
     NOW,
@@ -55,7 +55,7 @@ def test_member_with_a_damaged_log_is_neither_started_nor_restored_from(
         make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
     )
     context.probe_member, context.runner = probe_member, lambda host: SimpleNamespace(host=host)
-    monkeypatch.setattr(survey_data, "read_database_position", read_position)
+    monkeypatch.setattr(databases, "read_database_file", read_position)
     advice = advise_restore(*survey_data.find_survivors(context), ())
     assert advice.need is need
     assert [

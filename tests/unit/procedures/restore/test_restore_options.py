@@ -10,7 +10,7 @@ import pytest
 from etcdtui.errors import Unreachable
 from etcdtui.model.backups.locations import Location, LocationKind
 from etcdtui.model.cluster.surviving_data import DataPosition
-from etcdtui.procedures.restore import survey, survey_data
+from etcdtui.procedures.restore import databases, survey, survey_data
 from etcdtui.procedures.restore.options import RestoreOptions, build_restore_options, list_host_options
 from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.service import Operations
@@ -102,7 +102,8 @@ def test_host_scan_before_a_restore_reports_progress_for_each_host(
             raise Unreachable(f"{host.name} does not answer.")
         return make_host_report(1)
 
-    monkeypatch.setattr(survey_data, "read_database_position", read)
+    monkeypatch.setattr(databases, "read_database_file", read)
+    monkeypatch.setattr(survey_data, "read_moved_databases", lambda cluster, host: ())
     monkeypatch.setattr(survey, "fetch_host_report", fetch_report)
     context = FakeContext(make_view_without_quorum(), *(FakeRunner(f"masternode{n}") for n in (1, 2, 3)))
     context.name, context.read_only = "prod", False  # type: ignore[attr-defined]

@@ -164,7 +164,7 @@ def test_quorum_restore_is_refused_on_an_older_release_or_an_unknown_host() -> N
     with pytest.raises(NotAllowed) as refused:
         make_quorum_plan(make_quorum_survey(without_script=frozenset({1, 2, 3})))
     assert "it lacks quorum-restore.sh or its pod" in str(refused.value)
-    assert "4.18" in refused.value.hint and "restore a backup" in refused.value.hint
+    assert "restore a backup" in refused.value.hint
     with pytest.raises(NotAllowed, match="elsewhere is not a host of prod"):
         make_quorum_plan(make_quorum_survey(), "elsewhere")
 
@@ -221,7 +221,7 @@ def test_verification_fails_if_the_restored_etcd_has_a_lower_revision_or_other_m
     assert step.goal is not None
     context = cast(StepContext, FakeContext(make_healthy_view(), runner))
     runner.on("endpoint", "status", out=format_endpoint_status(cast(Any, decision), revision=960))
-    assert "No data is lost" in step.goal.check(context).reason
+    assert "Lost: nothing" in step.goal.check(context).reason
     lossy_goal = (
         quorum_plan.build(
             "q", "prod", make_quorum_decision(make_quorum_survey(900, 950, 970), "masternode2"), ()
