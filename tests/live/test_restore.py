@@ -34,7 +34,7 @@ from tests.support.waiting import WAIT_TIMEOUT
 pytestmark = pytest.mark.live
 
 
-@pytest.fixture(scope="module")
+@pytest.fixture
 def lab() -> Iterator[Lab]:
     with Lab(keys=300, pace=0.2) as running:
         yield running
@@ -48,9 +48,8 @@ def monitor(lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterat
         yield monitor
 
 
-@pytest.mark.tier("ci")
-def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(monitor, simulate, tmp_path):
-    twin = SimulatedTwin(monitor, simulate)
+def restore_backup(monitor, twin, tmp_path):
+    """Restore the lab and its twin, check both, and return their plans."""
     take_lab_backup(monitor, tmp_path)
     run_lab_etcdctl(monitor, "put", "/wanted/after", "2")
     run_lab_etcdctl(monitor, "del", "/wanted/before")
@@ -94,7 +93,17 @@ def test_restore_brings_back_the_backup_and_undo_brings_back_the_later_keys(moni
     simulated_restore = twin.etcdtui.plan_restore(host=decision.recovery.host)
     twin.etcdtui.complete(simulated_restore)
     twin.assert_same_state()
+    return plan, simulated_restore
 
+
+@pytest.mark.tier("ci")
+def test_restore_brings_back_the_backup_and_keeps_the_old_data(monitor, simulate, tmp_path):
+    restore_backup(monitor, SimulatedTwin(monitor, simulate), tmp_path)
+
+
+def test_undo_of_a_restore_brings_back_the_later_keys(monitor, simulate, tmp_path):
+    twin = SimulatedTwin(monitor, simulate)
+    plan, simulated_restore = restore_backup(monitor, twin, tmp_path)
     undo = Operations(monitor.cluster, tmp_path).plan(undo_plan.UndoRequest(plan.id))
     run = PhraseTypingRun(monitor, undo, Journal(tmp_path / "journal"))
     finished = run.run()

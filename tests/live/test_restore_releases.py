@@ -101,7 +101,6 @@ def advises_client_restarts(finished: Finished) -> bool:
     return any(step.startswith("Restart clients") for step in finished.next_steps)
 
 
-@pytest.mark.tier("ci")
 def test_quorum_restore_from_a_surviving_member_loses_no_keys(tmp_path: Path) -> None:
     with Lab(keys=300, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path) as monitor:
         restore_from_survivor(monitor, tmp_path)

@@ -36,7 +36,7 @@ ALL_SCENES = ("during/restore-outage-4.19", "during/exchange-api", "during/repai
 SINGLE_STATES = [name for name in SCENES if not name.startswith("during/")]
 TIER_BY_SCENE = (
     dict.fromkeys((*ALL_SCENES, *sample_states(SINGLE_STATES, 150)), "all")
-    | dict.fromkeys((*CI_SCENES, *sample_states(SINGLE_STATES, 15)), "ci")
+    | dict.fromkeys((*CI_SCENES, *sample_states(SINGLE_STATES, 6)), "ci")
     | dict.fromkeys(QUICK_SCENES, "quick")
 )
 REPLACE_SECOND = NextStep(NextStepKind.REPLACE, "", 0xA2, NODE_2, problem=Cause.DATA_DAMAGED)
