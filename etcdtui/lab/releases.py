@@ -21,7 +21,8 @@ class LabRelease:
     ``features`` selects the parts of its scripts and the behavior of its operator:
 
     - checked: backups and snapshots are verified.
-    - first: a restore stops etcd before the other pods, and uses the restore pod on disk.
+    - host-pod: a restore uses the host's restore pod instead of the backup's.
+    - first: a restore stops etcd before the other pods.
     - bump: a restore can raise the revision.
     - only: a restore stops and restores only etcd.
     - guard: there are no rollouts unless the cluster can tolerate a failure.
@@ -65,12 +66,10 @@ def _make_feature_set(*features: str) -> frozenset[str]:
     return frozenset(features)
 
 
-_SINCE_4_6 = _make_feature_set("checked", "csr-v1")
+_SINCE_4_6 = _make_feature_set("checked", "csr-v1", "host-pod")
 _SINCE_4_10 = _SINCE_4_6 | {"guard", "lease"}
 _SINCE_4_12 = _SINCE_4_10 | {"guard-pods", "first", "bump", "machine-hooks"}
-_SINCE_4_18 = _make_feature_set(
-    "checked", "csr-v1", "guard", "guard-pods", "lease", "only", "cached-lists", "own-signer", "machine-hooks"
-)
+_SINCE_4_18 = _SINCE_4_10 | {"guard-pods", "only", "cached-lists", "own-signer", "machine-hooks"}
 _SINCE_4_19 = _SINCE_4_18 | {"guard-minimum"}
 
 LAB_RELEASES = {

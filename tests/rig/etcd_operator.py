@@ -105,10 +105,9 @@ class EtcdPods:
             and node.local_path(f"{paths.MANIFESTS_DIR}/etcd-pod.yaml").exists()
         )
         serves = runs and self._readiness.is_ready(node.name, etcd["containerID"])
-        is_restore_pod = all(container["name"] != "etcdctl" for container in pod["spec"]["containers"])
         return NodeState(
             node,
-            pod_revision=0 if is_restore_pod else int(pod["metadata"]["labels"]["revision"]),
+            pod_revision=int(pod["metadata"]["labels"]["revision"]),
             pod_ready=serves and all(status["ready"] for status in containers.values()),
             awaits_member=runs and not serves,
             not_ready_since=not_ready_since,

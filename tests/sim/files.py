@@ -15,6 +15,11 @@ OLD_DATA_DIRECTORY = "/var/lib/etcd-backup"
 STOPPED_MANIFESTS = "/home/core/assets/manifests-stopped"
 STATIC_PODS = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
 MANIFESTS = {pod: f"{LAYOUT.manifests}/{pod}-pod.yaml" for pod in STATIC_PODS}
+# What the installer leaves for the restore scripts to copy
+RESTORE_PODS = {
+    RestorePod.BACKUP: f"{LAYOUT.host_certificates}/configmaps/restore-etcd-pod/pod.yaml",
+    RestorePod.QUORUM: f"{LAYOUT.host_certificates}/configmaps/restore-etcd-pod/quorum-restore-pod.yaml",
+}
 DIRECTORY = "directory"
 
 
@@ -30,6 +35,12 @@ class Manifest:
     revision: int
     restore: RestorePod | None = None
     bumps_revision: bool = False
+    edited_label: int | None = None
+
+    @property
+    def label(self):
+        """The revision that the operator sees."""
+        return self.revision if self.edited_label is None else self.edited_label
 
 
 class HostFiles(dict):

@@ -6,6 +6,7 @@ import hashlib
 import io
 import posixpath
 import tarfile
+from dataclasses import replace
 
 from etcdtui.model.cluster.etcd_versions import supports_revision_bump
 from etcdtui.model.cluster.restore_pod import RestorePod
@@ -104,7 +105,7 @@ def print_static_pod_state(shell, manifests, resources, *directories):
             if directory.startswith(f"{resources}/etcd-pod-"):
                 lines.append(f"revision {file.revision} {path}")
             elif directory in directories:
-                lines.append(f"moved {file.revision} {path}")
+                lines.append(f"moved {file.label} {path}")
     _print_state(shell, lines)
 
 
@@ -222,6 +223,19 @@ def set_raft_index(shell, path, index):
     shell.files[path] = File(b'{"maxRaftIndex":%d}' % int(index))
 
 
+@imitates("restore/pod_label")
+def print_pod_label(shell, path):
+    _print_state(shell, [f"label {shell.files[path].label}" if path in shell.files else "missing"])
+
+
+@imitates("restore/set_pod_label")
+def set_pod_label(shell, path, label):
+    if path not in shell.files:
+        return _fail_to_read(shell, path)
+    shell.files[path] = replace(shell.files[path], edited_label=int(label))
+    return 0
+
+
 @imitates("restore/raise_snapshot")
 def raise_snapshot(shell, path, target, amount, *tools):
     etcd, snapshot = shell.cluster.etcd, _read(shell, path)
@@ -265,7 +279,7 @@ def start_usual_pod(shell, manifest, resources, old_manifest):
     if not paths:
         return shell.fail(f"{resources} has no revision of etcd")
     source = paths.get(files[old_manifest].revision if old_manifest in files else None, paths[max(paths)])
-    files.copy_tree(source, manifest)
+    files[manifest] = replace(files[source], edited_label=files[manifest].label)
     return shell.record("cp", source, manifest)
 
 

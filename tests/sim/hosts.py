@@ -9,7 +9,7 @@ from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.paths import LabNode
 from etcdtui.model.cluster.platform import DiskSpace, TimeSource
 from tests.sim.data import MemberData
-from tests.sim.files import DATA, LAYOUT, MANIFESTS, HostFiles, Manifest
+from tests.sim.files import DATA, LAYOUT, MANIFESTS, RESTORE_PODS, HostFiles, Manifest
 
 ETCD_STOP_SECONDS = 30.0  # etcd closes its client port at once, but uses its whole grace period
 POD_STOP_SECONDS = 5.0
@@ -164,6 +164,7 @@ class Host:
         self.files.remove(f"{LAYOUT.resources}/{pod}-pod-{revision - KEPT_REVISIONS}")
         if pod == "etcd":
             self.etcd_installed_at = self._scheduler.now()
+            self.files.update({path: Manifest(revision, kind) for kind, path in RESTORE_PODS.items()})
 
     def run_kubelet(self):
         now, can_start_pods = self._scheduler.now(), self.can_start_pods

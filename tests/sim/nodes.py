@@ -124,8 +124,7 @@ class Nodes:
         is_ready = quorum is not None and not quorum.state.find_member(etcd.data.member_id).learner
         waiting = "" if etcd.is_running else "CrashLoopBackOff"
         report = (
-            pod.manifest.revision,
-            pod.manifest.restore,
+            pod.manifest.label,
             is_ready,
             etcd.is_running and etcd.awaits_member,
             waiting,

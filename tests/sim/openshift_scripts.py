@@ -8,6 +8,7 @@ import io
 import re
 import tarfile
 import time
+from dataclasses import replace
 from pathlib import Path
 
 from etcdtui import lab
@@ -19,6 +20,7 @@ from tests.sim.files import (
     LAYOUT,
     MANIFESTS,
     OLD_DATA_DIRECTORY,
+    RESTORE_PODS,
     STATIC_PODS,
     STOPPED_MANIFESTS,
     File,
@@ -153,12 +155,14 @@ def _restore_backup(shell, directory):
             files.replace(f"{LAYOUT.data}/{REVISION_FILE}", f"{OLD_DATA_DIRECTORY}/{REVISION_FILE}")
         if files.list_directory(LAYOUT.data):
             raise ScriptFailed(f"folder {LAYOUT.data} is not empty, please review and remove all files in it")
-    is_old_script = not features & {"first", "only"}
-    _announce(
-        shell, "starting restored etcd-pod.yaml" if is_old_script else "starting restore-etcd static pod"
-    )
+    if "host-pod" in features:
+        _announce(shell, "starting restore-etcd static pod")
+        restore_pod = _read_restore_pod(shell, RestorePod.BACKUP)
+    else:
+        _announce(shell, "starting restored etcd-pod.yaml")
+        restore_pod = Manifest(revisions["etcd"], RestorePod.BACKUP)
     bumps_revision = "bump" in features and "ETCD_ETCDCTL_RESTORE_ENABLE_BUMP" in shell.environment
-    files[MANIFESTS["etcd"]] = Manifest(revisions["etcd"], RestorePod.BACKUP, bumps_revision)
+    files[MANIFESTS["etcd"]] = replace(restore_pod, bumps_revision=bumps_revision)
     for pod in () if shell.host.script_forgets_pods else pods[1:]:
         _announce(shell, f"starting {pod}-pod.yaml")
         files[MANIFESTS[pod]] = Manifest(revisions[pod])
@@ -189,7 +193,14 @@ def _disable_etcd(shell):
 def _restore_quorum(shell):
     _stop_pods(shell, ("etcd",))
     _announce(shell, "starting restore-etcd static pod")
-    shell.files[MANIFESTS["etcd"]] = Manifest(0, RestorePod.QUORUM)
+    shell.files[MANIFESTS["etcd"]] = _read_restore_pod(shell, RestorePod.QUORUM)
+
+
+def _read_restore_pod(shell, kind):
+    """Return the host's own restore pod, which has the label of the last installation there."""
+    if RESTORE_PODS[kind] not in shell.files:
+        raise ScriptFailed(f"cp: cannot stat '{RESTORE_PODS[kind]}': No such file or directory")
+    return shell.files[RESTORE_PODS[kind]]
 
 
 def _stop_pods(shell, pods):

@@ -262,14 +262,12 @@ class EtcdPods(OtherPods):
     def read_nodes(self):
         pods, states = self._cluster.store.get_all(PODS), []
         for name, node in self._cluster.nodes.control_plane.items():
-            report = (
-                pods[f"etcd-{name}"]["report"] if f"etcd-{name}" in pods else (None, None, False, False, "")
-            )
-            revision, restore, is_ready, awaits_member, waiting = report
+            report = pods[f"etcd-{name}"]["report"] if f"etcd-{name}" in pods else (None, False, False, "")
+            label, is_ready, awaits_member, waiting = report
             states.append(
                 NodeState(
                     self._cluster.hosts[name].node,
-                    0 if restore else revision,
+                    label,
                     is_ready and not find_not_ready_time(node),  # Kubernetes marks the pods of such a node
                     awaits_member,
                     find_not_ready_time(node),

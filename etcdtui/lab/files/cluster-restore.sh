@@ -39,14 +39,19 @@ move_data_away
 tar -C "${CONFIG_FILE_DIR}" -xzf "${BACKUP_FILE}" static-pod-resources
 cp -p "${SNAPSHOT_FILE}" "${ETCD_DATA_DIR_BACKUP}/snapshot.db"
 
-#if first
+#if host-pod
 echo "starting restore-etcd static pod"
+cp -p "${RESTORE_ETCD_POD_YAML}" "${ASSET_DIR}/etcd-pod.yaml"
+#end
+#if bump
 asked=false
 if [ -n "${ETCD_ETCDCTL_RESTORE_ENABLE_BUMP-}" ]; then
   asked=true
 fi
 line='export ETCD_ETCDCTL_RESTORE_ENABLE_BUMP='
 sed "s/${line}\"false\"/${line}\"${asked}\"/" "${RESTORE_ETCD_POD_YAML}" > "${ASSET_DIR}/etcd-pod.yaml"
+#end
+#if host-pod
 mv "${ASSET_DIR}/etcd-pod.yaml" "${MANIFEST_DIR}/etcd-pod.yaml"
 #else
 # What of the restore pod is one node's own, by the option that holds it.

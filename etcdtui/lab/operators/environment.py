@@ -42,7 +42,7 @@ class NodeState:
     """A control plane Node with the operator's static pod on it."""
 
     node: LabNode
-    pod_revision: int | None  # None without a pod, 0 for a restore pod
+    pod_revision: int | None  # its label, which a restore pod has too; None without a pod
     pod_ready: bool
     awaits_member: bool = False  # etcd's container is waiting to appear in the member list
     not_ready_since: str = ""  # empty while the Node is Ready

@@ -15,6 +15,8 @@ Each of these rules is taken from the real operator in OpenShift 4.20:
   - No member is removed during a rollout, even one that is stuck on that member's node.
 - The installer picks the node in the worst state first. If that node is down, it waits until the Node is
   deleted.
+- A node is updated once its installer has ended and its pod is ready with the target's label. That can be a
+  restore pod, which has the label of the last installation on its host and is still ready at that moment.
 - The latest revision follows the ``revision-status`` ConfigMaps in the API server's cache. A revision whose
   ConfigMaps are not in etcd cannot be installed.
 - What the operator reports about members and nodes lags behind.

@@ -100,13 +100,10 @@ class EtcdPods:
     def _read_node(self, host: LabHost) -> NodeState:
         """Return the state of a host and its etcd pod, as the operator sees it."""
         containers = host.kubelet.list_containers("etcd") if host.is_ready else []
-        revision = _read_revision(host, "etcd")
-        # Only the regular pod has an etcdctl container.
-        is_restore_pod = bool(containers) and all(container.name != "etcdctl" for container in containers)
         is_not_ready = host.is_unreachable_for(self._not_ready_seconds)
         return NodeState(
             host.node,
-            pod_revision=0 if is_restore_pod else revision,
+            pod_revision=_read_revision(host, "etcd"),
             pod_ready=self._is_ready(host),
             awaits_member=_find_running_etcd(host) is not None and _is_waiting_for_membership(host),
             not_ready_since=host.unreachable_since if is_not_ready else "",

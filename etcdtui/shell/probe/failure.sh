@@ -4,6 +4,7 @@
 # and starts with its keyword. A query that does not end with "KEYWORD-status 0" counts as not checked.
 
 . ./common.sh
+. ../common/pod_label.sh
 
 limit=$1 root=$2 manifest=$3 resources=$4 data=$5
 say() { cut -c 1-600 | while IFS= read -r line; do printf '%s %s\n' "$1" "$line"; done; }
@@ -113,7 +114,10 @@ configuration() {
   for copy in "$resources"/etcd-pod-*/etcd-pod.yaml; do
     if [ ! -f "$copy" ] || [ ! -f "$manifest" ]; then continue; fi
     result=edited
-    if [ "$(cksum <"$copy")" = "$(cksum <"$manifest")" ]; then result=installed; break; fi
+    # A quorum restore resets the label.
+    if [ "$(print_with_label "$copy" 0 | cksum)" = "$(print_with_label "$manifest" 0 | cksum)" ]; then
+      result=installed; break
+    fi
   done
   [ -z "$result" ] || echo "manifest-state $result"
 }

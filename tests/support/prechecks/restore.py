@@ -16,7 +16,16 @@ from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import MemberData
 from tests.sim.faults import inject
-from tests.sim.files import DATA, LAYOUT, MANIFESTS, OLD_DATA_DIRECTORY, STATIC_PODS, File
+from tests.sim.files import (
+    DATA,
+    LAYOUT,
+    MANIFESTS,
+    OLD_DATA_DIRECTORY,
+    RESTORE_PODS,
+    STATIC_PODS,
+    File,
+    Manifest,
+)
 from tests.sim.user import User
 from tests.support.prechecks.tables import (
     Scenario,
@@ -136,6 +145,10 @@ def rewrite_revision_file(situation):
     situation.host.files[get_restore(situation).revision_file] = File(b'{"maxRaftIndex":1000}')
 
 
+def rewrite_restore_pods(situation):
+    situation.host.files.update({path: Manifest(8, kind) for kind, path in RESTORE_PODS.items()})
+
+
 def damage_data(situation):
     situation.alter_output("etcdtui database\ndb ", "etcdtui database\nunreadable ")
 
@@ -238,7 +251,16 @@ COMMON_FAULTS = {
     "stop etcd *": (swap_machine, regain_quorum, start_installer),
     "aside *": (swap_machine, restart_etcd, silence_crictl, mount_data_directory),
     "safe": (swap_machine, restart_etcd),
-    "restore": (swap_machine, restart_etcd, *INSTALLERS, *OTHER_HOST, *OFF_HOST, *SAFETY_COPY),
+    "label": (swap_machine,),
+    "restore": (
+        swap_machine,
+        restart_etcd,
+        rewrite_restore_pods,
+        *INSTALLERS,
+        *OTHER_HOST,
+        *OFF_HOST,
+        *SAFETY_COPY,
+    ),
     "guard off": (stop_restored_etcd, replace_restored_cluster, boot_off_host_with_its_old_data),
 }
 FROM_BACKUP = COMMON_FAULTS | {

@@ -31,6 +31,7 @@ from etcdtui.procedures.restore.steps.failed_script import (
     report_state_after_cancel,
 )
 from etcdtui.procedures.restore.steps.larger_loss import describe_accepted_loss
+from etcdtui.procedures.restore.steps.pod_label import make_pod_label_steps
 from etcdtui.procedures.restore.steps.raise_revision import make_raise_revision_step
 from etcdtui.procedures.restore.steps.run_script import (
     check_script_completed,
@@ -53,6 +54,7 @@ def make_quorum_script_steps(decision: QuorumDecision) -> tuple[Step, ...]:
     return (
         *make_safety_copy_steps(decision),
         make_raise_revision_step(decision),
+        *make_pod_label_steps(decision),
         _make_run_script_step(decision),
         _make_wait_for_etcd_step(decision),
         make_usual_pod_step(decision),

@@ -56,7 +56,7 @@ def make_raise_revision_step(decision: RestoreTargets) -> Step:
         explanation=f"A client that has seen a higher revision would keep stale objects. {method}",
         action=LocalWork(_raise_revision(decision), argv=argv),
         host=host,
-        skip_if=_check_too_late(),
+        skip_if=check_script_started(),
         estimate=10.0,
         changes=(StepChange(change, host=host),),
         added_on_resume=True,
@@ -77,7 +77,7 @@ def _build_raise_snapshot_command(decision: RestoreDecision, amount: str) -> tup
 
 
 @deferred
-def _check_too_late(context: StepContext) -> CheckResult:
+def check_script_started(context: StepContext) -> CheckResult:
     """Pass in a run of an earlier version that has already got past this point."""
     if may_have_started_etcd(context.get_step_history(SCRIPT_STEP_KEY)):
         return CheckResult(True, "the script has already been started.")

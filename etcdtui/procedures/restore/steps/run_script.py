@@ -50,6 +50,7 @@ from etcdtui.procedures.restore.steps.failed_script import (
     make_failure_diagnoser,
     report_state_after_cancel,
 )
+from etcdtui.procedures.restore.steps.pod_label import check_pod_label, make_pod_label_steps
 from etcdtui.procedures.restore.steps.raise_revision import (
     RAISE_STEP_KEY,
     RAISED_DIGEST_FACT,
@@ -167,6 +168,7 @@ def list_script_checks(decision: RestoreTargets) -> tuple[Check, ...]:
         check_no_installer(decision),
         check_safety_copy(decision),
         check_revision_raised(decision),
+        check_pod_label(decision),
     )
 
 
@@ -176,6 +178,7 @@ def make_restore_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     return (
         *make_safety_copy_steps(decision),
         make_raise_revision_step(decision),
+        *make_pod_label_steps(decision),
         Step(
             key=SCRIPT_STEP_KEY,
             title=f"Restore etcd on {host}",

@@ -51,7 +51,7 @@ def test_plan_stops_only_etcd_and_uses_disable_etcd_sh() -> None:
     assert steps[5:] == [
         *("no rollout", "begin"),
         *("stop etcd masternode1", "aside masternode1", "stop etcd masternode2", "aside masternode2"),
-        *("stop etcd masternode3", "resources", "safe", "raise", "restore", "etcd", "keys", "api"),
+        *("stop etcd masternode3", "resources", "safe", "raise", "label", "restore", "etcd", "keys", "api"),
         *("asking", "approve client", "nodes", "approve serving"),
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),

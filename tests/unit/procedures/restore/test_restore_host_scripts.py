@@ -148,3 +148,60 @@ def test_only_the_quorum_restore_pod_is_replaced_with_the_usual_one(root, former
         manifest = write_file(root / "manifests/etcd-pod.yaml", text)
         assert run_script("usual_pod", manifest, root / "static-pod-resources", former).returncode == 0
         assert manifest.read_text() == result and list(manifest.parent.iterdir()) == [manifest]
+
+
+# The start of the operator's restore-pod.yaml, and the other lines that mention a revision
+RESTORE_POD = """\
+apiVersion: v1
+kind: Pod
+metadata:
+  name: etcd
+  namespace: openshift-etcd
+  labels:
+    app: etcd
+    k8s-app: etcd
+    etcd: "true"
+    revision: LABEL
+spec:
+  containers:
+  - name: etcd
+    command:
+      - |
+        echo "bumping revisions by ${BUMP_REV}" --bump-revision 1000000000 --force-new-cluster
+    env:
+      - name: "ETCD_STATIC_POD_REV"
+        value: "17"
+"""
+# The installer writes the usual pod as one line of JSON.
+USUAL_POD = (
+    '{"kind":"Pod","metadata":{"labels":{"etcd":"true","revision":"LABEL"}},"spec":{"volumes":'
+    '[{"hostPath":{"path":"/etc/kubernetes/static-pod-resources/etcd-pod-17"}}]}}\n'
+)
+
+
+@pytest.mark.parametrize("quote", ['"', "'"])
+def test_setting_the_label_changes_nothing_else_and_can_be_repeated(root, quote):
+    path = write_file(root / "pod.yaml", RESTORE_POD.replace("LABEL", f"{quote}17{quote}"))
+    path.chmod(0o600)
+    assert query("pod_label", path) == ["label 17"]
+    for _ in range(2):
+        assert run_script("set_pod_label", path, 0).returncode == 0
+        assert path.read_text() == RESTORE_POD.replace("LABEL", f"{quote}0{quote}")
+    assert query("pod_label", path) == ["label 0"]
+    assert (list(root.iterdir()), path.stat().st_mode & 0o777) == ([path], 0o600)
+
+
+def test_pod_without_a_label_in_a_known_form_is_left_alone_and_is_not_taken_for_missing(root):
+    text = "metadata: {labels: {revision: '17'}}\n"
+    path = write_file(root / "pod.yaml", text)
+    assert run_script("set_pod_label", path, 0).returncode == 1 and path.read_text() == text
+    assert (query("pod_label", path), query("pod_label", root / "other.yaml")) == (["label "], ["missing"])
+
+
+@pytest.mark.parametrize("label", ["0", "17"])
+def test_usual_pod_takes_the_label_of_the_quorum_restore_pod(root, label):
+    resources, installed = root / "static-pod-resources", USUAL_POD.replace("LABEL", "17")
+    usual = write_file(resources / "etcd-pod-17/etcd-pod.yaml", installed)
+    manifest = write_file(root / "manifests/etcd-pod.yaml", RESTORE_POD.replace("LABEL", f'"{label}"'))
+    assert run_script("usual_pod", manifest, resources, usual).returncode == 0
+    assert (manifest.read_text(), usual.read_text()) == (USUAL_POD.replace("LABEL", label), installed)

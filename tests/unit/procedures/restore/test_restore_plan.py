@@ -376,11 +376,12 @@ def test_steps_are_ordered_so_that_no_data_is_lost() -> None:
     assert order[5:9] == ["no rollout", "begin", *first]
     assert order.index("aside masternode1") > order.index("stop kube-scheduler masternode1")
     assert order.index("stop etcd masternode3") > order.index("aside masternode2")
-    assert order[order.index("stop etcd masternode3") :][:6] == [
+    assert order[order.index("stop etcd masternode3") :][:7] == [
         "stop etcd masternode3",
         "resources",
         "safe",
         "raise",
+        "label",
         "restore",
         "etcd",
     ]

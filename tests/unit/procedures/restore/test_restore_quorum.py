@@ -48,6 +48,7 @@ def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
             "resources",
             "safe",
             "raise",
+            "label",
             "restore",
             "etcd",
             "usual pod",
