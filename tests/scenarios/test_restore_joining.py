@@ -2,9 +2,11 @@
 
 import pytest
 
+from etcdtui.procedures.restore.steps.rollout import make_members_joined_check
 from etcdtui.procedures.states import Ending, StepState, UserChoice
-from tests.sim.cluster import NODE_1, NODE_2
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.user import User
+from tests.support.procedures.fakes import FakeContext
 from tests.support.restore.simulated import ALL_NODES, back_up
 
 CI = pytest.mark.tier("ci")
@@ -58,3 +60,14 @@ def test_member_that_stops_exiting_joins_after_at_most_one_question(simulate, ex
     finished = etcdtui.run(etcdtui.plan_restore(host=NODE_1), user)
     assert (finished.ending, cluster.voting_hosts) == (Ending.DONE, ALL_NODES)
     assert [question.step for question in user.questions].count(STEP) == question_count
+
+
+@CI
+def test_learner_that_has_not_started_is_reported_under_its_node(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    crash_while_joining(cluster, as_learner=True, exits=1000)
+    plan = etcdtui.plan_restore(host=NODE_1)
+    etcdtui.run(plan)
+    reason = make_members_joined_check(plan.decision)(FakeContext(etcdtui.wait(10))).reason
+    assert f"{NODE_2} was added as a learner" in reason and f"{NODE_2} is not in" not in reason
+    assert f"{NODE_3} is not in the member list yet" in reason

@@ -82,6 +82,7 @@ class Host:
         self.is_slow = False
         self.crash_lines = ()  # etcd exits with the first of these at every start
         self.restart_exit_code = None  # if set, each run of etcd ends with it soon after its start
+        self.kubelet_waits_until = 0.0  # for the API, before it starts etcd's pod; a restart ends that
         self.start_script_error = ""  # the container exits with this line before it looks for its member
         self.disk = DiskSpace("/var", 100 * GIB, 50 * GIB)
         self.has_read_errors = False  # commands can list its members' databases, but not read them
@@ -150,7 +151,7 @@ class Host:
         self.start_kubelet()
 
     def start_kubelet(self):
-        self.kubelet, self.must_register = "active", True
+        self.kubelet, self.must_register, self.kubelet_waits_until = "active", True, 0.0
 
     def end_etcd(self, exit_code, last_line=""):
         if self.is_etcd_running:
@@ -171,7 +172,8 @@ class Host:
         for name, path in MANIFESTS.items():
             pod, manifest = self.pods.get(name), self.files.get(path)
             if pod is None:
-                if manifest is not None and can_start_pods:
+                is_waiting = name == "etcd" and now < self.kubelet_waits_until
+                if manifest is not None and can_start_pods and not is_waiting:
                     self.start_pod(name, now)
             elif pod.stops_at is not None:
                 if now >= pod.stops_at:

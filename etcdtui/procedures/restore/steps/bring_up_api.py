@@ -5,21 +5,19 @@ from __future__ import annotations
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.openshift.api_ready import build_ready_script, parse_ready
-from etcdtui.openshift.containers import ETCD_POD_FILTER
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Goal, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import make_host_identity_check, read_restore_host_state
-from etcdtui.procedures.restore.script_output import advise_undo
 from etcdtui.procedures.restore.steps.check_etcd import REQUEST_TIMEOUT, check_backup_restored
 from etcdtui.procedures.restore.steps.check_keys import make_compare_keys_step
 from etcdtui.procedures.restore.steps.missing_manifests import list_unstarted_pods, make_start_pods_step
 from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
+from etcdtui.procedures.restore.steps.pod_start import USUAL_START_SECONDS, make_etcd_start_goal
 from etcdtui.text import sanitize
 
-ETCD_START_TIMEOUT = 300.0  # seconds: the restore pod waits 5 s for its file, then restores and starts
-API_START_TIMEOUT = 900.0
+API_START_TIMEOUT = 900.0  # seconds
 KUBELET_RESTART_TIMEOUT = 120.0
 
 
@@ -41,15 +39,8 @@ def make_wait_for_etcd_step(decision: RestoreDecision) -> Step:
         title=f"Wait for etcd on {host}",
         explanation="It must be the only member and hold the keys of the backup.",
         host=host,
-        goal=Goal(
-            check_backup_restored(decision),
-            ETCD_START_TIMEOUT,
-            usual_seconds=60.0,
-            alternatives=f"Keep waiting, or read its log on {host} (sudo crictl ps -a {ETCD_POD_FILTER}, "
-            "sudo crictl logs ID). "
-            f"{advise_undo(decision)}",
-        ),
-        estimate=60.0,
+        goal=make_etcd_start_goal(decision, check_backup_restored(decision)),
+        estimate=USUAL_START_SECONDS,
         skippable=False,
     )
 

@@ -19,7 +19,6 @@ from etcdtui.procedures.restore.host_state import (
 )
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan
 from etcdtui.procedures.restore.script_progress import make_script_watcher
-from etcdtui.procedures.restore.steps.bring_up_api import ETCD_START_TIMEOUT
 from etcdtui.procedures.restore.steps.check_etcd import (
     find_recovery_etcd_access,
     make_start_facts,
@@ -32,6 +31,7 @@ from etcdtui.procedures.restore.steps.failed_script import (
 )
 from etcdtui.procedures.restore.steps.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.pod_label import make_pod_label_steps
+from etcdtui.procedures.restore.steps.pod_start import USUAL_START_SECONDS, make_etcd_start_goal
 from etcdtui.procedures.restore.steps.raise_revision import make_raise_revision_step
 from etcdtui.procedures.restore.steps.run_script import (
     check_script_completed,
@@ -169,7 +169,7 @@ def _make_wait_for_etcd_step(decision: QuorumDecision) -> Step:
         title=f"Wait for etcd on {host}",
         explanation="It must be the only member and hold all its data.",
         host=host,
-        goal=Goal(check_etcd_has_data, ETCD_START_TIMEOUT),
+        goal=make_etcd_start_goal(decision, check_etcd_has_data),
         skippable=False,
-        estimate=60.0,
+        estimate=USUAL_START_SECONDS,
     )

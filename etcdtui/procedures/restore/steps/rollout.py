@@ -255,10 +255,7 @@ def make_members_joined_check(decision: RestoreTargets) -> Check:
     expected_names = get_expected_node_names(decision)
 
     def check(context: StepContext) -> CheckResult:
-        members_by_name = {
-            member_health.member.name or member_health.member.label: member_health
-            for member_health in assess_cluster(context.view()).health.members
-        }
+        members_by_name = {node.name: node.row for node in assess_cluster(context.view()).nodes if node.row}
         voter_names = sorted(
             node_name
             for node_name in expected_names
@@ -278,6 +275,9 @@ def make_members_joined_check(decision: RestoreTargets) -> Check:
             member_health = members_by_name.get(name)
             if member_health is None:
                 problems.append(f"{name} is not in the member list yet")
+            elif not member_health.member.started:
+                role = "a learner" if member_health.member.learner else "a member"
+                problems.append(f"{name} was added as {role}, and its etcd has not joined yet")
             elif member_health.member.learner:
                 activity = "is catching up" if member_health.is_running else "is not responding"
                 problems.append(f"{name} is a learner that {activity}")

@@ -218,6 +218,7 @@ def test_verification_fails_if_the_restored_etcd_has_a_lower_revision_or_other_m
     runner = FakeRunner("masternode2")
     monkeypatch.setattr(quorum_script, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
     runner.on("member", "list", out=format_member_list("masternode2"))
+    runner.on("etcdtui-pod-start", out="state\nwritten 5\nstarted 2026-01-02T03:04:05Z\nend\n")
     step = quorum_plan.build("q", "prod", decision, ()).get_step("etcd")
     assert step.goal is not None
     context = cast(StepContext, FakeContext(make_healthy_view(), runner))
