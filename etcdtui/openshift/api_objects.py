@@ -228,7 +228,8 @@ def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
         else:
             worst = "Progressing"
         message = conditions[worst].message if worst in conditions else ""
-        operators.append(OperatorFacts(name, available, progressing, degraded, message))
+        backup = conditions["RecentBackup"].message if "RecentBackup" in true_conditions else ""
+        operators.append(OperatorFacts(name, available, progressing, degraded, message, backup))
     return tuple(sorted(operators, key=lambda operator: operator.name))
 
 

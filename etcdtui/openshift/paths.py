@@ -5,6 +5,9 @@ from __future__ import annotations
 import posixpath
 from dataclasses import dataclass, fields
 
+# From 4.8 to 4.14, the etcd operator takes a backup in a subdirectory of this before an update.
+UPDATE_BACKUPS_PATH = "/etc/kubernetes/cluster-backup"
+
 
 @dataclass(frozen=True, slots=True)
 class Layout:
@@ -44,13 +47,17 @@ class Layout:
         return f"{self.resolve(self.data)}{separator}{name}"
 
     @property
-    def backup_search_paths(self) -> tuple[str, ...]:
-        """The directories that are searched for backups, one level deep, without duplicates."""
+    def other_backup_directory(self) -> str:
+        """``other_backups`` on this host, or "" if the search of ``backups`` covers it."""
         other = self.other_backups
         already_covered = other in ("", self.backups) or posixpath.dirname(other) == self.backups
-        if already_covered:
-            return (self.resolve(self.backups),)
-        return self.resolve(self.backups), self.resolve(other)
+        return "" if already_covered else self.resolve(other)
+
+    @property
+    def backup_search_paths(self) -> tuple[str, ...]:
+        """The directories that are searched for backups, one level deep, without duplicates."""
+        paths = (self.resolve(self.backups), self.other_backup_directory, self.resolve(UPDATE_BACKUPS_PATH))
+        return tuple(dict.fromkeys(filter(None, paths)))
 
     @property
     def etcd_env(self) -> str:

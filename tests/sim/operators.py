@@ -73,6 +73,7 @@ class Operators:
         self._cluster, self._store = cluster, cluster.store
         self.events = []
         self.other_conditions = {}  # by cluster operator: "Progressing", or "Degraded" and not available
+        self.extra_conditions = []  # of the cluster operator etcd, such as RecentBackup
         self.authority = Authority(cluster.scheduler)
         self.secrets = Secrets(self._store, self.authority)
         clock, now = cluster.scheduler.monotonic, cluster.scheduler.now
@@ -158,6 +159,7 @@ class Operators:
                 by_name[name] = [
                     {"type": r.type, "status": str(r.status), "message": r.message} for r in reports
                 ]
+        by_name.get("etcd", []).extend(self.extra_conditions)
         for document in self._store.list(MACHINE_SETS):
             reported = document.get("status", {}).get("conditions", ())
             by_name["control-plane-machine-set"] = [{"type": "Available", "status": "True"}, *reported]

@@ -17,6 +17,9 @@ DIRTY_MARKER: Final = "__POSSIBLY_DIRTY__"
 PRE_RESTORE_PREFIX: Final = "before-restore-"
 """The name prefix of the directory in which a restore saves the previous state."""
 
+PRE_UPDATE_PREFIX: Final = "upgrade-backup-"
+"""The name prefix of the directory in which OpenShift saves a backup before an update."""
+
 _COMPRESSED_PATTERN = re.compile(r"\.db\.(?:gz|zip|zst|xz|bz2)\Z")
 _FILE_NAME_PATTERN = re.compile(
     r"^(?P<kind>snapshot|static_kuberesources)_(?P<stamp>\d{4}-\d\d-\d\d_\d{6})"

@@ -14,7 +14,7 @@ from functools import cached_property
 from typing import Final
 
 from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX
-from etcdtui.model.backups.host_files import PRE_RESTORE_PREFIX, BackupSet, ListedFile
+from etcdtui.model.backups.host_files import PRE_RESTORE_PREFIX, PRE_UPDATE_PREFIX, BackupSet, ListedFile
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.origin import RunningCluster, identify_origin
 from etcdtui.model.backups.time_taken import BackupTime, compute_backup_age
@@ -218,6 +218,16 @@ class Backup:
         """
         directories = (copy.file_set.directory for copy in self.copies if copy.location.is_host)
         return any(posixpath.basename(path).startswith(PRE_RESTORE_PREFIX) for path in directories)
+
+    @cached_property
+    def is_pre_update(self) -> bool:
+        """Whether OpenShift took it before an update. It is forced too, and no procedure removes any copy.
+
+        The manifest still shows where it came from once that host is gone.
+        """
+        directories = [copy.file_set.directory for copy in self.copies if copy.location.is_host]
+        directories += [copy.location for copy in self.manifest.copies] if self.manifest else []
+        return any(posixpath.basename(path).startswith(PRE_UPDATE_PREFIX) for path in directories)
 
     @property
     def failed_rehearsal(self) -> Check | None:

@@ -9,6 +9,7 @@ from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, L
 from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.text import join_with_and, sanitize
 
 
@@ -52,7 +53,22 @@ def describe_searched_directories(view: ClusterView) -> str:
     """
     host_facts = [host.facts.value for host in view.hosts if host.facts.value is not None]
     directories = dict.fromkeys(directory for facts in host_facts for directory in facts.searched_directories)
-    return f"Searched {sanitize(join_with_and(list(directories)))} on the hosts." if directories else ""
+    searched = f"Searched {sanitize(join_with_and(list(directories)))} on the hosts." if directories else ""
+    return f"{searched} {_describe_reported_backup(view)}".strip()
+
+
+def _describe_reported_backup(view: ClusterView) -> str:
+    """Quote what the etcd operator says about its own backup, if a host that may have it was not searched."""
+    all_facts = [host.facts.value for host in view.hosts]
+    if all_facts and all(facts and facts.has_host_access for facts in all_facts):
+        return ""
+    messages = (operator.recent_backup for operator in get_seen(view.last_platform.operators, ()))
+    message = next(filter(None, messages), "")
+    return (
+        f"The etcd operator reports a backup from before an update: {sanitize(message, 300)}."
+        if message
+        else ""
+    )
 
 
 def find_latest_verified_backup(view: ClusterView, *, off_cluster: bool = False) -> Backup | None:

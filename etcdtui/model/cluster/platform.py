@@ -288,6 +288,7 @@ class OperatorFacts:
     progressing: bool
     degraded: bool
     message: str = ""
+    recent_backup: str = ""  # the etcd operator's message about its backup before an update
 
 
 @dataclass(frozen=True, slots=True)

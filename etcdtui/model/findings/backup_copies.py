@@ -108,7 +108,8 @@ def _make_no_verified_backup_finding(view: ClusterView, health: ClusterHealth) -
         evidence = describe_searched_directories(view)
     else:
         code = FindingCode.BACKUP_UNVERIFIED
-        summary = "No backup has been verified."
+        is_forced = complete_backup.dirty and complete_backup.is_verified
+        summary = "Only forced backups have been verified." if is_forced else "No backup has been verified."
         evidence = f"Latest backup: {_describe_backup_locations(complete_backup)}"
     evidence = f"{evidence} {unreachable_note}".strip()
     return Finding(code, "backup", Severity.WARNING, summary, evidence, advise_taking_backup(view, health))
@@ -244,7 +245,11 @@ def _find_faulty_copies(
 
 @lru_cache(maxsize=16)
 def _find_dirty_backups(backups: IdentityKey[tuple[Backup, ...]]) -> tuple[Backup, ...]:
-    return tuple(backup for backup in backups.value if backup.dirty and not backup.is_pre_restore)
+    return tuple(
+        backup
+        for backup in backups.value
+        if backup.dirty and not (backup.is_pre_restore or backup.is_pre_update)
+    )
 
 
 def _describe_incompleteness(copy: BackupCopy) -> str:

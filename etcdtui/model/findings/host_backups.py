@@ -42,13 +42,14 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
         return
     complete = [backup for backup in view.backups if backup.is_complete and not backup.dirty]
     if not complete:
+        has_forced_backup = any(backup.is_complete for backup in view.backups)
         unreachable = [host.name for host in view.hosts if host.facts.value is None]
         unreachable_note = f"Could not reach {text.join_with_and(unreachable)}." if unreachable else ""
         yield Finding(
             FindingCode.BACKUP_MISSING,
             "backup",
             Severity.WARNING,
-            describe_no_backup_found(view),
+            "Only forced backups were found." if has_forced_backup else describe_no_backup_found(view),
             f"{describe_searched_directories(view)} {unreachable_note}".strip(),
             advise_taking_backup(view, health),
         )

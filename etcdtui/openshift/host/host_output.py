@@ -157,7 +157,7 @@ def parse_full_probe(
         pods_without_resources=tuple(sections.get("pruned", ())),
         certificates=_parse_certificates(sections.get("certificate", ())),
         backup_directory=backups,
-        searched_directories=tuple(directory for directory in sections.get("searched", ()) if directory),
+        searched_directories=tuple(dict.fromkeys(filter(None, sections.get("searched", ())))),
         backups=_parse_files(sections.get("file", ()), host or hostname),
         omitted_backup_files=sum(
             int(count) for count in sections.get("cut", ()) if count.isdecimal() and len(count) < 10
@@ -318,7 +318,7 @@ def _parse_disk(sections: Mapping[str, Sequence[str]], disk_name: str) -> DiskSp
 def _parse_files(lines: Sequence[str], host: str) -> tuple[ListedFile, ...]:
     """Parse lines of the form ``SIZE MTIME MODE PATH``. Invalid lines are skipped."""
     files = []
-    for line in lines:
+    for line in dict.fromkeys(lines):  # the searched directories may overlap
         match = _FILE_PATTERN.match(line)
         if match:
             size, modified, mode, path = match.groups()

@@ -10,7 +10,7 @@ from __future__ import annotations
 import shlex
 
 from etcdtui.openshift import etcd_pod
-from etcdtui.openshift.paths import Layout
+from etcdtui.openshift.paths import UPDATE_BACKUPS_PATH, Layout
 from etcdtui.shell import load_script
 
 MAX_CERTIFICATES = 24  # read on one host
@@ -71,7 +71,6 @@ def build_full_probe_script(layout: Layout, node: str = "") -> tuple[str, ...]:
 
     ``node`` names the node whose certificates are read. It defaults to the host name.
     """
-    other_backups = layout.backup_search_paths[1:] or ("",)  # always exactly one argument
     return (
         *layout.sudo,
         "sh",
@@ -88,9 +87,10 @@ def build_full_probe_script(layout: Layout, node: str = "") -> tuple[str, ...]:
         node,
         str(MAX_CERTIFICATES),
         str(MAX_BACKUP_FILES),
-        *other_backups,
+        layout.other_backup_directory,
         layout.resolve(COROSYNC_CONFIG_PATH),
         layout.resolve(layout.resources),
+        layout.resolve(UPDATE_BACKUPS_PATH),
     )
 
 

@@ -15,7 +15,6 @@ _QUICK_PROBE_SCRIPT = load_script("probe/quick")
 def build_quick_probe_script(layout: Layout, last_facts: HostFacts) -> tuple[str, ...]:
     """Return the command that reads the values that may have changed since the full probe ``last_facts``."""
     mounts = dict.fromkeys(disk.path for disk in (last_facts.data_disk, last_facts.backup_disk) if disk)
-    other_backups = layout.backup_search_paths[1:] or ("",)  # always exactly one argument
     return (
         *layout.sudo,
         "sh",
@@ -26,7 +25,7 @@ def build_quick_probe_script(layout: Layout, last_facts: HostFacts) -> tuple[str
         layout.resolve(layout.host_certificates),
         layout.resolve(layout.backup_script),
         layout.resolve(layout.backups),
-        *other_backups,
+        layout.other_backup_directory,
         layout.resolve(layout.jobs),
         *mounts,
     )

@@ -98,7 +98,7 @@ def apply_retention_rules(
     candidates_by_location: dict[Location, list[RetentionCandidate]] = {}
     for backup in view.known_backups:
         for copy in backup.copies:
-            if not _is_managed_elsewhere(view, locations, copy):
+            if not (backup.is_pre_update or _is_managed_elsewhere(view, locations, copy)):
                 candidate = _make_retention_candidate(backup, copy, cluster)
                 candidates_by_location.setdefault(copy.location, []).append(candidate)
     return {

@@ -80,11 +80,11 @@ def find_superseded_data(
     """Return the data on the host that is safe to delete, largest first.
 
     That is the data of replaced members, if the cluster has quorum without them, and backups that have a
-    verified copy off the cluster.
+    verified copy off the cluster, except OpenShift's own.
     """
     usages = list(replaced_member_data) if assess_cluster(view).health.quorum.has_majority else []
     for backup in drop_unavailable_locations(view).known_backups:
-        if backup.is_off_cluster:
+        if backup.is_off_cluster and not backup.is_pre_update:
             copies = [copy for copy in backup.copies if copy.location.is_host and copy.file_set.host == host]
             usages += [
                 PathSize(f"{file.directory}/{file.name}", file.size)

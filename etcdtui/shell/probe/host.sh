@@ -1,7 +1,7 @@
 # shellcheck shell=sh disable=SC2010
 # Arguments: data, backups, manifests, host certificates, backup script, jobs, client tools, node, maximum
 # number of certificates, maximum number of files, another directory of backups, the configuration of
-# corosync, static pod resources.
+# corosync, static pod resources, the directory of OpenShift's own backups.
 . ./common.sh
 . ../jobs/space.sh
 . ../jobs/state.sh
@@ -13,7 +13,7 @@
 . ./running_jobs.sh
 
 data=$1 backups=$2 manifests=$3 host=$4 script=$5 jobs=$6 tools=$7 node=$8 most=$9
-shift; files=$9; shift; also=$9; shift; corosync=$9; shift; resources=$9
+shift; files=$9; shift; also=$9; shift; corosync=$9; shift; resources=$9; shift; updates=$9
 printf 'etcdtui look\n'
 changes | told changes
 { date +%s.%N; date +%s; } | told date
@@ -53,12 +53,12 @@ list() {
   else stat -L -f '%z %m %Lp %N' "$@" 2>/dev/null; fi
 }
 printf '%s\n' "$backups" | told backups
-printf '%s\n' "$backups" "$also" | told searched
+printf '%s\n' "$backups" "$also" "$updates" | told searched
 # Names start with the time. If there are too many, files in subdirectories are skipped first, then the
 # oldest.
 for pattern in snapshot_ static_kuberesources_; do
   # As text first: a shell copies all its arguments for each one that is added.
-  found=$(for folder in "$also" "$backups"; do
+  found=$(for folder in "$also" "$backups" "$updates"; do
     [ -n "$folder" ] || continue
     for file in "$folder"/*/"$pattern"* "$folder/$pattern"*; do
       case $file in (*"$nl"*) continue;; esac

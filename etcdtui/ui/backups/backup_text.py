@@ -201,6 +201,8 @@ def _render_warnings(view: ClusterView, backup: Backup, verify_hint: str) -> Ite
         yield make_warning(f"It is a copy of etcd's database file: {DATABASE_COPY_CAVEAT}.")
     elif backup.is_pre_restore:
         yield make_warning("It was taken just before a restore, without checking the operators.", Role.PLAIN)
+    elif backup.is_pre_update:
+        yield make_warning("OpenShift took it before an update, so it may be from an earlier release.")
     elif backup.dirty:
         yield make_warning("The backup script marked it as possibly dirty: pods were changing at the time.")
     if backup.is_complete and all(copy.location.is_on_cluster for copy in backup.copies):

@@ -75,8 +75,9 @@ def format_backup_status(backup: Backup, is_foreign: bool | None) -> Span:
     if is_foreign:
         return "▲ other cluster", Role.WARN
     label, role = ("✓ verified", Role.GOOD) if backup.is_verified else format_unverified_status(backup)
-    if backup.is_pre_restore:
-        return (label, role) if role is Role.BAD else ("– pre-restore", Role.MUTED)
+    if backup.is_pre_restore or backup.is_pre_update:
+        occasion = "pre-restore" if backup.is_pre_restore else "pre-update"
+        return (label, role) if role is Role.BAD else (f"– {occasion}", Role.MUTED)
     if backup.dirty:
         return "▲ inconsistent?", Role.WARN
     return label, role

@@ -307,19 +307,21 @@ class TestProbes:
         assert complete.is_complete and complete.host == "master-1" and complete.files[0].mode == 0o600
         assert single.directory.endswith("/monday")
 
-    def test_backups_are_found_in_both_documented_directories(self, fake_host):
-        stamp = "2026-11-23_020000"
-        for directory in (fake_host.layout.other_backups, fake_host.layout.backups):
+    def test_backups_are_found_in_the_documented_directories_and_in_the_operators(self, fake_host):
+        stamp, updates = "2026-11-23_020000", "/etc/kubernetes/cluster-backup"
+        directories = (
+            "/home/core/backup",
+            "/home/core/assets/backup",
+            f"{updates}/upgrade-backup-4.14.1-{stamp}",
+        )
+        for directory in directories:
             fake_host.write(f"{directory}/snapshot_{stamp}.db", b"x" * 544)
             fake_host.write(f"{directory}/static_kuberesources_{stamp}.tar.gz", b"y")
-        facts = self.run_full_probe(fake_host)
-        directories = (
-            fake_host.layout.resolve("/home/core/backup"),
-            fake_host.layout.resolve("/home/core/assets/backup"),
-        )
-        assert facts.searched_directories == directories
-        assert {file_set.directory for file_set in group_files_into_sets(facts.backups)} == set(directories)
-        assert Layout(backups="/home/core/assets/backup").backup_search_paths == ("/home/core/assets/backup",)
+        facts, resolve = self.run_full_probe(fake_host), fake_host.layout.resolve
+        assert facts.searched_directories == tuple(map(resolve, (*directories[:2], updates)))
+        found = {file_set.directory for file_set in group_files_into_sets(facts.backups)}
+        assert found == set(map(resolve, directories))
+        assert Layout(backups=directories[1]).backup_search_paths == (directories[1], updates)
 
     @parametrize_by_tier(
         ("tracking", "unit", "ptp", "is_unsynchronized", "without_chrony"),
