@@ -61,7 +61,8 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command.add_argument(
         "--quorum",
         action="store_true",
-        help="restore quorum from one member's data instead of a backup (OpenShift 4.18 and newer)",
+        help="continue from one member's data instead of a backup (the default without quorum, if that data "
+        "is newer than every backup)",
     )
     command.set_defaults(run=_run_restore_command)
 
@@ -104,8 +105,8 @@ def show_restore_plan(
     """
     from etcdtui.cli.session import open_cluster
     from etcdtui.local_files import LocalFileError
-    from etcdtui.model.advice.restore_advice import advise_restore
     from etcdtui.procedures.backup.adopt import adopt_backup
+    from etcdtui.procedures.restore.advice import advise_on_survey
     from etcdtui.procedures.restore.plan import RestoreRequest
     from etcdtui.procedures.restore.quorum_plan import QuorumRequest
     from etcdtui.stores.search import STAMP_PATTERN
@@ -125,13 +126,11 @@ def show_restore_plan(
                 code = Refusal.DISK_FULL
             backup_error = NotAllowed(error.message, error.hint, code=code)
         survey = operations.survey_for_restore()
-        advice = advise_restore(
-            survey.view, survey.data.databases, survey.view.known_backups, survey.hosts_with_quorum_restore
-        )
+        advice = advise_on_survey(survey)
         try:
             if backup_error is not None:
                 raise backup_error
-            if quorum:
+            if quorum or (backup is None and _is_survivor_proposed(advice, host)):
                 procedure = operations.plan(QuorumRequest(survey, host))
             else:
                 procedure = operations.plan(RestoreRequest(survey, backup, host))
@@ -144,6 +143,14 @@ def show_restore_plan(
             _print_advice(advice, details=steps)
             print_dry_run(procedure, steps=steps)
         return EXIT_RISK_TO_ACCEPT if procedure.decision.accept else EXIT_PLAN_READY
+
+
+def _is_survivor_proposed(advice: RestoreAdvice, host: str | None) -> bool:
+    """Return whether to continue from a survivor. On any other host, a backup is meant."""
+    offer = advice.survivor_offer
+    if offer is None or not advice.prefers_survivor:
+        return False
+    return host in (None, offer.survivor.host, offer.survivor.name)
 
 
 def _print_advice(advice: RestoreAdvice, *, details: bool = False) -> None:
@@ -202,12 +209,10 @@ def _advice_to_json(advice: RestoreAdvice) -> dict[str, Any]:
 
 
 def _plan_to_json(advice: RestoreAdvice, procedure: Procedure) -> dict[str, Any]:
-    from etcdtui.procedures.restore.decision import RestoreDecision
-
     decision = procedure.decision
     plan = {
         "title": procedure.title,
-        "backup": decision.backup.stamp if isinstance(decision, RestoreDecision) else None,
+        "backup": None if decision.continues_from_survivor else decision.backup.stamp,
         "host": decision.recovery.host,
         "reasons": list(procedure.reasons),
         "accept": [

@@ -286,7 +286,7 @@ DRILLS: tuple[Drill, ...] = (
         name="quorum-lost",
         title="A rack is gone; no write has gone through since 03:20",
         story="03:33. A whole rack is gone for good, and masternode2 and masternode3 with it. Nothing can "
-        "be written. There is a backup from last night, and no workload has changed since.",
+        "be written. There is a backup from last night, and the shop took orders until 03:20.",
         goal=THREE_MEMBER_GOAL,
         faults=(
             DrillAction("machine-api-off"),
@@ -295,11 +295,11 @@ DRILLS: tuple[Drill, ...] = (
         ),
         causes={M1: (Cause.NO_QUORUM,), **dict.fromkeys((M2, M3), (Cause.NODE_DOWN, Cause.MACHINE_GONE))},
         solution="Two of three members were lost for good, so no member could be removed or added. "
-        "Press R to "
-        "restore the cluster on masternode1. Then press X on each lost node, and rebuild its host when "
-        "the plan asks for that (lab action: build-node).",
+        "masternode1 still had the orders, which the backup lacks. Press R, then Enter, to continue from its "
+        "data. Then press X on each lost node, and rebuild its host when the plan asks for that (lab action: "
+        "build-node).",
         mistakes={
-            Mistake.DATA_LOST: "a restore rolls the cluster back to the backup, so choose the newest one",
+            Mistake.DATA_LOST: "the backup lacks the orders that came in overnight, and masternode1 has them",
             Mistake.CHECK_SKIPPED: _SKIPPED_CHECK_REASON,
             Mistake.QUORUM_GUARD_LEFT_OFF: _QUORUM_GUARD_REASON,
         },
@@ -308,6 +308,7 @@ DRILLS: tuple[Drill, ...] = (
         expected_procedures=frozenset({"restore", "quorum-restore"}),
         expected_actions=frozenset({"delete-node", "build-node", "approve-csrs"}),
         has_backup=True,
+        actions_after_backup=(DrillAction("more-keys"),),
     ),
     Drill(
         name="no-writes",

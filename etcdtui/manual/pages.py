@@ -17,7 +17,7 @@ TOPIC_GROUPS: Mapping[str, tuple[str, ...]] = {
     "Find what is wrong": ("dashboard", "health", "alerts", "diagnosis", "certificates", "slowness", "logs"),
     "Replace a failed member": ("replace", "bare-metal"),
     "Back up before maintenance": ("backup", "stores", "schedule", "maintenance"),
-    "Restore and recover": ("restore", "recover"),
+    "Restore and recover": ("quorum-lost", "restore", "recover"),
     "Reference": (
         "keys",
         "commands",

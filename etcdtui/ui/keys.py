@@ -262,6 +262,14 @@ STOP = _make_binding("x", "stop", "Stop", "Stop reading in the background", show
 
 RESTORE = [
     _make_binding(
+        "enter",
+        "preferred_survivor",
+        "Survivor…",
+        "Continue from the newest data",
+        show=True,
+        key_display="⏎",
+    ),
+    _make_binding(
         "enter", "choose_backup", "Choose a backup", "Choose a backup to restore", show=True, key_display="⏎"
     ),
     _make_binding(
@@ -269,7 +277,8 @@ RESTORE = [
     ),
     _make_binding("s", "start", "Start…", "Diagnose the member, to start or repair it", show=True),
     _make_binding("X", "replace", "Replace…", "Plan the replacement of the member", show=True),
-    _make_binding("Q", "quorum", "Quorum…", "Plan a quorum restore, which needs no backup", show=True),
+    _make_binding("b", "backup_instead", "Backups…", "Choose a backup instead of a survivor", show=True),
+    _make_binding("Q", "quorum", "Survivor…", "Continue from a member's data, without a backup", show=True),
     _make_binding("d", "details", "Details", "Show every member's data and all backups", show=True),
     _make_binding("r", "reload", "Refresh", "Check every host again", show=True),
 ]

@@ -7,12 +7,14 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.model.advice.restore_advice import AlternativeKind, advise_restore
+from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume
+from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.killed_runs import run_until_killed
@@ -101,6 +103,35 @@ def advises_client_restarts(finished: Finished) -> bool:
     return any(step.startswith("Restart clients") for step in finished.next_steps)
 
 
+@pytest.mark.skipif(not NEWER_ETCD, reason="ETCDTUI_TEST_NEWER_ETCD names no etcd of 3.5.10 or later")
+def test_survivors_database_is_restored_after_a_kill_and_the_undo_saves_the_present_data(
+    tmp_path: Path,
+) -> None:
+    with (
+        Lab(keys=300, pace=0.2, etcd_dir=Path(NEWER_ETCD), release="4.16") as lab,
+        monitor_lab(lab, tmp_path) as monitor,
+    ):
+        run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
+        lab.run_action("quorum-loss")
+        monitor.wait_until(lambda observed: observed.health.level is HealthLevel.NO_QUORUM)
+        monitor.wait_until(lambda observed: sum(bool(host.link.problem) for host in observed.view.hosts) == 2)
+        operations, journal = Operations(monitor.cluster, tmp_path), Journal(tmp_path / "journal")
+        plan = operations.plan(QuorumRequest(operations.survey_for_restore()))
+        run_until_killed(monitor, plan, tmp_path, "safe", "started")
+        run = PhraseTypingRun(monitor, rebuild_for_resume(journal.read_run(plan.id)), journal)
+        finished = run.run()
+        assert finished.ending is Ending.DONE, (finished.message, run.failures)
+        assert read_wanted_keys(monitor) == {"/wanted/before"} and not advises_client_restarts(finished)
+
+        run_lab_etcdctl(monitor, "put", "/wanted/since", "2")
+        undo = operations.plan(UndoRequest(plan.id))
+        run = PhraseTypingRun(monitor, undo, journal)
+        assert (run.run().ending, run.failures) == (Ending.DONE, [])
+        assert read_wanted_keys(monitor) == {"/wanted/before"}
+        (snapshot,) = Path(undo.decision.second_restore.fresh_backup_directory).glob("snapshot_*.db")
+        assert verify_snapshot(snapshot).is_good and b"/wanted/since" in snapshot.read_bytes()
+
+
 def test_quorum_restore_from_a_surviving_member_loses_no_keys(tmp_path: Path) -> None:
     with Lab(keys=300, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path) as monitor:
         restore_from_survivor(monitor, tmp_path)
@@ -118,11 +149,10 @@ def restore_from_survivor(monitor: LabMonitor, state: Path) -> None:
     monitor.wait_until(lambda observed: observed.health.level is HealthLevel.NO_QUORUM)
     operations = Operations(monitor.cluster, state)
     survey = operations.survey_for_restore()
-    assert survey.hosts_with_quorum_restore == {"masternode1", "masternode2", "masternode3"}
-    advice = advise_restore(survey.view, survey.survivors, (), survey.hosts_with_quorum_restore)
-    assert any(alternative.kind is AlternativeKind.QUORUM for alternative in advice.alternatives)
+    assert advise_on_survey(survey).prefers_survivor
     plan = operations.plan(QuorumRequest(survey))
     decision = plan.decision
+    assert plan.kind == "quorum-restore"
     assert decision.recovery.host in ("masternode2", "masternode3") and decision.accept == ()
     run = PhraseTypingRun(monitor, plan, Journal(state / "journal"))
     finished = run.run()

@@ -88,9 +88,9 @@ def test_undo_brings_back_the_old_data_and_keeps_what_was_written_since(simulate
     assert [(s.key, s.argv) for s in rebuild_from_record(undo).steps] == [(s.key, s.argv) for s in undo.steps]
     if has_script_run:
         with expect_restore(cluster, LATER_KEYS):
-            # cluster-backup.sh fails while the quorum restore's pod is running.
-            etcdtui.run(undo, leave_after("api").answers("fresh", UserChoice.SKIP))
-        assert "normal while a restore pod runs" in etcdtui.user.questions[0].message
+            etcdtui.run(undo, leave_after("api"))
+        # cluster-backup.sh fails while the quorum restore's pod is running.
+        assert "A fresh backup of masternode1" in etcdtui.user.messages["fresh"]
         kept = cluster.hosts[NODE_1].files[undo.decision.second_restore.copied_data]
         assert "/wanted/since" in kept.state.keys
     else:

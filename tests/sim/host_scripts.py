@@ -6,6 +6,7 @@ import hashlib
 import io
 import posixpath
 import tarfile
+import time
 from dataclasses import replace
 
 from etcdtui.lab.metadata import format_timestamp
@@ -332,6 +333,33 @@ def list_directory(shell, directory):
 def take_forced_backup(shell, script, directory):
     force = ("--force",) if "checked" in shell.cluster.release.features else ()
     return shell.run((script, *force, directory))
+
+
+@imitates("restore/save_current_state")
+def save_current_state(shell, script, directory, manifests, resources, *tools_and_url):
+    files, host = shell.files, shell.host
+    paths = {pod: f"{manifests}/{pod}-pod.yaml" for pod in STATIC_PODS}
+    if all(
+        path in files
+        and not files[path].restore
+        and files.exists(f"{resources}/{pod}-pod-{files[path].revision}")
+        for pod, path in paths.items()
+    ):
+        return take_forced_backup(shell, script, directory)
+    name = time.strftime(
+        "%Y-%m-%d_%H%M%S__POSSIBLY_DIRTY__", time.gmtime(shell.cluster.now + host.clock_offset)
+    )
+    archive = f"{directory}/static_kuberesources_{name}.tar.gz"
+    if status := pack_resources(shell, archive, resources, *paths.values()):
+        return status
+    files[openshift_scripts.ETCDCTL] = File()
+    content = shell.cluster.etcd.take_snapshot(host) if host.is_etcd_working else b""
+    shell.sleep(openshift_scripts.SNAPSHOT_SECONDS)
+    if not content or not host.is_etcd_working or not host.disk.free:
+        files.remove(archive)
+        return shell.fail("Error: context deadline exceeded")
+    files[f"{directory}/snapshot_{name}.db"] = File(content, shell.cluster.now)
+    return 0
 
 
 @imitates("restore/safety_copy")

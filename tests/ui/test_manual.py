@@ -60,7 +60,8 @@ async def test_manual_opens_from_the_help_screen_and_escape_goes_back_after_foll
 
 @pytest.mark.tier("ci")
 @pytest.mark.parametrize(
-    ("topic", "link", "leads_to"), [("drills", "extra", "install"), ("restore", "quorum restore", "restore")]
+    ("topic", "link", "leads_to"),
+    [("drills", "extra", "install"), ("restore", "choosing a backup", "restore")],
 )
 async def test_clicking_a_link_scrolls_to_its_section(topic: str, link: str, leads_to: str) -> None:
     async with drive_app(size=TALL_SCREEN) as driver:

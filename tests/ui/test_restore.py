@@ -24,7 +24,6 @@ from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
 from tests.support.clusters import views
-from tests.support.restore import quorum_builders
 from tests.support.restore.builders import format_stamp, make_backup_copy, make_restore_survey, make_survivors
 from tests.support.ui import fakes
 from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier
@@ -82,10 +81,15 @@ async def open_advice(driver: AppDriver) -> None:
     await driver.wait_until(lambda: "you lose" in driver.text or "No backup" in driver.text)
 
 
+async def open_backups(driver: AppDriver) -> None:
+    await driver.press("b" if "b Restore a backup" in driver.text else "enter")
+
+
 async def open_plan(driver: AppDriver) -> None:
-    """Go to the plan by accepting every proposal."""
+    """Go to the plan for a backup by accepting every proposal."""
     await open_advice(driver)
-    await driver.press("enter", "enter", "enter")
+    await open_backups(driver)
+    await driver.press("enter", "enter")
     await driver.wait_until(lambda: driver.screen_name != "RestoreHostScreen")
 
 
@@ -106,7 +110,7 @@ async def test_restore_pages_match_their_frames_and_escape_goes_back_without_run
     async with drive_app(size=size, procedures=procedures) as driver:
         await open_advice(driver)
         assert_frame(driver.app, f"restore-advice-{situation}-{dimensions}")
-        await driver.press("enter")
+        await open_backups(driver)
         assert_frame(driver.app, f"restore-backup-{situation}-{dimensions}")
         await driver.press("enter")
         if situation == "refused":
@@ -126,7 +130,7 @@ async def test_restore_pages_match_their_frames_and_escape_goes_back_without_run
 async def test_wide_screen_shows_details_of_the_selected_backup_next_to_the_list() -> None:
     async with drive_restore((160, 50)) as driver:
         await open_advice(driver)
-        await driver.press("enter")
+        await driver.press("b")
         assert_frame(driver.app, "restore-backup-no-quorum-160x50")
         assert "behind: revision 800, live 900" in driver.text and "✓ all             So." in driver.text
         await driver.press("j", "j")
@@ -138,11 +142,11 @@ async def test_large_screen_shows_the_evidence_for_each_choice() -> None:
     async with drive_app(fakes.make_no_quorum_view(), (200, 55), procedures=procedures) as driver:
         await open_advice(driver)
         assert_frame(driver.app, "restore-advice-evidence-200x55")
-        for text in ("─ Findings", "─ Recent events", "A restore would use the backup 2026-09-21 12:13"):
+        for text in ("─ Findings", "─ Recent events", "The newest usable backup is 2026-09-21 12:13"):
             assert text in driver.text
         await driver.show_view(fakes.make_healthy_view())
         assert "─ Findings" not in driver.text, "they are live"
-        await driver.press("enter")
+        await driver.press("b")
         assert "Hosts for this backup" in driver.text and "revision 850" in driver.text
         await driver.press("enter")
         await driver.wait_for_text("4  Restore etcd on masternode1")
@@ -242,25 +246,31 @@ async def test_advice_can_be_copied_and_offers_to_diagnose_a_stopped_member_that
         assert driver.cluster.calls[-1].startswith("probe ")
 
 
-async def test_quorum_restore_is_offered_only_if_a_host_has_the_script() -> None:
-    async with drive_restore() as driver:
+@pytest.mark.parametrize("size", [in_tier("quick", (80, 24)), pytest.param((160, 50))])
+async def test_enter_continues_from_a_survivor_that_is_newer_than_every_backup(size: Size) -> None:
+    async with drive_restore(size) as driver:
         await open_advice(driver)
-        assert "Q Quorum" not in driver.footer, "no host has quorum-restore.sh"
-        await driver.press("Q")
-        assert driver.screen_name == "RestoreAdviceScreen"
-        driver.procedures.survey_result = quorum_builders.make_quorum_survey(900, 950, 900)
-        await driver.press("r")
-        await driver.wait_until(lambda: "Q Quorum" in driver.footer)
-        await driver.press("Q")
-        await driver.wait_until(lambda: "nothing: masternode2 has the newest data" in driver.words)
-        assert driver.screen_name == "ProcedureScreen"
+        await driver.press("enter")
+        await driver.wait_for_screen("ProcedureScreen")
+        assert_frame(driver.app, f"restore-plan-survivor-{size[0]}x{size[1]}")
         assert driver.procedures.started == [] and isinstance(driver.procedures.requests[-1], QuorumRequest)
+
+
+async def test_enter_lists_the_backups_if_one_is_newer_and_q_still_continues_from_the_survivor() -> None:
+    async with drive_restore(survey_result=make_restore_survey(make_backup_copy(revision=990))) as driver:
+        await open_advice(driver)
+        assert driver.text.index("⏎ Restore a backup") < driver.text.index("Q Continue from a survivor")
+        await driver.press("enter")
+        assert driver.screen_name == "RestoreBackupScreen"
+        await driver.press("escape", "Q")
+        await driver.wait_for_screen("ProcedureScreen")
+        assert "90 revisions of the backup" in driver.words
 
 
 async def test_newest_verified_backup_is_proposed_and_the_others_show_their_drawbacks() -> None:
     async with drive_restore((120, 36)) as driver:
         await open_advice(driver)
-        await driver.press("enter")
+        await driver.press("b")
         table = driver.app.screen.query_one("#offers")
         assert table.current.proposed  # type: ignore[attr-defined]
         assert "lacks at least 100 revisions" in driver.text and "You will confirm" not in driver.text
@@ -284,7 +294,7 @@ async def test_restore_cannot_proceed_without_any_backup() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(survey_result=empty_survey)) as driver:
         await open_advice(driver)
         assert "No backup was found." in driver.text
-        await driver.press("enter", "enter")
+        await driver.press("b", "enter")
         assert driver.screen_name == "RestoreBackupScreen" and "Nothing can be restored" in driver.text
 
 
@@ -294,7 +304,7 @@ async def test_backup_list_opens_details_and_compares_with_the_cluster() -> None
         cluster=cluster, procedures=fakes.FakeProcedures(survey_result=make_no_quorum_survey())
     ) as driver:
         await open_advice(driver)
-        await driver.press("enter", "d")
+        await driver.press("b", "d")
         await driver.wait_for_screen("BackupScreen")
         await driver.press("escape", "c")
         await driver.wait_until(
@@ -310,7 +320,7 @@ async def test_backup_list_opens_details_and_compares_with_the_cluster() -> None
 async def test_refused_backup_and_unreachable_host_cannot_be_chosen_but_others_can() -> None:
     async with drive_restore() as driver:
         await open_advice(driver)
-        await driver.press("enter", "k", "enter")
+        await driver.press("b", "k", "enter")
         assert driver.screen_name == "RestoreBackupScreen" and "This backup cannot be chosen" in driver.text
         await driver.press("j", "enter", "G", "enter")
         assert driver.screen_name == "RestoreHostScreen"
@@ -344,7 +354,7 @@ async def test_exported_plan_is_readable_only_by_its_owner(tmp_path: Path) -> No
     procedures = fakes.FakeProcedures(survey_result=make_no_quorum_survey(), report_directory=tmp_path)
     async with drive_app(procedures=procedures) as driver:
         await open_advice(driver)
-        await driver.press("enter", "enter", "e")
+        await driver.press("b", "enter", "e")
         await driver.wait_for_text("Written to")
         (path,) = list(tmp_path.iterdir())  # noqa: ASYNC240
         assert path.suffix == ".txt" and stat.S_IMODE(path.stat().st_mode) == 0o600
@@ -377,7 +387,7 @@ async def test_starting_the_restore_closes_the_selection_pages() -> None:
 async def test_restore_cannot_be_planned_from_an_outdated_host_scan() -> None:
     async with drive_restore() as driver:
         await open_advice(driver)
-        await driver.press("enter", "enter")
+        await driver.press("b", "enter")
         driver.time[0] += 700
         await driver.press("enter")
         assert driver.screen_name == "RestoreHostScreen"
@@ -398,7 +408,7 @@ async def test_restore_command_opens_the_advice_and_returns_to_it_without_a_new_
         await driver.run_command("restore")
         assert driver.screen_name == "RestoreAdviceScreen"
         page = driver.app.screen
-        await driver.press("enter", "colon", *"restore", "enter")
+        await driver.press("b", "colon", *"restore", "enter")
         await driver.wait_until(lambda: driver.app.screen is page)
         assert driver.procedures.requests == ["load restore options"]
 
@@ -436,7 +446,7 @@ async def test_hostile_text_is_shown_as_plain_text_on_every_restore_page() -> No
         await driver.press("R")
         await driver.wait_for_text("hosts checked")  # the long names fill the page
         pages = [driver.text]
-        for key in ("enter", "enter", "enter"):
+        for key in ("b", "enter", "enter"):
             await driver.press(key)
             pages.append(driver.text)
         await driver.press("G")

@@ -9,6 +9,7 @@ from typing import Final
 
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
@@ -39,6 +40,10 @@ from etcdtui.model.sources.unknown import UnknownReason
 from etcdtui.text import join_with_and
 
 LEVELS_WITH_QUORUM: Final = (HealthLevel.HEALTHY, HealthLevel.DEGRADED)
+SURVIVOR_CAVEAT: Final = (
+    "A survivor may lack the last writes of the others. After a deletion or a corruption, a backup from "
+    "before it is the better choice."
+)
 
 
 class RestoreNeed(StrEnum):
@@ -83,12 +88,26 @@ def make_recover_alternative(hints: HintStyle) -> Alternative:
 
 
 @dataclass(frozen=True, slots=True)
+class SurvivorOffer:
+    """The member whose data the cluster can continue with, and what that would lose."""
+
+    survivor: Survivor
+    lost: str
+
+    @property
+    def alternative(self) -> Alternative:
+        reason = f"You lose {self.lost}. {SURVIVOR_CAVEAT}"
+        return Alternative(f"Continue from {self.survivor.name}", reason, AlternativeKind.QUORUM)
+
+
+@dataclass(frozen=True, slots=True)
 class RestoreAdvice:
     """Whether a restore is needed, with the evidence and the alternatives.
 
     ``reason`` explains ``need``. ``facts`` are labelled lines about etcd, the API and SSH.
     ``survivor_descriptions`` and ``backup_descriptions`` correspond to ``ranked_survivors`` and ``gaps``.
-    ``unusable_data_reason`` says why the cluster cannot continue with the data of a surviving member.
+    ``unusable_data_reason`` says why the newest data that was found is not offered.
+    ``prefers_survivor`` means that ``survivor_offer`` comes first, because no backup would keep as much.
     """
 
     need: RestoreNeed
@@ -100,6 +119,8 @@ class RestoreAdvice:
     ranked_survivors: tuple[Survivor, ...] = ()
     gaps: tuple[BackupGap, ...] = ()
     unusable_data_reason: str = ""
+    survivor_offer: SurvivorOffer | None = None
+    prefers_survivor: bool = False
 
     @property
     def answer(self) -> str:
@@ -129,12 +150,12 @@ def advise_restore(
     view: ClusterView,
     survivors: Sequence[Survivor],
     backups: Sequence[Backup],
-    quorum_hosts: frozenset[str] | None = None,
+    survivor_offer: SurvivorOffer | str = "",
 ) -> RestoreAdvice:
     """Derive the advice from the cluster state, the data found on the hosts, and the backups in all
     locations.
 
-    ``quorum_hosts`` are the hosts that have quorum-restore.sh, or None if that is unknown.
+    ``survivor_offer`` is the survivor that a plan would continue from, or else the reason why there is none.
     """
     health = assess_cluster(view).health
     data = DataInventory(view, tuple(survivors))
@@ -142,20 +163,14 @@ def advise_restore(
     gaps = tuple(map(data.compare_backup, backups))
     need, reason, alternatives = _assess_need(view, health, ranked, gaps)
     quorum_lost = health.level is HealthLevel.NO_QUORUM and not find_external_manager(view)
-    crashing = {p.node.name for p in assess_cluster(view).problems if p.cause is Cause.CRASH_LOOP}
-    best_startable = find_newest_survivor(
-        s for s in ranked if s.can_continue and not s.cannot_start and s.name not in crashing
-    )
-    may_have_script = quorum_hosts is None or bool(quorum_hosts)
-    if quorum_lost and best_startable is not None and may_have_script:
-        alternatives = (*alternatives, _make_quorum_restore_alternative(best_startable, quorum_hosts))
-    unusable_data_reason = ""
-    needs_restore = need in (RestoreNeed.YES, RestoreNeed.ONLY_IF)
-    if quorum_lost and needs_restore and best_startable is not None and not may_have_script:
-        unusable_data_reason = (
-            f"A restore here uses a backup. To use the data of {best_startable.name} instead, a reachable "
-            "host would need quorum-restore.sh (OpenShift 4.18 and later)."
-        )
+    offer, unusable_data_reason = None, ""
+    if quorum_lost and isinstance(survivor_offer, SurvivorOffer):
+        offer = survivor_offer
+        alternatives = (*alternatives, offer.alternative)
+    elif quorum_lost and isinstance(survivor_offer, str) and newest is not None:
+        unusable_data_reason = survivor_offer
+    if quorum_lost and newest is not None and newest.is_moved:
+        unusable_data_reason = f"{unusable_data_reason} {_describe_moved_data(view, newest)}".lstrip()
     has_quorum = health.level in LEVELS_WITH_QUORUM
     return RestoreAdvice(
         need,
@@ -177,6 +192,25 @@ def advise_restore(
         ranked_survivors=ranked,
         gaps=gaps,
         unusable_data_reason=unusable_data_reason,
+        survivor_offer=offer,
+        prefers_survivor=offer is not None and not _has_better_backup(data, offer.survivor),
+    )
+
+
+def _has_better_backup(data: DataInventory, survivor: Survivor) -> bool:
+    """Return whether a backup is newer than the survivor's data, or as new and without a risk of its own."""
+    is_equalled = any(
+        backup.revision == survivor.revision and backup.is_verified and not backup.dirty
+        for backup in data.backups
+    )
+    return is_equalled or data.find_newer_backup(survivor) is not None
+
+
+def _describe_moved_data(view: ClusterView, database: Survivor) -> str:
+    return (
+        f"The newest data was moved aside, to {database.path} on {database.host}. If a restore by etcdtui "
+        f"did that, {view.hints.format_write_key(WriteKey.UNDO_RESTORE, view.read_only)} returns to it. "
+        "Otherwise, the manual's page “backup” says how to restore a copy of it."
     )
 
 
@@ -327,15 +361,6 @@ def _make_diagnosis_alternative(title: str, reason: str, row: MemberHealth) -> A
 
 def _join_labels(rows: Sequence[MemberHealth]) -> str:
     return join_with_and([row.member.label for row in rows])
-
-
-def _make_quorum_restore_alternative(newest: Survivor, hosts: frozenset[str] | None) -> Alternative:
-    """Return the alternative that needs no backup. ``hosts`` must not be empty."""
-    if hosts is None or newest.host in hosts:
-        reason = f"It keeps all data of {newest.name}."
-    else:
-        reason = f"quorum-restore.sh is on {join_with_and(sorted(hosts))}, but not on {newest.host}."
-    return Alternative(f"Quorum restore from {newest.name}", reason, AlternativeKind.QUORUM)
 
 
 # -- known facts

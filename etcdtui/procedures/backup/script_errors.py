@@ -70,10 +70,6 @@ _KNOWN_ERRORS = (
 )
 
 
-def reports_missing_etcd_pod_files(output: str) -> bool:
-    return "etcd" in re.findall(_MISSING_POD_FILES, output)
-
-
 def make_error_explainer(host: str, directory: str, script: str) -> FailureExplainer:
     """Return a function that explains a failure of cluster-backup.sh, or returns "" for an unknown one."""
 

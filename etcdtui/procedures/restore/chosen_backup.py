@@ -1,4 +1,4 @@
-"""The backup that a running restore uses. An undo knows its files only once it has collected them."""
+"""The backup that a running restore uses. One that is made from a database is known only later."""
 
 from __future__ import annotations
 
@@ -11,11 +11,17 @@ from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore.decision import ChosenBackup, RestoreDecision
 
 VERIFY_STEP_KEY: Final = "prove"
+VERIFY_STOPPED_STEP_KEY: Final = "prove stopped"
 COLLECTED_BACKUP_FACT: Final = "backup"
 
 
 def get_backup(decision: RestoreDecision, context: StepContext) -> ChosenBackup:
-    collected = context.get_fact(VERIFY_STEP_KEY, COLLECTED_BACKUP_FACT) if decision.old_data else None
+    if not decision.makes_backup:
+        return decision.backup
+    facts = (
+        context.get_fact(key, COLLECTED_BACKUP_FACT) for key in (VERIFY_STOPPED_STEP_KEY, VERIFY_STEP_KEY)
+    )
+    collected = next(filter(None, facts), None)
     return msgspec.convert(collected, ChosenBackup) if collected else decision.backup
 
 

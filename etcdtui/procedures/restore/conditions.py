@@ -18,7 +18,6 @@ from etcdtui.procedures.engine.procedure import Condition, Step, StepContext
 from etcdtui.procedures.restore.decision import (
     QUORUM_ACCEPTED,
     ControlPlaneNode,
-    QuorumDecision,
     RestoreDecision,
     RestoreTargets,
 )
@@ -33,7 +32,7 @@ from etcdtui.procedures.restore.steps.check_etcd import (
 from etcdtui.procedures.restore.steps.check_hosts import check_recovery_host_ready
 from etcdtui.procedures.restore.steps.larger_loss import check_loss_accepted, make_larger_loss_gate
 from etcdtui.procedures.restore.steps.quorum_script import check_survivor_has_data
-from etcdtui.procedures.restore.steps.run_script import check_restore_directory
+from etcdtui.procedures.restore.steps.run_script import DELIVER_STEP_KEY, check_restore_directory
 from etcdtui.procedures.restore.survey_data import is_host_reachable
 from etcdtui.procedures.restore.undo.undo_gate import make_undo_by_restore_gate
 from etcdtui.remote.etcdctl_client import EtcdctlClient
@@ -60,10 +59,13 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
     # Later, the run's own copies take up the disk space that this asks for.
     etcd_stops = frozenset(f"stop etcd {node.host}" for node in decision.stopped_nodes)
     yield Condition("recovery host ready", check_recovery_host_ready(decision), etcd_stops)
+    with_own_data = stopping
     if isinstance(decision, RestoreDecision):
-        yield Condition("backup on host", check_restore_directory(decision), stopping)
-    if isinstance(decision, QuorumDecision):
-        yield Condition("survivor has data", check_survivor_has_data(decision), stopping)
+        delivered = select_steps(steps, after=DELIVER_STEP_KEY)
+        yield Condition("backup on host", check_restore_directory(decision), stopping & delivered)
+        with_own_data = stopping - {SCRIPT_STEP_KEY}  # a failed attempt may have moved the data
+    if decision.continues_from_survivor:
+        yield Condition("survivor has data", check_survivor_has_data(decision), with_own_data)
         reconfirm = make_larger_loss_gate(decision)
         yield Condition(
             "loss", check_loss_accepted(decision), frozenset({SCRIPT_STEP_KEY}), reconfirm=reconfirm

@@ -5,7 +5,6 @@ from __future__ import annotations
 import posixpath
 from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import ClassVar
 
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.backups.file_names import format_backup_directory_name
@@ -100,12 +99,13 @@ class FreshBackup:
     """Where to take a fresh backup before anything is stopped.
 
     If ``host`` is empty, no backup is possible, and ``why`` gives the reason. ``size`` is the size of the
-    host's database in bytes.
+    host's database in bytes. With ``has_fallback``, etcdctl takes it where OpenShift's script cannot.
     """
 
     host: str = ""
     size: int = 0
     why: str = ""
+    has_fallback: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -161,7 +161,16 @@ class RestoreTargets:
     etcd_only: bool = False
     beside: tuple[str, ...] = ()
     merges_questions: bool = False  # older runs keep a question for each change
-    main_risk: ClassVar[str] = NEWER_DATA_RISK  # the loss that the restore's own question states
+
+    @property
+    def continues_from_survivor(self) -> bool:
+        """Whether the cluster goes on with the recovery host's own data."""
+        return False
+
+    @property
+    def main_risk(self) -> str:
+        """The key of the loss that the restore's own question states."""
+        return UNREADABLE_DATA_RISK if self.continues_from_survivor else NEWER_DATA_RISK
 
     @property
     def extra_risks(self) -> tuple[AcceptableRisk, ...]:
@@ -294,7 +303,7 @@ class RestoreTargets:
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestoreDecision(RestoreTargets):
-    """The parameters of a restore from a backup.
+    """The parameters of a restore with cluster-restore.sh.
 
     With ``bump``, the script is asked to raise the revision. ``raising`` is the text that says whether it
     will be raised; it is empty in older records. ``ovn`` is a releases.Ovn value that names the documented
@@ -310,6 +319,26 @@ class RestoreDecision(RestoreTargets):
     ovn: str = ""
     counted: bool = True  # whether the loss can be counted in revisions
     old_data: OldData | None = None  # set in an undo, which makes its backup from these files
+    from_survivor: bool = False  # the backup is made from the recovery host's own database
+
+    @property
+    def continues_from_survivor(self) -> bool:
+        return self.from_survivor
+
+    @property
+    def makes_backup(self) -> bool:
+        """Whether the run makes the backup that it restores, so that ``backup`` is only the planned one."""
+        return self.from_survivor or self.old_data is not None
+
+    @property
+    def source_noun(self) -> str:
+        """How messages refer to what is restored."""
+        return "snapshot" if self.makes_backup else "backup"
+
+    @property
+    def revision(self) -> int:
+        """The revision of the data to restore, at planning time."""
+        return self.backup.revision
 
     @property
     def fresh_backup_directory(self) -> str:
@@ -332,6 +361,8 @@ class RestoreDecision(RestoreTargets):
 
     @property
     def description(self) -> str:
+        if self.from_survivor:
+            return _describe_quorum_restore(self)
         return f"the restore of {self.backup.when}"
 
     @property
@@ -340,16 +371,21 @@ class RestoreDecision(RestoreTargets):
 
     @property
     def phrase(self) -> str:
-        """The phrase to type at the gate: the cluster, and the backup's time."""
+        """The phrase to type at the gate: the cluster, and the backup's time or the survivor."""
+        if self.from_survivor:
+            return _format_survivor_phrase(self)
         return f"{self.cluster_label} {self.backup.when}"
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class QuorumDecision(RestoreTargets):
-    """The parameters of a quorum restore. ``revision`` is that of the survivor's data at planning time."""
+    """The parameters of a run of quorum-restore.sh. ``revision`` is the survivor's at planning time."""
 
     revision: int
-    main_risk: ClassVar[str] = UNREADABLE_DATA_RISK
+
+    @property
+    def continues_from_survivor(self) -> bool:
+        return True
 
     @property
     def script_path(self) -> str:
@@ -365,8 +401,16 @@ class QuorumDecision(RestoreTargets):
 
     @property
     def description(self) -> str:
-        return f"the quorum restore on {self.recovery.host}"
+        return _describe_quorum_restore(self)
 
     @property
     def phrase(self) -> str:
-        return f"{self.cluster_label} goes on from {self.recovery.host}"
+        return _format_survivor_phrase(self)
+
+
+def _describe_quorum_restore(decision: RestoreTargets) -> str:
+    return f"the quorum restore on {decision.recovery.host}"
+
+
+def _format_survivor_phrase(decision: RestoreTargets) -> str:
+    return f"{decision.cluster_label} goes on from {decision.recovery.host}"

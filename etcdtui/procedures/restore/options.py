@@ -6,12 +6,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.restore_advice import RestoreAdvice, advise_restore
+from etcdtui.model.advice.restore_advice import RestoreAdvice
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.surviving_data import BackupGap, Survivor
 from etcdtui.procedures.restore import selection
 from etcdtui.procedures.restore.acceptance import list_restore_risks
+from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.decision import NEWER_DATA_RISK
 from etcdtui.procedures.restore.survey import Survey
 
@@ -66,7 +67,7 @@ class RestoreOptions:
 def build_restore_options(survey: Survey, unfinished_message: str = "") -> RestoreOptions:
     """Return the options that a survey allows, with the backups sorted newest first."""
     view = survey.view
-    advice = advise_restore(view, survey.data.databases, view.known_backups, survey.hosts_with_quorum_restore)
+    advice = advise_on_survey(survey)
     try:
         proposed_backup = selection.find_backup(view, None)
     except NotAllowed:

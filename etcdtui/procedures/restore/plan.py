@@ -9,7 +9,7 @@ from typing import ClassVar
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.data_inventory import list_hosts
-from etcdtui.model.advice.restore_advice import RestoreAdvice, advise_restore, describe_missing_ssh
+from etcdtui.model.advice.restore_advice import RestoreAdvice, describe_missing_ssh
 from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.cluster.surviving_data import has_comparable_revisions
 from etcdtui.model.cluster.topology import PACEMAKER, find_external_manager
@@ -23,9 +23,11 @@ from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.restore import revision_bump, selection
 from etcdtui.procedures.restore.acceptance import list_restore_risks
+from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.decision import (
     ChosenBackup,
     ControlPlaneNode,
+    QuorumDecision,
     RestoreDecision,
     RestoreTargets,
 )
@@ -117,7 +119,7 @@ def plan_restore(
         accept=list_restore_risks(survey.data, selected_backup, backup_files),
         counted=has_comparable_revisions(selected_backup, survey.data.newest_database),
     )
-    advice = advise_restore(view, survey.data.databases, (selected_backup,), survey.hosts_with_quorum_restore)
+    advice = advise_on_survey(survey, (selected_backup,))
     warning = format_restore_warning(survey, decision, advice)
     return replace(
         build(procedure_id, view.name, decision, (*reasons, decision.raising)),
@@ -274,11 +276,20 @@ def require_client_url(recovery: ControlPlaneNode) -> None:
         )
 
 
+def describe_quorum_restore(decision: QuorumDecision | RestoreDecision) -> tuple[str, tuple[str, str]]:
+    """Return the title of a plan that continues from a survivor, and the summary row about its data."""
+    host = decision.recovery.host
+    title = f"Restore the quorum of {decision.cluster_label} on {host}"
+    return title, ("Data", f"from {host}, revision {format_number(decision.revision)}")
+
+
 def build(
     procedure_id: str, cluster: str, decision: RestoreDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
     recovery_host, backup = decision.recovery.host, decision.backup
     title = f"Restore {decision.cluster_label} from the backup of {backup.when} on {recovery_host}"
     source_row = ("Backup", f"{backup.when}, verified, revision {format_number(backup.revision)}")
+    if decision.from_survivor:
+        title, source_row = describe_quorum_restore(decision)
     steps = make_backup_restore_steps(procedure_id, decision)
     return make_restore_procedure(KIND, procedure_id, decision, title, source_row, steps, reasons)

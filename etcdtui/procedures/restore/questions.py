@@ -34,7 +34,7 @@ def merge_questions(decision: RestoreTargets, steps: Iterable[Step]) -> tuple[St
         if step is not script:
             return step
         # A working cluster always has newer data by then, and a quorum restore has a condition for its loss.
-        if isinstance(decision, RestoreDecision) and not decision.had_quorum:
+        if isinstance(decision, RestoreDecision) and not (decision.had_quorum or decision.from_survivor):
             return replace(cover_gate(step), make_gate=ask_if_loss_grew(decision))
         return cover_gate(step)
 

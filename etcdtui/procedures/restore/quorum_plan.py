@@ -1,10 +1,13 @@
 """Plans a quorum restore, in which one member continues alone with its own data, without a backup.
 
-It uses the host's own quorum-restore.sh, which was added in OpenShift 4.18.
+It uses the host's own quorum-restore.sh. Before OpenShift 4.18, which added that script, the member's
+database is restored with cluster-restore.sh, and the run is of the kind "restore".
 """
 
 from __future__ import annotations
 
+import time
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
@@ -13,15 +16,20 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.data_inventory import list_hosts
-from etcdtui.model.advice.restore_advice import advise_restore
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.planning import PlanContext
+from etcdtui.procedures.restore import plan as restore_plan
+from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.decision import (
     QUORUM_RESTORE_KIND,
+    ChosenBackup,
+    FreshBackup,
     QuorumDecision,
 )
 from etcdtui.procedures.restore.earlier_runs import (
@@ -31,16 +39,17 @@ from etcdtui.procedures.restore.earlier_runs import (
 )
 from etcdtui.procedures.restore.plan import (
     LayoutLookup,
+    describe_quorum_restore,
     format_restore_warning,
     make_control_plane_node,
+    make_restore_decision,
     require_client_url,
     require_known_member_hosts,
     require_restore_possible,
 )
 from etcdtui.procedures.restore.step_order import make_quorum_restore_steps, make_restore_procedure
 from etcdtui.procedures.restore.survey import Survey
-from etcdtui.procedures.restore.survivor_choice import assess_survivor_loss, choose_survivor
-from etcdtui.text import format_number
+from etcdtui.procedures.restore.survivor_route import SurvivorRoute, choose_survivor_route
 
 KIND = QUORUM_RESTORE_KIND
 
@@ -54,7 +63,7 @@ class QuorumRequest:
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
-        """Plan the restore. Raises NotAllowed, for example if there is quorum or no quorum-restore.sh."""
+        """Plan the restore. Raises NotAllowed, for example if there is quorum or no usable data."""
         refuse_if_restore_unfinished(context.list_runs())
         return plan_quorum_restore(
             add_former_client_urls(self.survey, context.list_runs()),
@@ -62,6 +71,7 @@ class QuorumRequest:
             procedure_id=context.make_run_id(KIND),
             stamp=format_name_timestamp(context.now),
             host=self.host,
+            stores=[store.name for store in context.cluster.backup_locations.stores],
             earlier_revision=find_highest_recorded_revision(context.list_runs()),
         )
 
@@ -73,6 +83,7 @@ def plan_quorum_restore(
     procedure_id: str,
     stamp: str,
     host: str | None = None,
+    stores: Sequence[str] = (),
     earlier_revision: int = 0,
 ) -> Procedure:
     """Plan the quorum restore on ``host``, by default on the one with the newest data.
@@ -81,6 +92,31 @@ def plan_quorum_restore(
     """
     view = survey.view
     require_restore_possible(view, survey.has_pacemaker)
+    _require_lost_quorum(view)
+    route = choose_survivor_route(survey, host)
+    if route.uses_quorum_script:
+        decision = _decide_quorum_script(survey, layout_of, route, stamp, earlier_revision)
+        procedure = build(procedure_id, view.name, decision, route.reasons)
+    else:
+        restore = make_restore_decision(
+            survey,
+            layout_of,
+            route.candidate,
+            _describe_planned_snapshot(route, layout_of, view.now, stamp),
+            stamp=stamp,
+            stores=stores,
+            earlier_revision=earlier_revision,
+        )
+        restore = replace(
+            restore, from_survivor=True, fresh=FreshBackup(), lost=route.lost, accept=route.risks
+        )
+        procedure = restore_plan.build(procedure_id, view.name, restore, (*route.reasons, restore.raising))
+    require_client_url(procedure.decision.recovery)
+    warning = format_restore_warning(survey, procedure.decision, advise_on_survey(survey))
+    return replace(procedure, warning=warning, unread=survey.unread_sources)
+
+
+def _require_lost_quorum(view: ClusterView) -> None:
     health = assess_cluster(view).health
     if health.is_electing:
         raise NotAllowed(
@@ -102,12 +138,37 @@ def plan_quorum_restore(
             "Restore a backup only to undo a deletion.",
             code=Refusal.NOTHING_TO_DO,
         )
-    candidate, reasons = choose_survivor(survey, host, needs_quorum_script=True)
-    survivor, host_report = candidate.survivor, candidate.report
-    assert survivor is not None and survivor.position is not None
+
+
+def _describe_planned_snapshot(
+    route: SurvivorRoute, layout_of: LayoutLookup, now: float, stamp: str
+) -> ChosenBackup:
+    """Describe the backup that the run makes. Its digests and its number of keys are not known yet."""
+    host = route.candidate.host.name
+    layout = layout_of(host)
+    return ChosenBackup(
+        stamp=time.strftime("%Y-%m-%d_%H%M%S", time.gmtime(now)),
+        taken=now,
+        when=time.strftime("%Y-%m-%d %H:%M", time.localtime(now)),
+        revision=route.survivor.revision,
+        live_keys=0,
+        version="",
+        # The script accepts these names, but they are not listed or pruned as backups. It takes the last
+        # snapshot in order, which must be the raised one if there is one.
+        snapshot=ManifestFile("snapshot_member.db", route.survivor.size, ""),
+        resources=ManifestFile("static_kuberesources_member.tar.gz", 0, ""),
+        host=host,
+        directory=f"{layout.resolve(layout.data)}/member/snap",
+        origin=f"survivor-{stamp}",
+    )
+
+
+def _decide_quorum_script(
+    survey: Survey, layout_of: LayoutLookup, route: SurvivorRoute, stamp: str, earlier_revision: int
+) -> QuorumDecision:
+    view, candidate = survey.view, route.candidate
     require_known_member_hosts(survey)
-    lost, risks = assess_survivor_loss(survey, survivor)
-    decision = QuorumDecision(
+    return QuorumDecision(
         cluster=view.name,
         stamp=stamp,
         recovery=make_control_plane_node(survey, candidate.host, layout_of),
@@ -119,33 +180,25 @@ def plan_quorum_restore(
         waiting_pods=candidate.script.traits.containers,
         moved_manifests=candidate.script.stopped_manifests_directory,
         moved_data=candidate.script.old_data_directory,
-        lost=lost,
-        data_size=host_report.data_size or 0,
+        lost=route.lost,
+        data_size=candidate.report.data_size or 0,
         highest_revision=survey.highest_revision,
         earlier_revision=max(earlier_revision, survey.data.highest_revision_of_any_cluster),
         unread_hosts=list_hosts(survey.data.unread),
-        accept=risks,
+        accept=route.risks,
         api=view.api_configured,
         guard=len(view.hosts) > 1,
         etcd_only=True,
-        revision=survivor.position.revision,
+        revision=route.survivor.revision,
         beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
         merges_questions=True,
-    )
-    require_client_url(decision.recovery)
-    advice = advise_restore(view, survey.data.databases, view.known_backups, survey.hosts_with_quorum_restore)
-    warning = format_restore_warning(survey, decision, advice)
-    return replace(
-        build(procedure_id, view.name, decision, reasons), warning=warning, unread=survey.unread_sources
     )
 
 
 def build(
     procedure_id: str, cluster: str, decision: QuorumDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    recovery_host = decision.recovery.host
-    title = f"Restore the quorum of {decision.cluster_label} on {recovery_host}"
-    source_row = ("Data", f"from {recovery_host}, revision {format_number(decision.revision)}")
+    title, source_row = describe_quorum_restore(decision)
     return make_restore_procedure(
         KIND, procedure_id, decision, title, source_row, make_quorum_restore_steps(decision), reasons
     )

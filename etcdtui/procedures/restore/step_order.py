@@ -36,10 +36,14 @@ from etcdtui.procedures.restore.steps.run_script import make_copy_to_host_steps,
 from etcdtui.procedures.restore.steps.running_rollout import make_wait_for_rollout_step
 from etcdtui.procedures.restore.steps.safety_backup import make_fresh_backup_steps
 from etcdtui.procedures.restore.steps.stop_hosts import make_confirm_off_steps, make_stop_other_hosts_steps
+from etcdtui.procedures.restore.steps.survivor_data import (
+    make_survivor_script_steps,
+    make_verify_survivor_step,
+)
 
 
 def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> tuple[Step, ...]:
-    """Return the steps that restore a backup.
+    """Return the steps that restore a backup or a member's database with cluster-restore.sh.
 
     Since OpenShift 4.18, only etcd is stopped and redeployed.
     """
@@ -52,21 +56,27 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
         stop_steps = make_stop_other_hosts_steps(decision)
         bring_up_steps = make_bring_up_steps(decision)
         rollout_steps = make_rollout_steps(decision)
+    if decision.from_survivor:  # its data is the current state, so there is no fresh backup
+        preparation = assign_phase(f"Verify the data of {recovery_host}", make_verify_survivor_step(decision))
+        script_steps = make_survivor_script_steps(decision)
+    else:
+        preparation = assign_phase(
+            f"Copy the {'old data' if decision.old_data else 'backup'} to {recovery_host}",
+            *make_copy_to_host_steps(decision),
+            *make_fresh_backup_steps(decision),
+        )
+        script_steps = make_restore_script_steps(decision)
     phases = (
         assign_phase(
             CHECK_PHASE,
             make_host_check_step(decision),
             *map(make_accept_risk_step, decision.extra_risks),
         ),
-        assign_phase(
-            f"Copy the {'old data' if decision.old_data else 'backup'} to {recovery_host}",
-            *make_copy_to_host_steps(decision),
-            *make_fresh_backup_steps(decision),
-        ),
+        preparation,
         assign_phase(
             STOP_PHASE, *make_confirm_off_steps(decision), make_wait_for_rollout_step(decision), *stop_steps
         ),
-        assign_phase(f"Restore etcd on {recovery_host}", *make_restore_script_steps(decision)),
+        assign_phase(f"Restore etcd on {recovery_host}", *script_steps),
         assign_phase(BRING_UP_PHASE, *bring_up_steps, *make_ovn_restart_steps(decision)),
         assign_phase(format_redeploy_phase(decision), *rollout_steps),
         assign_phase(

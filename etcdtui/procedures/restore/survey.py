@@ -26,7 +26,6 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import (
     HostReport,
     build_report_script,
-    can_restore_quorum,
     has_pacemaker,
     parse_report,
 )
@@ -83,15 +82,6 @@ class Survey:
         return any(
             isinstance(host_report, HostReport) and has_pacemaker(host_report)
             for host_report in self.reports.values()
-        )
-
-    @property
-    def hosts_with_quorum_restore(self) -> frozenset[str]:
-        """The hosts that have quorum-restore.sh."""
-        return frozenset(
-            host
-            for host, host_report in self.reports.items()
-            if isinstance(host_report, HostReport) and can_restore_quorum(host_report)
         )
 
 

@@ -23,7 +23,7 @@ from etcdtui.text import format_number, join_with_and
 
 
 def choose_survivor(
-    survey: Survey, requested_host: str | None, *, needs_quorum_script: bool = False
+    survey: Survey, requested_host: str | None
 ) -> tuple[RecoveryHostCandidate, tuple[str, ...]]:
     """Return the host with the newest data that can continue alone, and the reasons. Raises NotAllowed."""
     suitable: list[RecoveryHostCandidate] = []
@@ -32,8 +32,6 @@ def choose_survivor(
         candidate = _assess_survivor_host(survey, host)
         if isinstance(candidate, str):
             rejections.append(f"{host.name}: {candidate}")
-        elif needs_quorum_script and not can_run_quorum_script(candidate):
-            rejections.append(f"{host.name}: it lacks quorum-restore.sh or its pod manifest")
         else:
             suitable.append(candidate)
     newest = find_newest_survivor(candidate.survivor for candidate in suitable if candidate.survivor)

@@ -6,7 +6,7 @@ from etcdtui.procedures.engine.procedure import ManualCommand, ManualTask
 from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.text import sanitize
-from etcdtui.ui.procedure.restore_stages import STAGES_BY_KIND, RestoreStage, render_stages
+from etcdtui.ui.procedure.restore_stages import RestoreStage, list_stages, render_stages
 from etcdtui.ui.procedure.run_state import DisplayedRun
 from etcdtui.ui.procedure.timing import render_run_progress
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, measure_width, wrap_line
@@ -32,8 +32,7 @@ def render_run_title(run: DisplayedRun, width: int) -> list[Line]:
 def render_run_position(run: DisplayedRun, width: int) -> list[Line]:
     """Render the stages of a restore, and the progress of any run that has started."""
     stages: Line = ()
-    if run.procedure.kind in STAGES_BY_KIND:
-        all_stages = STAGES_BY_KIND[run.procedure.kind]
+    if all_stages := list_stages(run.procedure):
         stage_spans = render_stages(_find_stage(run), all_stages, has_warning=run.is_done_but_incomplete)
         stages = (*stage_spans, ("  ", Role.PLAIN))
     progress = render_run_progress(run, width - measure_width(stages)) if run.has_started else ()

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from enum import StrEnum
 
+from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.ui.rendering.styled_text import Line, Role, Span
 
 
@@ -16,10 +18,13 @@ class RestoreStage(StrEnum):
     RUN = "Run"
 
 
-STAGES_BY_KIND = {
-    "restore": tuple(RestoreStage),
-    "quorum-restore": (RestoreStage.ADVICE, RestoreStage.PLAN, RestoreStage.RUN),
-}
+def list_stages(procedure: Procedure) -> tuple[RestoreStage, ...]:
+    """List the stages that lead to this run. Only a restore has any."""
+    if procedure.kind not in RESTORE_KINDS:
+        return ()
+    if procedure.decision.continues_from_survivor:
+        return RestoreStage.ADVICE, RestoreStage.PLAN, RestoreStage.RUN
+    return tuple(RestoreStage)
 
 
 def render_stages(

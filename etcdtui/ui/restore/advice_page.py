@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import ClassVar
 
 from textual.binding import ActiveBinding, BindingType
@@ -95,9 +96,15 @@ class RestoreAdviceScreen(RestorePage):
         return self.survey_result is None and self._error is None
 
     @property
+    def _prefers_survivor(self) -> bool:
+        return self.survey_result is not None and self.survey_result.offer.advice.prefers_survivor
+
+    @property
     def active_bindings(self) -> dict[str, ActiveBinding]:
         """The active bindings. If a restore is not recommended, the best alternative's key comes first."""
         bindings = super().active_bindings
+        if self._prefers_survivor and (alias := bindings.get("Q")):  # Enter does the same
+            bindings["Q"] = alias._replace(binding=replace(alias.binding, show=False))
         advice = self.survey_result.offer.advice if self.survey_result is not None else None
         if advice is None or advice.recommends_restore:
             return bindings
@@ -107,8 +114,14 @@ class RestoreAdviceScreen(RestorePage):
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         match action:
-            case "choose_backup" | "copy" | "details":
+            case "copy" | "details":
                 return self.survey_result is not None
+            case "choose_backup":
+                return self.survey_result is not None and not self._prefers_survivor
+            case "preferred_survivor":
+                return self._prefers_survivor
+            case "backup_instead":
+                return self._prefers_survivor
             case "reload":
                 return not self.is_surveying
             case "replace":
@@ -136,6 +149,12 @@ class RestoreAdviceScreen(RestorePage):
 
         if self.survey_result is not None:
             self.app.push_screen(RestoreBackupScreen(self.survey_result))
+
+    def action_backup_instead(self) -> None:
+        self.action_choose_backup()
+
+    def action_preferred_survivor(self) -> None:
+        self.action_quorum()
 
     async def action_deleted(self) -> None:
         await self.app.run_action("app.recover")
@@ -209,7 +228,12 @@ class RestoreAdviceScreen(RestorePage):
         if offer is None or offer.proposed is None:
             self.backup_pane.set_paragraphs(())
             return
-        title = f"A restore would use the backup {format_distinct_time(offer.proposed, offer)}"
+        subject = (
+            "The newest usable backup is"
+            if offer.advice.prefers_survivor
+            else "A restore would use the backup"
+        )
+        title = f"{subject} {format_distinct_time(offer.proposed, offer)}"
         self.backup_pane.show_text(title, render_backup_details(offer, offer.proposed))
 
     def _update_page(self) -> None:

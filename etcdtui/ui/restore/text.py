@@ -5,7 +5,13 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind, RestoreNeed
+from etcdtui.model.advice.restore_advice import (
+    SURVIVOR_CAVEAT,
+    Alternative,
+    AlternativeKind,
+    RestoreAdvice,
+    RestoreNeed,
+)
 from etcdtui.model.backups.revision_bump import includes_revision_bump
 from etcdtui.model.cluster.surviving_data import Survivor
 from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
@@ -130,13 +136,15 @@ def render_advice(offer: RestoreOptions, *, has_member_data: bool, max_backups: 
     if advice.unusable_data_reason:
         paragraphs.append(Paragraph(plain_line(f"  {sanitize(advice.unusable_data_reason, 1000)}"), 2))
     for alternative in advice.alternatives:
-        paragraphs += [Paragraph(()), *_render_alternative(alternative)]
+        if alternative.kind is not AlternativeKind.QUORUM:
+            paragraphs += [Paragraph(()), *_render_alternative(alternative)]
     paragraphs.append(Paragraph(()))
     paragraphs += [
         Paragraph(((f"{label:<6}", Role.MUTED), (sanitize(fact, 1000), Role.PLAIN)), 6)
         for label, fact in advice.facts
     ]
-    paragraphs += _render_backup_losses(offer, max_backups)
+    survivor, backups = _render_survivor_offer(advice), _render_backup_losses(offer, max_backups)
+    paragraphs += [*survivor, *backups] if advice.prefers_survivor else [*backups, *survivor]
     if has_member_data:
         paragraphs += make_heading(MEMBER_DATA_TITLE)
         paragraphs += render_member_data(offer)
@@ -175,6 +183,27 @@ def _render_alternative(alternative: Alternative) -> list[Paragraph]:
     return paragraphs
 
 
+def _render_choice_heading(key: str, title: str) -> Paragraph:
+    text = fit_to_width(f"{title} ", LOSS_COLUMN_OFFSET - 2)
+    return Paragraph(((f"{key} ", Role.KEY), (text, Role.STRONG), ("you lose", Role.MUTED)))
+
+
+def _render_survivor_offer(advice: RestoreAdvice) -> list[Paragraph]:
+    """Render the member to continue from, with what that would lose and when a backup is better."""
+    offer = advice.survivor_offer
+    if offer is None:
+        return []
+    key = "⏎" if advice.prefers_survivor else ALTERNATIVE_KEYS[AlternativeKind.QUORUM]
+    title = "Continue from a survivor" if advice.recommends_restore else "Continue from a survivor anyway"
+    name = f"  {sanitize(offer.survivor.name, 100)}  ".ljust(LOSS_COLUMN_OFFSET)
+    return [
+        Paragraph(()),
+        _render_choice_heading(key, title),
+        Paragraph(((name, Role.PLAIN), (sanitize(offer.lost, 600), Role.PLAIN)), LOSS_COLUMN_OFFSET),
+        Paragraph(muted_line(f"  {SURVIVOR_CAVEAT}"), 2),
+    ]
+
+
 def _render_backup_losses(offer: RestoreOptions, max_rows: int) -> list[Paragraph]:
     """Render the backups with what restoring each would lose, restorable ones first."""
     if not offer.backups:
@@ -183,10 +212,7 @@ def _render_backup_losses(offer: RestoreOptions, max_rows: int) -> list[Paragrap
             Paragraph(plain_line(qualify_missing_backup(offer.survey.view, "No backup was found"))),
         ]
     title = "Restore a backup" if offer.advice.recommends_restore else "Restore a backup anyway"
-    paragraphs = [
-        Paragraph(()),
-        Paragraph(((fit_to_width(f"⏎ {title}", LOSS_COLUMN_OFFSET), Role.STRONG), ("you lose", Role.MUTED))),
-    ]
+    paragraphs = [Paragraph(()), _render_choice_heading("b" if offer.advice.prefers_survivor else "⏎", title)]
     ordered = sorted(offer.backups, key=lambda backup_offer: backup_offer.refusal is not None)
     for backup_offer in ordered[:max_rows]:
         if backup_offer.refusal:

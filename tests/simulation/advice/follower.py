@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed
+from etcdtui.model.advice.restore_advice import RestoreNeed
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.openshift.csrs import AUTO_APPROVAL_SECONDS
@@ -260,10 +260,12 @@ class Follower:
         raise Violation(Failure.REFUSED, _describe(step), "There is no run to resume or undo.")
 
     def _choose_restore(self):
-        """Keep a survivor's data if the restore's first page offers that."""
+        """Take what Enter leads to on the restore's first page."""
         options = self._world.etcdtui.operations.load_restore_options(None)
         if options.advice.need is RestoreNeed.NO:
             raise Violation(Failure.REFUSED, "restore advises against itself", options.advice.answer)
-        if any(alternative.kind is AlternativeKind.QUORUM for alternative in options.advice.alternatives):
+        if options.advice.prefers_survivor:
             return QuorumRequest(options.survey)
+        if options.proposed is not None:
+            judge.check_backup_is_newest(self._cluster, options.proposed.backup)
         return RestoreRequest(options.survey)

@@ -145,8 +145,8 @@ def _generate_states_without_backup():
         yield f"no-backup/one/{fault}", State(partial(_apply_faults, [fault], [NODE_3]), has_backup=False)
     for pair in combinations_with_replacement(("stopped", "off", "wal", "machine-gone"), 2):
         arrange = partial(_apply_faults, pair, [NODE_2, NODE_3])
-        # The older release cannot go on from a survivor's data.
-        yield f"no-backup/two/{','.join(pair)}", State(arrange, RELEASES[1], has_backup=False)
+        for release in RELEASES:
+            yield f"no-backup/two/{','.join(pair)}/{release}", State(arrange, release, has_backup=False)
 
 
 STATES = dict(

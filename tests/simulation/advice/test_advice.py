@@ -5,6 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.advice import restore_advice
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict
 from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.diagnosis.causes import Cause
@@ -59,6 +60,12 @@ def test_taking_the_first_next_step_cures_the_cluster(trials, name):
 def test_wrong_advice_fails_with_its_kind(trials, monkeypatch, name, step, failure):
     monkeypatch.setattr(Assessment, "next_steps", (step,) if step else ())
     assert follow_advice(trials, name).signature.startswith(failure)
+
+
+@pytest.mark.tier("ci")
+def test_restore_of_an_older_backup_beside_a_survivor_is_too_harsh(trials, monkeypatch):
+    monkeypatch.setattr(restore_advice, "_has_better_backup", lambda data, survivor: True)
+    assert follow_advice(trials, "two/wiped,wiped").signature.startswith(Failure.TOO_HARSH)
 
 
 @pytest.mark.tier("ci")

@@ -295,6 +295,12 @@ QUORUM = COMMON_FAULTS | {
         advance_data_of_other_host,
     ),
 }
+SURVIVOR = {key: faults for key, faults in ALL_PODS.items() if key != "fresh"} | {
+    "prove": (swap_machine,),
+    "prove stopped": (swap_machine,),
+    "raise": (delete_data,),
+    "restore": (*ALL_PODS["restore"], advance_data_of_other_host),
+}
 SECOND_RESTORE = ETCD_ONLY | {"begin": (add_member_on_new_host,)}  # its gate shows whether there is quorum
 MOVE_BACK = {
     "begin": (keep_job_running, wipe_other_host),
@@ -371,6 +377,7 @@ SCENARIOS = (
     Scenario(restore, ALL_PODS, {"release": "4.16", "size": 4}, forget_manifest),
     Scenario(restore_etcd_only, ETCD_ONLY, {"release": "4.19", "size": 4}),
     Scenario(restore_quorum, QUORUM, {"release": "4.19", "size": 4}),
+    Scenario(restore_quorum, SURVIVOR, {"release": "4.16", "size": 4}, forget_manifest, "ci"),
     Scenario(move_back, MOVE_BACK, {"size": 4}),
     Scenario(undo_by_restore, SECOND_RESTORE, {"release": "4.19", "size": 4}, tier="ci"),
 )

@@ -50,6 +50,7 @@ def generate_restore_variants() -> Iterator[tuple[str, Procedure]]:
         "quorum restore",
         quorum_builders.make_quorum_plan(quorum_builders.make_quorum_survey(900, 950, 900)),
     )
+    yield "from a survivor's database", quorum_builders.make_quorum_plan(make_restore_survey())
     undo = make_move_back_plan(restore_plan.decision)
     yield "undone", undo
     old_data = OldData((OldFile("masternode1", "/old/snap/db"),), (), last_revision=900, had_quorum=False)

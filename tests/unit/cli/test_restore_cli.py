@@ -22,6 +22,7 @@ from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
+from tests.support.clusters.views import make_healthy_view
 from tests.support.procedures.fakes import FakeContext
 from tests.support.restore.builders import (
     make_backup_copy,
@@ -87,13 +88,15 @@ def test_dry_run_exits_with_1_if_the_restore_is_risky_and_with_2_if_it_is_refuse
         == 1
     )
     assert "accept 4.16.2 on 4.16.3" in capsys.readouterr().out
-    assert run_dry_run(make_restore_survey(), monkeypatch, tmp_path) == 2
+    assert run_dry_run(make_restore_survey(view=make_healthy_view()), monkeypatch, tmp_path) == 2
     output = capsys.readouterr().out
     assert "refused   No verified backup of prod was found" in output and output.startswith("NO. ")
 
 
 def test_json_dry_run_has_the_advice_the_plan_and_any_refusal(monkeypatch, tmp_path, capsys):
-    assert run_dry_run(make_restore_survey(make_backup_copy()), monkeypatch, tmp_path, as_json=True) == 1
+    survey_result = make_restore_survey(make_backup_copy())
+    stamp = make_backup_copy().file_set.stamp
+    assert run_dry_run(survey_result, monkeypatch, tmp_path, as_json=True, backup=stamp) == 1
     result = json.loads(capsys.readouterr().out)
     assert result["refused"] is None and result["first"].startswith("NO. ")
     assert [s["name"] for s in result["survivors"]] == ["masternode1", "masternode2", "masternode3"]
@@ -147,8 +150,26 @@ def test_quorum_restore_is_planned_without_a_backup(monkeypatch, tmp_path, capsy
     )
     result = json.loads(capsys.readouterr().out)
     assert result["plan"]["backup"] is None and result["plan"]["accept"][0]["phrase"] == "lose 50 revisions"
-    assert run_dry_run(make_restore_survey(make_backup_copy()), monkeypatch, tmp_path, quorum=True) == 2
-    assert "lacks quorum-restore.sh" in capsys.readouterr().out
+
+
+@pytest.mark.parametrize(
+    ("has_backup", "selection", "uses_survivor"),
+    [
+        (False, {}, True),
+        (True, {}, True),
+        (True, {"host": "masternode2"}, True),
+        (True, {"host": "masternode1"}, False),
+        (True, {"backup": make_backup_copy().file_set.stamp}, False),
+    ],
+)
+def test_dry_run_continues_from_a_newer_survivor_unless_a_backup_is_meant(
+    monkeypatch, tmp_path, capsys, has_backup, selection, uses_survivor
+):
+    copies = [make_backup_copy()] if has_backup else []
+    survey_result = make_restore_survey(*copies, surviving=make_survivors(900, 950, 900))
+    status = run_dry_run(survey_result, monkeypatch, tmp_path, as_json=True, **selection)
+    plan = json.loads(capsys.readouterr().out)["plan"]
+    assert (plan["backup"] is None, status) == (uses_survivor, 0 if uses_survivor else 1)
 
 
 def test_quorum_and_backup_options_cannot_be_combined(capsys):

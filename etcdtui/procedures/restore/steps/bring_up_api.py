@@ -37,7 +37,7 @@ def make_wait_for_etcd_step(decision: RestoreDecision) -> Step:
     return Step(
         key="etcd",
         title=f"Wait for etcd on {host}",
-        explanation="It must be the only member and hold the keys of the backup.",
+        explanation=f"It must be the only member and hold the keys of the {decision.source_noun}.",
         host=host,
         goal=make_etcd_start_goal(decision, check_backup_restored(decision)),
         estimate=USUAL_START_SECONDS,

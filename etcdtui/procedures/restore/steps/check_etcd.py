@@ -79,7 +79,11 @@ def check_backup_restored(context: StepContext, decision: RestoreDecision) -> Ch
             f"etcd on {host} has {format_number(key_count.keys)} keys, but the "
             f"backup has {format_number(backup.live_keys)}. This is not the backup's data.",
         )
-    details = f", with all {format_number(backup.live_keys)} keys of the backup" if keys_match else ""
+    details = (
+        f", with all {format_number(backup.live_keys)} keys of the {decision.source_noun}"
+        if keys_match
+        else ""
+    )
     highest_revision = get_highest_seen_revision(decision, context)
     if highest_revision < status.revision:
         details += f"; the highest revision seen before was {format_number(highest_revision)}"

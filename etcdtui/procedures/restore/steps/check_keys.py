@@ -24,7 +24,7 @@ def make_compare_keys_step(decision: RestoreDecision) -> Step:
     host = decision.recovery.host
     return Step(
         key="keys",
-        title="Compare keys with the backup",
+        title=f"Compare keys with the {decision.source_noun}",
         explanation=f"{SAMPLE_KEY_COUNT} keys from the snapshot are looked up in etcd. No values are read.",
         action=LocalWork(_compare_sample_keys(decision)),
         host=host,
@@ -94,7 +94,9 @@ def _compare_sample_keys(context: StepContext, report: Reporter, decision: Resto
         if differences
         else f"{len(sample_entries)} keys"
     )
-    return CheckResult(True, f"{matching_text} in etcd on {host} match the backup{changed_note}.")
+    return CheckResult(
+        True, f"{matching_text} in etcd on {host} match the {decision.source_noun}{changed_note}."
+    )
 
 
 def _describe_key_mismatch(entry: LiveKey, revision: int | None, host: str) -> str:

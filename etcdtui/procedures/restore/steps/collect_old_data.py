@@ -2,26 +2,20 @@
 
 from __future__ import annotations
 
-import shutil
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, replace
 from functools import partial
 from pathlib import Path
 from typing import Final, TypeVar
 
-from etcdtui.errors import NotAllowed
+from etcdtui.errors import NotAllowed, NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
-from etcdtui.etcd.snapshot.resources_archive import verify_resources
-from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_key, get_hint_style
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.local_files import TransferProgress, compute_sha256, ensure_private_directory
-from etcdtui.model.backups.manifest import ManifestFile
-from etcdtui.model.backups.origin import RunningCluster, identify_origin
-from etcdtui.model.backups.verification import FileKind, SnapshotFacts
-from etcdtui.procedures.backup.adopt import copy_backup_file
+from etcdtui.local_files import ensure_private_directory
+from etcdtui.model.backups.verification import SnapshotFacts
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
 from etcdtui.procedures.restore.chosen_backup import (
@@ -30,9 +24,8 @@ from etcdtui.procedures.restore.chosen_backup import (
     locate_local_backup,
 )
 from etcdtui.procedures.restore.decision import OldData, OldFile, RestoreDecision
+from etcdtui.procedures.restore.steps import database_copies
 from etcdtui.procedures.restore.steps.save_resources import save_resources
-from etcdtui.remote.etcd_data import stat_file
-from etcdtui.remote.host_download import HostFileSpec, download_from_host
 from etcdtui.text import format_number, join_with_and
 
 T = TypeVar("T")
@@ -60,20 +53,14 @@ def _collect_old_data(
     ensure_private_directory(directory)
     snapshot, archive = (directory / file.name for file in decision.backup.files)
     source, facts = _use_first_intact(
-        context, report, old_data.databases, snapshot, partial(_make_snapshot, context, report)
+        context, report, old_data.databases, snapshot, partial(database_copies.make_snapshot, context, report)
     )
     save_resources(decision)(context, report)
     current_resources = OldFile(decision.recovery.host, decision.saved_resources)
     resources, _ = _use_first_intact(
-        context, report, (*old_data.archives, current_resources), archive, _copy_archive
+        context, report, (*old_data.archives, current_resources), archive, database_copies.copy_archive
     )
-    backup = replace(
-        decision.backup,
-        revision=facts.revision,
-        live_keys=facts.live_keys,
-        snapshot=_describe_file(snapshot),
-        resources=_describe_file(archive),
-    )
+    backup = database_copies.describe_collected_backup(decision.backup, facts, directory)
     warnings = _list_data_warnings(context, facts, old_data.last_revision)
     if resources is current_resources:
         warnings.append(
@@ -98,28 +85,16 @@ def _use_first_intact(
 ) -> tuple[OldFile, T]:
     """Download the files in turn, until ``convert`` makes ``target`` from one without a DamagedDatabase."""
     for number, file in enumerate(files):
-        runner, sudo = context.runner(file.host), context.get_layout(file.host).sudo
-        size_and_mtime = stat_file(runner, sudo, file.path)
-        if size_and_mtime is None:
-            report.log(f"{file.path} on {file.host} is gone.")
-            continue
-        download_directory = target.with_name(f".{target.name}.{number}")
-        (downloaded,) = download_from_host(
-            runner,
-            [HostFileSpec(file.path, size_and_mtime[0])],
-            download_directory,
-            sudo=sudo,
-            progress=report.report_progress,
-            cancelled=report.cancelled,
-            clock=context.runtime.monotonic,
-        )
-        target.unlink(missing_ok=True)  # from an earlier attempt at this step
         try:
-            return file, convert(downloaded.path, target)
+            result, _ = database_copies.download_and_convert(
+                context, report, file, target, convert, download_name=str(number)
+            )
+        except NotFound as error:
+            report.log(error.message)
         except DamagedDatabase as damage:
             report.log(f"{file.path} on {file.host} cannot be used. {damage.message}")
-        finally:
-            shutil.rmtree(download_directory, ignore_errors=True)
+        else:
+            return file, result
     locations = join_with_and([f"{file.path} on {file.host}" for file in files])
     raise NotAllowed(
         f"None of these files is intact: {locations}. Nothing was stopped.",
@@ -128,39 +103,8 @@ def _use_first_intact(
     )
 
 
-def _make_snapshot(context: StepContext, report: Reporter, database: Path, target: Path) -> SnapshotFacts:
-    """Verify a database, and copy it with the digest that etcd requires of a snapshot."""
-    verification = verify_snapshot(
-        database,
-        progress=lambda done, total: report.report_progress(
-            TransferProgress("the verification", done, total)
-        ),
-        cancelled=report.cancelled.is_set,
-    )
-    facts = verification.facts
-    if facts is None or not (verification.is_good or verification.lacks_only_digest):
-        raise DamagedDatabase(verification.format_verdict(get_hint_style()))
-    origin = identify_origin(facts, RunningCluster(openshift=context.view().openshift))
-    if origin.is_foreign:
-        raise DamagedDatabase(origin.evidence)
-    padding = facts.page_size if verification.kind is FileKind.COPY_OR_TRUNCATED else 0
-    copy_backup_file(database, target, append_digest=verification.lacks_only_digest, padding=padding)
-    return facts
-
-
-def _copy_archive(archive: Path, target: Path) -> None:
-    verification = verify_resources(archive)
-    if not verification.is_good:
-        raise DamagedDatabase(verification.verdict)
-    copy_backup_file(archive, target)
-
-
-def _describe_file(path: Path) -> ManifestFile:
-    return ManifestFile(path.name, path.stat().st_size, compute_sha256(path))
-
-
 def _list_data_warnings(context: StepContext, facts: SnapshotFacts, last_revision: int) -> list[str]:
-    warnings = [f"The alarm {alarm} returns with this data." for alarm in facts.alarm_descriptions]
+    warnings = database_copies.list_alarm_warnings(facts)
     if facts.revision < last_revision:
         warnings.append(
             f"The old cluster's last writes, up to revision {format_number(last_revision)}, are lost."

@@ -13,7 +13,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.openshift import releases
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
-from etcdtui.procedures.restore.decision import QuorumDecision
+from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import (
     read_restore_host_state,
 )
@@ -104,7 +104,7 @@ def _make_script_gate(decision: QuorumDecision, lost: str) -> Gate:
 
 
 @precheck(Refusal.DATA_MISSING)
-def check_survivor_has_data(context: StepContext, decision: QuorumDecision) -> CheckResult:
+def check_survivor_has_data(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that the data directory exists. Without it, the pod would start an empty cluster."""
     recovery = decision.recovery
     if not read_restore_host_state(decision, recovery, context).has_data:

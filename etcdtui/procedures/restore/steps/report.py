@@ -21,6 +21,7 @@ from etcdtui.procedures.replace import backup_steps
 from etcdtui.procedures.restore.chosen_backup import get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps.final_checks import list_remaining_tasks, report_remaining_tasks
+from etcdtui.procedures.restore.steps.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.rollout import REFRESH_TIMEOUT
 from etcdtui.procedures.restore.steps.run_script import READ_BYTES_PER_SECOND, UPLOAD_BYTES_PER_SECOND
 from etcdtui.procedures.restore.steps.stale_watches import assess_stale_watches, describe_current_loss
@@ -35,6 +36,10 @@ APPLICATION_OWNER_CHECKLIST = (
     "Jobs and cron jobs that ran since the backup: they may run again.",
 )
 """Checks that only the owners of applications can make."""
+SURVIVOR_CHECKLIST = (
+    "Changes that were made just before quorum was lost: are they there? Repeat those that are not.",
+    "Volumes, nodes and machines created or deleted at that time: is anything orphaned or missing?",
+)
 
 
 def make_backup_and_report_steps(procedure_id: str, decision: RestoreDecision) -> tuple[Step, ...]:
@@ -118,10 +123,13 @@ def _write_report(context: StepContext, report: Reporter, decision: RestoreDecis
     result, lost_writes = f"is restored to {decision.backup.when}", "after the backup"
     if decision.old_data:
         result, lost_writes = "has the data from before the restore again", "since the restore"
+    if decision.from_survivor:
+        result = f"continues with the data of {decision.recovery.host}"
+        lost_writes = "just before quorum was lost"
     owner_advice = f"Have application owners check what was written {lost_writes}. {saved_message}"
     message = f"{decision.cluster} {result}. {assess_cluster(view).health.summary}"
     advice = [owner_advice]
-    if decision.old_data:
+    if decision.makes_backup:
         directory = locate_local_backup(decision, context)
         advice.append(f"Once you have a new backup, delete the downloaded old data: {directory}")
     return CheckResult(True, message, report_remaining_tasks(decision, context, *advice))
@@ -135,16 +143,22 @@ def _format_time_with_zone(timestamp: float) -> str:
 def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: StepContext) -> Iterator[str]:
     """Yield the lines of the report, in Markdown."""
     backup, recovery = get_backup(decision, context), decision.recovery
-    yield f"# {sanitize(decision.cluster)} was restored to {backup.when}"
+    if decision.from_survivor:
+        yield f"# {sanitize(decision.cluster)} continues with the data of {recovery.host}"
+    else:
+        yield f"# {sanitize(decision.cluster)} was restored to {backup.when}"
     yield ""
     yield f"- written {_format_time_with_zone(context.now())}"
     if decision.old_data:
         yield f"- from the data before the restore of {_format_time_with_zone(backup.taken)}, to undo it"
+    elif decision.from_survivor:
+        yield f"- from the database of {recovery.host}, as it was when its etcd had stopped"
     else:
         yield f"- from the backup {backup.stamp}, taken {_format_time_with_zone(backup.taken)}"
     yield f"- with revision {format_number(backup.revision)} and {backup.live_keys} keys"
     yield f"- on {recovery.host}, using its own cluster-restore.sh"
-    yield f"- lost: {describe_current_loss(decision, context)}"
+    describe_loss = describe_accepted_loss if decision.from_survivor else describe_current_loss
+    yield f"- lost: {describe_loss(decision, context)}"
     for risk in decision.accept:
         phrase = risk.phrase if risk in decision.extra_risks else decision.phrase
         yield f"- accepted by typing “{phrase}”: {sanitize(risk.sentence, 1000)}"
@@ -177,5 +191,5 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     yield ""
     yield "## What application owners must check"
     yield ""
-    for task in APPLICATION_OWNER_CHECKLIST:
+    for task in SURVIVOR_CHECKLIST if decision.from_survivor else APPLICATION_OWNER_CHECKLIST:
         yield f"- [ ] {task}"

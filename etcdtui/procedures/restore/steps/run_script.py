@@ -74,6 +74,7 @@ from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, d
 from etcdtui.shell import load_script
 from etcdtui.text import format_duration, format_number, format_size, sanitize
 
+DELIVER_STEP_KEY = "deliver"
 HOST_COMMAND_TIMEOUT = 60.0  # seconds
 HOST_COPY_TIMEOUT = 900.0
 UPLOAD_BYTES_PER_SECOND = 20 << 20  # for time estimates
@@ -87,35 +88,39 @@ _SAFETY_COPY_SCRIPT = load_script("restore/safety_copy")
 
 def make_copy_to_host_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps that verify the backup and copy it to the host, before anything is stopped."""
-    recovery, host = decision.recovery, decision.recovery.host
-    upload_seconds = decision.upload_bytes / UPLOAD_BYTES_PER_SECOND
     verify_step = Step(
         key=VERIFY_STEP_KEY,
         title="Verify the backup again",
         explanation="Its files may have changed since they were last verified.",
         action=LocalWork(_verify_backup_again(decision)),
         skippable=False,
-        estimate=5.0 + upload_seconds + decision.upload_bytes / READ_BYTES_PER_SECOND,
+        estimate=estimate_verification_seconds(decision),
         changes=(),
     )
     if decision.old_data:
         verify_step = make_collect_old_data_step(decision, decision.old_data, verify_step.estimate)
-    return (
-        verify_step,
-        Step(
-            key="deliver",
-            title=f"Copy the backup to {host}",
-            explanation="The script restores from a directory that holds only these two files.",
-            action=LocalWork(_copy_backup_to_recovery_host(decision)),
-            host=host,
-            prechecks=(make_host_identity_check(recovery),),
-            cancel_note=f"What was copied stays in {decision.restore_directory} on {host}.",
-            skippable=False,
-            estimate=5.0 + upload_seconds,
-            changes=(
-                StepChange(f"the two files of the backup are in {decision.restore_directory}", host=host),
-            ),
-        ),
+    return verify_step, make_deliver_step(decision)
+
+
+def estimate_verification_seconds(decision: RestoreDecision) -> float:
+    """Return how long it usually takes to download and verify what is restored."""
+    size = decision.upload_bytes
+    return 5.0 + size / UPLOAD_BYTES_PER_SECOND + size / READ_BYTES_PER_SECOND
+
+
+def make_deliver_step(decision: RestoreDecision) -> Step:
+    host, noun = decision.recovery.host, decision.source_noun
+    return Step(
+        key=DELIVER_STEP_KEY,
+        title=f"Copy the {noun} to {host}",
+        explanation="The script restores from a directory that holds only these two files.",
+        action=LocalWork(_copy_backup_to_recovery_host(decision)),
+        host=host,
+        prechecks=(make_host_identity_check(decision.recovery),),
+        cancel_note=f"What was copied stays in {decision.restore_directory} on {host}.",
+        skippable=False,
+        estimate=5.0 + decision.upload_bytes / UPLOAD_BYTES_PER_SECOND,
+        changes=(StepChange(f"the two files of the {noun} are in {decision.restore_directory}", host=host),),
     )
 
 
@@ -172,17 +177,18 @@ def list_script_checks(decision: RestoreTargets) -> tuple[Check, ...]:
     )
 
 
-def make_restore_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
-    """Return the steps that run once the other hosts have been stopped."""
+def make_restore_script_steps(decision: RestoreDecision, *after_copy: Step) -> tuple[Step, ...]:
+    """Return the steps that run once the other hosts have been stopped, with ``after_copy`` among them."""
     recovery, host = decision.recovery, decision.recovery.host
     return (
         *make_safety_copy_steps(decision),
+        *after_copy,
         make_raise_revision_step(decision),
         *make_pod_label_steps(decision),
         Step(
             key=SCRIPT_STEP_KEY,
             title=f"Restore etcd on {host}",
-            explanation="OpenShift's own script starts etcd from the backup, as its only member.",
+            explanation=f"OpenShift's script restores the {decision.source_noun}, as etcd's only member.",
             action=HostJob(
                 build_restore_command(decision),
                 directory=recovery.layout.resolve(recovery.layout.jobs),
@@ -291,7 +297,7 @@ def _copy_backup_to_recovery_host(
     sudo = recovery.layout.sudo
     directory = locate_local_backup(decision, context)
     report.check_before_change()
-    if backup.host == recovery.host and not decision.old_data:  # the files are on that host already
+    if backup.host == recovery.host and not decision.makes_backup:  # the files are there already
         for file in backup.files:
             args = (
                 "sh",

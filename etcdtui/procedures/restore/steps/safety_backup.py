@@ -1,7 +1,8 @@
 """Takes a fresh backup of the current state before anything is stopped, if a member still responds.
 
-It uses the host's own script, which does not need quorum. If no backup is possible, the restore continues,
-because the data itself is kept on every host. If a planned backup has to be skipped, the user confirms that.
+It uses the host's own script, or etcdctl while a restore pod runs. Neither needs quorum. If no backup is
+possible, the restore continues, because the data itself is kept on every host. If a planned backup has to be
+skipped, the user confirms that.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.surviving_data import find_newest_survivor
 from etcdtui.openshift.restore_scripts import HostReport
-from etcdtui.procedures.backup import script_errors, verify_on_host
+from etcdtui.procedures.backup import verify_on_host
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory
@@ -34,8 +35,6 @@ REFRESH_TIMEOUT = 10.0  # seconds for querying every source again
 RESERVE_BYTES = 64 << 20  # free space required beyond the snapshot
 BACKUP_BYTES_PER_SECOND = 50 << 20  # for time estimates
 TIMED_OUT_EXIT_CODE = 124  # of the timeout command
-
-_TAKE_BACKUP_SCRIPT = load_script("restore/take_backup")
 
 
 def choose_fresh_backup_host(survey: Survey) -> FreshBackup:
@@ -60,7 +59,7 @@ def choose_fresh_backup_host(survey: Survey) -> FreshBackup:
             and (survivor.position == newest.position or {survivor.name, newest.name} <= healthy_names)
         ]
         newest = find_newest_survivor(substitutes) or newest
-    return FreshBackup(newest.host, newest.size)
+    return FreshBackup(newest.host, newest.size, has_fallback=True)
 
 
 def _can_start_job(survey: Survey, host: str) -> bool:
@@ -88,25 +87,12 @@ def _make_fresh_backup_step(decision: RestoreDecision) -> Step:
             key=FRESH_BACKUP_STEP_KEY, title=title, explanation=explanation, skip_if=lambda context: result
         )
     directory, layout = decision.fresh_backup_directory, node.layout
-    script = layout.resolve(layout.backup_script)
-    args = (
-        "timeout",
-        "-k",
-        "10",
-        str(BACKUP_TIMEOUT),
-        "sh",
-        "-c",
-        _TAKE_BACKUP_SCRIPT,
-        "etcdtui-fresh",
-        script,
-        directory,
-    )
     return Step(
         key=FRESH_BACKUP_STEP_KEY,
         title=title,
         explanation=f"It may be needed if the restore fails ({format_size(fresh.size)}).",
         action=HostJob(
-            (*layout.sudo, *args),
+            _build_backup_command(decision, node),
             directory=layout.resolve(layout.jobs),
             progress_files=ProgressFiles(directory, "snapshot_"),
             expected_bytes=fresh.size or None,
@@ -120,6 +106,25 @@ def _make_fresh_backup_step(decision: RestoreDecision) -> Step:
         estimate=10.0 + fresh.size / BACKUP_BYTES_PER_SECOND,
         changes=(StepChange(f"a fresh backup is in {directory}", host=node.host),),
         derive_changes=lambda history: (_make_fresh_backup_change(node, directory, history),),
+    )
+
+
+def _build_backup_command(decision: RestoreDecision, node: ControlPlaneNode) -> tuple[str, ...]:
+    layout = node.layout
+    prefix = (*layout.sudo, "timeout", "-k", "10", str(BACKUP_TIMEOUT), "sh", "-c")
+    args = (layout.resolve(layout.backup_script), decision.fresh_backup_directory)
+    if not decision.fresh.has_fallback:  # a run of an earlier version keeps its command
+        return (*prefix, load_script("restore/take_backup"), "etcdtui-fresh", *args)
+    return (
+        *prefix,
+        load_script("restore/save_current_state"),
+        "etcdtui-save-current-state",
+        *args,
+        layout.resolve(layout.manifests),
+        layout.resolve(layout.resources),
+        layout.etcd_env,
+        layout.common_tools,
+        node.client_url,
     )
 
 
@@ -233,11 +238,6 @@ def _make_failure_explainer(node: ControlPlaneNode) -> Callable[[int, str], str]
         advice = " Nothing has been stopped. Try again, or skip it: the data on every host is kept."
         if exit_code == TIMED_OUT_EXIT_CODE:
             return f"{prefix}it did not finish within {BACKUP_TIMEOUT // 60} min.{advice}"
-        if script_errors.reports_missing_etcd_pod_files(output):
-            return (
-                f"{prefix}the script cannot find the files of etcd's pod, which is normal while a restore "
-                "pod runs. Nothing has been stopped. In that case, skip this step: every host's data is kept."
-            )
         reason = sanitize(stderr_causes.find_last_error_line(output), 200) or "the script printed nothing"
         return f"{prefix}{reason} (exit code {exit_code}).{advice}"
 

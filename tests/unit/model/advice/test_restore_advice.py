@@ -16,6 +16,7 @@ from etcdtui.model.advice.restore_advice import (
     AlternativeKind,
     RestoreAdvice,
     RestoreNeed,
+    SurvivorOffer,
     describe_missing_ssh,
 )
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -103,16 +104,18 @@ def test_quorum_restore_is_offered_only_when_quorum_is_known_to_be_lost():
         make_view_with_endpoints(make_endpoint(1), make_down_endpoint(2), make_down_endpoint(3)),
         make_healthy_view(endpoints=(), api=Reading()),
     ):
-        advice = advise_restore(view, survivors, [make_aged_backup(3600, 1000)], frozenset({"masternode1"}))
+        advice = advise_restore(
+            view, survivors, [make_aged_backup(3600, 1000)], SurvivorOffer(survivors[0], "")
+        )
         assert advice.need is not RestoreNeed.YES and AlternativeKind.QUORUM not in list_alternative_kinds(
             advice
         )
     assert AlternativeKind.QUORUM in list_alternative_kinds(
-        advise_restore(make_view_without_quorum(), survivors, [], frozenset({"masternode1"}))
+        advise_restore(make_view_without_quorum(), survivors, [], SurvivorOffer(survivors[0], ""))
     )
     assert AlternativeKind.QUORUM not in list_alternative_kinds(
-        advise_restore(make_view_without_quorum(), survivors, [], frozenset())
-    ), "no host has the script"
+        advise_restore(make_view_without_quorum(), survivors, [], "No host can continue.")
+    )
 
 
 def list_alternative_kinds(advice: RestoreAdvice) -> list[AlternativeKind | None]:

@@ -7,7 +7,7 @@ import pytest
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed, advise_restore
 from etcdtui.model.cluster.probe import ContainerInfo, HostInspection, MemberProbeResult
-from etcdtui.model.cluster.surviving_data import DataPosition
+from etcdtui.model.cluster.surviving_data import DataPosition, find_newest_survivor
 from etcdtui.procedures.restore import databases, survey_data
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import (
@@ -29,9 +29,7 @@ CRASH, STOP = "walpb: crc mismatch", "received signal; shutting down"
         ((STOP, STOP), RestoreNeed.NO, [0xA2], "masternode2"),
     ],
 )
-def test_member_with_a_damaged_log_is_neither_started_nor_restored_from(
-    logs, need, started, survivor, monkeypatch
-):
+def test_member_with_a_damaged_log_is_not_started(logs, need, started, survivor, monkeypatch):
     def probe_member(member_id, on_progress):
         exited = ContainerInfo(
             "c",
@@ -56,13 +54,12 @@ def test_member_with_a_damaged_log_is_neither_started_nor_restored_from(
     )
     context.probe_member, context.runner = probe_member, lambda host: SimpleNamespace(host=host)
     monkeypatch.setattr(databases, "read_database_file", read_position)
-    advice = advise_restore(*survey_data.find_survivors(context), ())
+    view, databases_found = survey_data.find_survivors(context)
+    advice = advise_restore(view, databases_found, ())
     assert advice.need is need
     assert [
         alternative.member_id
         for alternative in advice.alternatives
         if alternative.kind is AlternativeKind.START
     ] == started
-    assert (
-        advice.alternatives[-1].kind is AlternativeKind.QUORUM and survivor in advice.alternatives[-1].title
-    )
+    assert find_newest_survivor(data for data in databases_found if not data.cannot_start).name == survivor

@@ -15,11 +15,10 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.procedure import HostJob, StepContext
 from etcdtui.procedures.restore import quorum_plan
+from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.steps import quorum_script
-from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.states import GateKind
 from tests.support.clusters.views import (
-    NOW,
     make_down_endpoint,
     make_endpoint,
     make_healthy_view,
@@ -27,7 +26,13 @@ from tests.support.clusters.views import (
 )
 from tests.support.procedures.fakes import FakeContext, FakeRunner
 from tests.support.records import rebuild_from_record
-from tests.support.restore.builders import list_step_keys, make_view_without_quorum
+from tests.support.restore.builders import (
+    list_step_keys,
+    make_backup_copy,
+    make_restore_survey,
+    make_survivors,
+    make_view_without_quorum,
+)
 from tests.support.restore.etcdctl_responses import format_endpoint_status, format_member_list
 from tests.support.restore.quorum_builders import make_quorum_decision, make_quorum_plan, make_quorum_survey
 
@@ -79,8 +84,6 @@ def test_discarding_newer_data_of_another_member_requires_a_typed_phrase() -> No
     )
     raised = make_quorum_decision(make_quorum_survey(900, 1_000_000_950, 900), "masternode1").lost
     assert "revisions (including those that a restore skipped) of masternode2" in raised
-    without = make_quorum_decision(make_quorum_survey(900, 950, 900, without_script=frozenset({2})))
-    assert without.recovery.host in ("masternode1", "masternode3") and without.accept[0].key == "newer"
 
 
 def test_unreachable_host_must_be_accepted_as_lost_and_confirmed_as_off() -> None:
@@ -161,11 +164,34 @@ def test_quorum_restore_is_refused_if_the_cluster_may_still_have_quorum() -> Non
         make_quorum_plan(make_quorum_survey(view=make_healthy_view(endpoints=tuple(unasked), api=Reading())))
 
 
-def test_quorum_restore_is_refused_on_an_older_release_or_an_unknown_host() -> None:
-    with pytest.raises(NotAllowed) as refused:
-        make_quorum_plan(make_quorum_survey(without_script=frozenset({1, 2, 3})))
-    assert "it lacks quorum-restore.sh or its pod" in str(refused.value)
-    assert "restore a backup" in refused.value.hint
+@pytest.mark.parametrize(
+    ("running", "lost"),
+    [
+        ({2}, "nothing: masternode2 has the newest data"),
+        (set(), "any last writes that are only in the WAL of masternode2"),
+    ],
+)
+def test_survivor_without_the_script_has_its_database_restored(running: set[int], lost: str) -> None:
+    plan = make_quorum_plan(
+        make_quorum_survey(900, 950, 900, running=frozenset(running), without_script=frozenset({2}))
+    )
+    assert (plan.kind, plan.decision.recovery.host, plan.decision.lost) == ("restore", "masternode2", lost)
+    keys = list_step_keys(plan)
+    ordered = [
+        "prove",
+        "begin",
+        "stop etcd masternode2",
+        "safe",
+        "prove stopped",
+        "deliver",
+        "raise",
+        "restore",
+    ]
+    assert sorted(ordered, key=keys.index) == ordered and "fresh" not in keys
+    assert plan.decision.backup.snapshot.name < plan.decision.raised_snapshot.rpartition("/")[2]
+
+
+def test_quorum_restore_is_refused_on_an_unknown_host() -> None:
     with pytest.raises(NotAllowed, match="elsewhere is not a host of prod"):
         make_quorum_plan(make_quorum_survey(), "elsewhere")
 
@@ -187,25 +213,35 @@ def test_quorum_restore_plan_is_rebuilt_identically_from_the_journal() -> None:
 # -- the advice
 
 
-def test_quorum_restore_is_advised_if_the_host_with_the_newest_data_has_the_script() -> None:
-    def describe_advice(survey: Survey) -> str:
-        view = replace(
-            survey.view, endpoints=(make_down_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
-        )
-        return " ".join(
-            alternative.description
-            for alternative in advise_restore(
-                view, survey.survivors, (), survey.hosts_with_quorum_restore
-            ).alternatives
-        )
+@pytest.mark.parametrize(
+    ("backup", "prefers_survivor"),
+    [
+        ({"revision": 949}, True),
+        ({"revision": 950}, False),
+        ({"revision": 950, "dirty": True}, True),
+        ({"revision": 951}, False),
+    ],
+)
+def test_survivor_comes_first_unless_a_backup_keeps_as_much(backup: dict, prefers_survivor: bool) -> None:
+    survey = make_restore_survey(make_backup_copy(**backup), surviving=make_survivors(900, 950, 900))
+    advice = advise_on_survey(survey)
+    assert advice.survivor_offer.survivor.name == "masternode2"
+    assert advice.prefers_survivor == prefers_survivor
+    offer = advice.alternatives[-1].description
+    assert offer.startswith("Continue from masternode2. You lose") and "deletion or a corruption" in offer
 
-    assert "Quorum restore from masternode2" in describe_advice(make_quorum_survey(900, 950, 900))
-    assert "is on masternode1 and masternode3" in describe_advice(
-        make_quorum_survey(900, 950, 900, without_script=frozenset({2}))
-    )
-    assert "Quorum restore" not in describe_advice(
-        make_quorum_survey(900, 950, 900, without_script=frozenset({1, 2, 3}))
-    )
+
+def test_advice_says_why_surviving_data_cannot_be_used() -> None:
+    learner = replace(make_survivors(900, 900, 900)[0], is_learner=True)
+    advice = advise_on_survey(make_quorum_survey(surviving=(learner,)))
+    assert advice.survivor_offer is None and "masternode1: it is a learner" in advice.unusable_data_reason
+
+
+def test_advice_says_where_newer_data_was_moved() -> None:
+    members = make_survivors(900, 900, 900)
+    moved = replace(make_survivors(950, 1, 1)[0], is_moved=True, path="/var/lib/etcd-backup/member/snap/db")
+    advice = advise_restore(make_view_without_quorum(), (*members, moved), ())
+    assert f"{moved.path} on masternode1" in advice.unusable_data_reason
 
 
 # -- checks
@@ -236,15 +272,3 @@ def test_verification_fails_if_the_restored_etcd_has_a_lower_revision_or_other_m
     assert not step.goal.check(context).allowed and "not the same data" in step.goal.check(context).reason
     runner.on("member", "list", out=format_member_list("masternode9"))
     assert "should be the only member" in step.goal.check(context).reason
-
-
-def test_advice_says_why_surviving_data_cannot_be_used_only_if_no_host_has_the_script() -> None:
-    survey = make_quorum_survey(900, 950, 900)
-    silent = Reading[float](None, None, Problem(Fault.SILENT, "No answer."), NOW - 60)
-    hosts_off = (replace(make_host_view(number), link=silent) for number in (1, 2))
-    view = make_view_without_quorum(hosts=(*hosts_off, make_host_view(3)))
-    survivors = [survivor for survivor in survey.survivors if survivor.name == "masternode3"]
-    reason = advise_restore(view, survivors, (), frozenset()).unusable_data_reason
-    assert "data of masternode3 instead, a reachable host would need quorum-restore.sh" in reason
-    for hosts in (None, frozenset({"masternode3"})):
-        assert not advise_restore(view, survivors, (), hosts).unusable_data_reason

@@ -15,7 +15,7 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.procedure import HostJob, Step, StepContext
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore.decision import FreshBackup
+from etcdtui.procedures.restore.decision import STATIC_PODS, FreshBackup
 from etcdtui.procedures.restore.steps import safety_backup
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.support.backups.snapshot_files import REAL_SNAPSHOTS
@@ -45,7 +45,7 @@ def test_fresh_backup_is_taken_from_the_running_member_with_the_newest_data() ->
     step = restore_plan.get_step("fresh")
     assert isinstance(step.action, HostJob) and step.host == "masternode2" and step.skippable
     directory = "/home/core/backup/before-restore-20260921-143000"
-    assert step.argv[-2:] == ("/usr/local/bin/cluster-backup.sh", directory)
+    assert step.argv[10:12] == ("/usr/local/bin/cluster-backup.sh", directory)
     keys = [s.key for s in restore_plan.steps]
     assert keys.index("fresh") < keys.index("begin")
     assert restore_plan.decision.fresh.host == "masternode2"
@@ -135,6 +135,42 @@ def test_force_flag_is_not_passed_to_a_script_that_does_not_support_it(
     script.write_text(code.replace("#!/bin/sh\n", "#!/bin/sh\n# Others take --force, too.\n"))
     subprocess.run(step.argv, check=True, capture_output=True)
     assert [*Path(host_sandbox.decision.fresh_backup_directory).glob("snapshot_*")]
+
+
+ETCDCTL = """#!/bin/sh
+[ "$ETCDCTL_KEY $ETCDCTL_ENDPOINTS" = "/k/static-pod-resources/etcd-certs/a.key {url}" ] || exit 1
+[ "$1 $2" = "snapshot save" ] && cp {snapshot} "$3"
+"""
+
+
+@pytest.mark.parametrize("etcd_pod", ["usual", "restore", "restore, not answering"])
+def test_etcdctl_takes_the_fresh_backup_only_while_a_restore_pod_runs(
+    backup_step: tuple[RestoreSandbox, Step], tmp_path: Path, etcd_pod: str
+) -> None:
+    host_sandbox, _ = backup_step
+    host, decision = host_sandbox.recovery_host, host_sandbox.decision
+    for pod in STATIC_PODS:
+        directory = f"/etc/kubernetes/static-pod-resources/{pod}-pod-7"
+        host.path(f"{directory}/{pod}-pod.yaml").write_text(pod)
+        if pod != "etcd" or etcd_pod == "usual":
+            host.path(f"/etc/kubernetes/manifests/{pod}-pod.yaml").write_text(directory)
+    url = "elsewhere" if "not answering" in etcd_pod else decision.recovery.client_url
+    etcdctl = host.path("/tools/etcdctl")
+    etcdctl.write_text(ETCDCTL.format(url=url, snapshot=tmp_path / "real.db"))
+    etcdctl.chmod(0o755)
+    scripts = host.layout.etcd_scripts
+    host.path(f"{scripts}/etcd.env").write_text("export ETCDCTL_KEY=/k/static-pod-certs/a.key")
+    host.path(f"{scripts}/etcd-common-tools").write_text(f"dl_etcdctl() {{ PATH={etcdctl.parent}:$PATH; }}")
+    decision = replace(decision, fresh=replace(decision.fresh, has_fallback=True))
+    step = safety_backup.make_fresh_backup_steps(decision)[0]
+    result = subprocess.run(step.argv, check=False, capture_output=True, text=True)
+    files = list(Path(decision.fresh_backup_directory).iterdir())
+    assert ("forced" in result.stdout) == (etcd_pod == "usual")
+    if "not answering" in etcd_pod:
+        assert result.returncode == 1 and not files
+    else:
+        assert result.returncode == 0 and step.goal.check(host_sandbox.context).allowed
+        assert [file.stat().st_mode & 0o077 for file in files] == [0, 0]
 
 
 def test_fresh_backup_is_skipped_if_the_disk_is_full_or_the_member_has_failed(

@@ -1,0 +1,25 @@
+"""Gives the advice on a restore from a survey, with the survivor that a plan would choose. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from etcdtui.errors import NotAllowed
+from etcdtui.model.advice.restore_advice import RestoreAdvice, SurvivorOffer, advise_restore
+from etcdtui.model.backups.locations import Backup
+from etcdtui.procedures.restore.survey import Survey
+from etcdtui.procedures.restore.survivor_route import choose_survivor_route
+
+
+def advise_on_survey(survey: Survey, backups: Sequence[Backup] | None = None) -> RestoreAdvice:
+    """Return the advice for these ``backups``, by default for all that are known."""
+    view = survey.view
+    offer: SurvivorOffer | str
+    try:
+        route = choose_survivor_route(survey, None)
+        offer = SurvivorOffer(route.survivor, route.lost)
+    except NotAllowed as refusal:
+        offer = refusal.message
+    return advise_restore(
+        view, survey.data.databases, view.known_backups if backups is None else backups, offer
+    )

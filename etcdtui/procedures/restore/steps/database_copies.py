@@ -1,0 +1,110 @@
+"""Turns a database and a resources archive on a host into the two files of a backup on this machine."""
+
+from __future__ import annotations
+
+import shutil
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+from typing import TypeVar
+
+from etcdtui.errors import NotFound
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
+from etcdtui.etcd.snapshot.resources_archive import verify_resources
+from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.guidance.current_hints import get_hint_style
+from etcdtui.local_files import TransferProgress, compute_sha256
+from etcdtui.model.backups.manifest import ManifestFile
+from etcdtui.model.backups.origin import RunningCluster, identify_origin
+from etcdtui.model.backups.verification import FileKind, SnapshotFacts
+from etcdtui.procedures.backup.adopt import copy_backup_file
+from etcdtui.procedures.engine.procedure import Reporter, StepContext
+from etcdtui.procedures.restore.decision import ChosenBackup, OldFile
+from etcdtui.remote.etcd_data import stat_file
+from etcdtui.remote.host_download import HostFileSpec, download_from_host
+
+T = TypeVar("T")
+
+
+def download_and_convert(
+    context: StepContext,
+    report: Reporter,
+    file: OldFile,
+    target: Path,
+    convert: Callable[[Path, Path], T],
+    *,
+    download_name: str,
+) -> tuple[T, str]:
+    """Let ``convert`` make ``target`` from the file. Return its result, and the SHA-256 of the host's file.
+
+    An interrupted download with the same ``download_name`` is continued. Raises NotFound, and the errors of
+    the download and of ``convert``, which leave an earlier ``target`` as it is.
+    """
+    runner, sudo = context.runner(file.host), context.get_layout(file.host).sudo
+    size_and_mtime = stat_file(runner, sudo, file.path)
+    if size_and_mtime is None:
+        raise NotFound(f"{file.path} on {file.host} is gone.")
+    download_directory = locate_download(target, download_name)
+    (downloaded,) = download_from_host(
+        runner,
+        [HostFileSpec(file.path, size_and_mtime[0])],
+        download_directory,
+        sudo=sudo,
+        progress=report.report_progress,
+        cancelled=report.cancelled,
+        clock=context.runtime.monotonic,
+    )
+    try:
+        return convert(downloaded.path, target), downloaded.sha256
+    finally:
+        shutil.rmtree(download_directory, ignore_errors=True)
+
+
+def locate_download(target: Path, download_name: str) -> Path:
+    return target.with_name(f".{target.name}.{download_name}")
+
+
+def make_snapshot(context: StepContext, report: Reporter, database: Path, target: Path) -> SnapshotFacts:
+    """Verify a database, and copy it with the digest that etcd requires. Raises DamagedDatabase."""
+    verification = verify_snapshot(
+        database,
+        progress=lambda done, total: report.report_progress(
+            TransferProgress("the verification", done, total)
+        ),
+        cancelled=report.cancelled.is_set,
+    )
+    facts = verification.facts
+    if facts is None or not (verification.is_good or verification.lacks_only_digest):
+        raise DamagedDatabase(replace(verification, name="the database").format_verdict(get_hint_style()))
+    origin = identify_origin(facts, RunningCluster(openshift=context.view().openshift))
+    if origin.is_foreign:
+        raise DamagedDatabase(origin.evidence)
+    padding = facts.page_size if verification.kind is FileKind.COPY_OR_TRUNCATED else 0
+    target.unlink(missing_ok=True)
+    copy_backup_file(database, target, append_digest=verification.lacks_only_digest, padding=padding)
+    return facts
+
+
+def copy_archive(archive: Path, target: Path) -> None:
+    """Verify a resources archive, and copy it. Raises DamagedDatabase."""
+    verification = verify_resources(archive)
+    if not verification.is_good:
+        raise DamagedDatabase(verification.verdict)
+    target.unlink(missing_ok=True)
+    copy_backup_file(archive, target)
+
+
+def describe_collected_backup(planned: ChosenBackup, facts: SnapshotFacts, directory: Path) -> ChosenBackup:
+    """Return the planned backup with the facts and digests of its files in ``directory``."""
+    snapshot, archive = (_describe_file(directory / file.name) for file in planned.files)
+    return replace(
+        planned, revision=facts.revision, live_keys=facts.live_keys, snapshot=snapshot, resources=archive
+    )
+
+
+def _describe_file(path: Path) -> ManifestFile:
+    return ManifestFile(path.name, path.stat().st_size, compute_sha256(path))
+
+
+def list_alarm_warnings(facts: SnapshotFacts) -> list[str]:
+    return [f"The alarm {alarm} returns with this data." for alarm in facts.alarm_descriptions]

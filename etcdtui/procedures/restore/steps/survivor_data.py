@@ -1,0 +1,230 @@
+"""The steps that restore a surviving member's own database with cluster-restore.sh.
+
+A first copy is verified before anything is stopped. The member may apply more until it stops, so what is
+restored comes from the safety copy, which the script's prechecks compare with the stopped member's data.
+"""
+
+from __future__ import annotations
+
+import shlex
+import shutil
+from dataclasses import asdict, replace
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+from etcdtui.errors import NotAllowed, NotFound
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_cli_command, format_key
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.local_files import ensure_private_directory
+from etcdtui.model.backups.verification import SnapshotFacts
+from etcdtui.procedures.engine.deferred import deferred, deferred_work
+from etcdtui.procedures.engine.procedure import (
+    WARNING_FACT,
+    Gate,
+    LocalWork,
+    Reporter,
+    Step,
+    StepContext,
+    pass_with_warnings,
+)
+from etcdtui.procedures.restore.chosen_backup import (
+    COLLECTED_BACKUP_FACT,
+    VERIFY_STEP_KEY,
+    VERIFY_STOPPED_STEP_KEY,
+    get_backup,
+    locate_local_backup,
+)
+from etcdtui.procedures.restore.databases import get_database_path
+from etcdtui.procedures.restore.decision import OldFile, RestoreDecision
+from etcdtui.procedures.restore.host_state import make_host_identity_check
+from etcdtui.procedures.restore.revision_bump import build_restore_command
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan
+from etcdtui.procedures.restore.steps import database_copies
+from etcdtui.procedures.restore.steps.larger_loss import describe_accepted_loss
+from etcdtui.procedures.restore.steps.run_script import (
+    estimate_verification_seconds,
+    make_deliver_step,
+    make_restore_script_steps,
+)
+from etcdtui.procedures.restore.steps.save_resources import save_resources
+from etcdtui.procedures.states import GateKind
+from etcdtui.remote.host_download import compute_digest_on_host
+from etcdtui.text import format_number
+
+SOURCE_DIGEST_FACT: Final = "source_sha256"  # of the host's file from which the snapshot was made
+MAX_DOWNLOAD_ATTEMPTS = 3  # without quorum, a running member rarely writes
+
+
+def make_verify_survivor_step(decision: RestoreDecision) -> Step:
+    host = decision.recovery.host
+    return Step(
+        key=VERIFY_STEP_KEY,
+        title=f"Verify the data of {host}",
+        explanation="Its database is downloaded. Nothing is stopped unless every page is intact.",
+        action=LocalWork(_verify_current_data(decision)),
+        host=host,
+        prechecks=(make_host_identity_check(decision.recovery),),
+        skippable=False,
+        estimate=estimate_verification_seconds(decision),
+        changes=(),
+    )
+
+
+def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
+    """Return the steps that run once the other hosts have been stopped."""
+    verify_step = Step(
+        key=VERIFY_STOPPED_STEP_KEY,
+        title="Verify the stopped member's data",
+        explanation="If it has changed since the first copy, it is downloaded and verified again.",
+        action=LocalWork(_verify_stopped_data(decision)),
+        host=decision.recovery.host,
+        prechecks=(make_host_identity_check(decision.recovery),),
+        skippable=False,
+        estimate=estimate_verification_seconds(decision),
+        changes=(),
+    )
+    gate = _make_gate(decision, decision.lost, f"revision {format_number(decision.revision)}")
+    return tuple(
+        replace(step, gate=gate, make_gate=_make_current_gate(decision))
+        if step.key == SCRIPT_STEP_KEY
+        else step
+        for step in make_restore_script_steps(decision, verify_step, make_deliver_step(decision))
+    )
+
+
+def _make_gate(decision: RestoreDecision, lost: str, data: str, warning: str = "") -> Gate:
+    question = f"Continue {decision.cluster} with only the data on {decision.recovery.host}?"
+    return Gate(
+        GateKind.PHRASE,
+        decision.phrase,
+        f"{warning} {question} Lost: {lost.rstrip('.')}.".lstrip(),
+        facts=(
+            ("Data", data),
+            ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),
+        ),
+        command=shlex.join(build_restore_command(decision)),
+        action="Restore",
+    )
+
+
+@deferred
+def _make_current_gate(context: StepContext, decision: RestoreDecision) -> Gate:
+    data = f"verified, revision {format_number(get_backup(decision, context).revision)}"
+    warning = context.get_fact(VERIFY_STEP_KEY, WARNING_FACT) or ""
+    return _make_gate(decision, describe_accepted_loss(decision, context), data, warning)
+
+
+@deferred_work
+def _verify_current_data(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
+    host, directory = decision.recovery.host, locate_local_backup(decision, context)
+    ensure_private_directory(directory)
+    advice = (
+        "Nothing was stopped. Try again, or abandon this run and continue from another member or restore a "
+        f"backup: {format_key(WriteKey.RESTORE)}."
+    )
+    try:
+        facts, digest = _download_changing_database(context, report, decision, directory)
+    except (NotFound, DamagedDatabase) as error:
+        return CheckResult(False, f"The data of {host} cannot be used. {error.message} {advice}")
+    packing = save_resources(decision)(context, report)
+    try:
+        database_copies.download_and_convert(
+            context,
+            report,
+            OldFile(host, decision.saved_resources),
+            directory / decision.backup.resources.name,
+            database_copies.copy_archive,
+            download_name="current",
+        )
+    except (NotFound, DamagedDatabase) as error:
+        problem = packing.facts.get(WARNING_FACT) or error.message
+        return CheckResult(False, f"The restore needs the static pods' files of {host}. {problem} {advice}")
+    return _report_snapshot(decision, directory, facts, digest, decision.revision, advice)
+
+
+def _download_changing_database(
+    context: StepContext, report: Reporter, decision: RestoreDecision, directory: Path
+) -> tuple[SnapshotFacts, str]:
+    """Download the database of a member that may be running. A copy during which it wrote may be torn."""
+    snapshot, source = directory / decision.backup.snapshot.name, decision.recovery.member_directory
+    for _ in range(MAX_DOWNLOAD_ATTEMPTS):
+        # The part from an earlier attempt may be of another state of the file.
+        shutil.rmtree(database_copies.locate_download(snapshot, "current"), ignore_errors=True)
+        try:
+            return _download_database(context, report, decision, source, snapshot, "current")
+        except NotAllowed as refusal:
+            if refusal.code is not Refusal.FILE_CHANGED:
+                raise
+            report.log(refusal.message)
+    raise NotAllowed(
+        f"etcd on {decision.recovery.host} keeps writing to its database, so no consistent copy could be "
+        "made. Nothing was stopped.",
+        "Check whether quorum has returned. If not, try again in a minute.",
+        code=Refusal.FILE_CHANGED,
+    )
+
+
+def _download_database(
+    context: StepContext,
+    report: Reporter,
+    decision: RestoreDecision,
+    member_directory: str,
+    snapshot: Path,
+    download_name: str,
+) -> tuple[SnapshotFacts, str]:
+    file = OldFile(decision.recovery.host, get_database_path(member_directory))
+    convert = partial(database_copies.make_snapshot, context, report)
+    return database_copies.download_and_convert(
+        context, report, file, snapshot, convert, download_name=download_name
+    )
+
+
+@deferred_work
+def _verify_stopped_data(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
+    recovery, first = decision.recovery, get_backup(decision, context)
+    path, directory = get_database_path(decision.copied_data), locate_local_backup(decision, context)
+    digest = compute_digest_on_host(context.runner(recovery.host), recovery.layout.sudo, path)
+    if digest == context.get_fact(VERIFY_STEP_KEY, SOURCE_DIGEST_FACT):
+        return CheckResult(True, f"The data of {recovery.host} has not changed since it was verified.")
+    snapshot = directory / first.snapshot.name
+    try:
+        facts, digest = _download_database(
+            context, report, decision, decision.copied_data, snapshot, "stopped"
+        )
+    except (NotFound, DamagedDatabase) as error:
+        return CheckResult(
+            False,
+            f"The data of {recovery.host} cannot be used since it was stopped. {error.message} Its first "
+            f"copy is intact, at revision {format_number(first.revision)}. To restore that, abandon this "
+            f"run, then run: {format_cli_command('restore --dry-run --backup', str(directory))}",
+        )
+    return _report_snapshot(decision, directory, facts, digest, first.revision, advise_new_plan())
+
+
+def _report_snapshot(
+    decision: RestoreDecision,
+    directory: Path,
+    facts: SnapshotFacts,
+    source_digest: str,
+    expected_revision: int,
+    advice: str,
+) -> CheckResult:
+    """Record the snapshot as the one to restore, unless it lacks writes that the member had before."""
+    host, revision = decision.recovery.host, format_number(facts.revision)
+    if facts.revision < expected_revision:
+        return CheckResult(
+            False,
+            f"The database of {host} is at revision {revision}, but its data was at "
+            f"{format_number(expected_revision)}. {advice}",
+        )
+    result = pass_with_warnings(
+        f"The data of {host} is intact, at revision {revision}. It is saved in {directory}.",
+        *database_copies.list_alarm_warnings(facts),
+    )
+    backup = database_copies.describe_collected_backup(decision.backup, facts, directory)
+    collected = {COLLECTED_BACKUP_FACT: asdict(backup), SOURCE_DIGEST_FACT: source_digest}
+    return replace(result, facts={**result.facts, **collected})

@@ -1,0 +1,44 @@
+"""Decides how the cluster continues from a survivor: with quorum-restore.sh, or from its database. No I/O."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.cluster.surviving_data import Survivor
+from etcdtui.procedures.restore.selection import RecoveryHostCandidate
+from etcdtui.procedures.restore.survey import Survey
+from etcdtui.procedures.restore.survivor_choice import (
+    assess_survivor_loss,
+    can_run_quorum_script,
+    choose_survivor,
+)
+
+
+@dataclass(frozen=True, slots=True)
+class SurvivorRoute:
+    """The survivor, its host, and what is lost. ``reasons`` explain the choice."""
+
+    candidate: RecoveryHostCandidate
+    survivor: Survivor
+    uses_quorum_script: bool
+    lost: str
+    risks: tuple[AcceptableRisk, ...]
+    reasons: tuple[str, ...]
+
+
+def choose_survivor_route(survey: Survey, requested_host: str | None) -> SurvivorRoute:
+    """Return the route on that host, by default on the one with the newest data. Raises NotAllowed."""
+    candidate, reasons = choose_survivor(survey, requested_host)
+    survivor, host = candidate.survivor, candidate.host.name
+    assert survivor is not None
+    lost, risks = assess_survivor_loss(survey, survivor)
+    uses_quorum_script = can_run_quorum_script(candidate)
+    if not uses_quorum_script:
+        why = "does not start on its data directory" if survivor.needs_new_log else "has no quorum-restore.sh"
+        reasons += (f"{host} {why}, so cluster-restore.sh restores its own database.",)
+        # A running member has applied what it knows to be committed. A killed one does so at its next start.
+        if not survivor.running:
+            unapplied = f"any last writes that are only in the WAL of {survivor.name}"
+            lost = f"{lost}, and {unapplied}" if risks else unapplied
+    return SurvivorRoute(candidate, survivor, uses_quorum_script, lost, risks, reasons)
