@@ -33,7 +33,7 @@ def make_pod_label_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     script = ("sh", "-c", load_script("restore/set_pod_label"), "etcdtui-set-pod-label")
     step = Step(
         key=LABEL_STEP_KEY,
-        title="Reset the restore pod's label",
+        title="Write the restore pod's label",
         explanation="With its old revision label, the operator could restart two members at once.",
         action=HostCommand((*node.layout.sudo, *script, path, UNUSED_REVISION), repeatable=True),
         host=node.host,
@@ -41,6 +41,7 @@ def make_pod_label_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         skip_if=check_script_started(),
         already_done=check_pod_label(decision),
         goal=Goal(check_pod_label(decision), timeout=10.0),
+        estimate=5.0,
         # Only the script reads that file, and the next installer writes it again.
         changes=(StepChange(f"the revision label in {path} is {UNUSED_REVISION}", host=node.host),),
         added_on_resume=True,
