@@ -58,9 +58,10 @@ def test_rollout_after_an_earlier_restore_never_has_two_members_down(simulate, m
 
 
 @ALL
-@pytest.mark.parametrize("revision", range(8, 13))
-def test_quorum_restore_from_data_older_than_the_hosts_pod_never_has_two_members_down(simulate, revision):
-    cluster, etcdtui = simulate(release="4.19")
+@pytest.mark.parametrize("release", ["4.16", "4.19"])
+@pytest.mark.parametrize("revision", range(9, 12))
+def test_survivor_with_data_older_than_its_pod_never_has_two_members_down(simulate, release, revision):
+    cluster, etcdtui = simulate(release=release)
     for name in (NODE_2, NODE_3):
         cluster.hosts[name].is_partitioned = True
     cluster.hosts[NODE_1].install("etcd", revision)
