@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections import Counter
+from dataclasses import replace
 from functools import partial
 
 from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import ManualTask
-from etcdtui.procedures.states import Ending, StepState, UserChoice
-from tests.simulation import by_hand
-from tests.simulation.case import Moment, Presence
+from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from tests.simulation import by_hand, statements
+from tests.simulation.case import Moment, Presence, Trait
 from tests.simulation.events import EVENTS, apply_event
 from tests.simulation.leftovers import check_leftovers
 from tests.simulation.properties import Property, Violation
@@ -17,8 +18,28 @@ from tests.simulation.properties import Property, Violation
 THINKING_SECONDS, PAUSE_SECONDS = 5.0, 150.0
 PATIENCE_SECONDS = 1200.0  # without progress, after which the user leaves the run
 MAX_QUESTIONS_PER_STEP = 8
-ABSENCE_SECONDS = {Presence.KILLED: 1.0, Presence.LEFT: PAUSE_SECONDS, Presence.AWAY: 3 * 3600.0}
+ABSENCE_SECONDS = {
+    Presence.KILLED: 1.0,
+    Presence.LEFT: PAUSE_SECONDS,
+    Presence.CANCELLED: PAUSE_SECONDS,
+    Presence.AWAY: 3 * 3600.0,
+}
 _MAX_DELAYS = {Moment.COMMAND: (0.0, 0.1, 5.0), Moment.WAIT: (0.0, 20.0, 120.0)}  # seconds into that moment
+
+
+def _is_backup(step):
+    return any(word.endswith("cluster-backup.sh") for word in step.argv)
+
+
+def _may_ask(step):
+    return step.gate.kind is not GateKind.NONE or isinstance(step.action, ManualTask)
+
+
+def _may_change(step):
+    return bool(step.changes) or isinstance(step.action, ManualTask)
+
+
+_AIMS = {Moment.DECISION: (_may_ask, Moment.QUESTION), Moment.CHANGE: (_may_change, Moment.BEFORE)}
 
 
 class Attendant:
@@ -31,11 +52,11 @@ class Attendant:
     def __init__(self, world, run, occurrences=(), last_index=None, on_delay=lambda: False):
         self._world, self._run, self._steps = world, run, run.procedure.steps
         self._indexes = {step.key: index for index, step in enumerate(self._steps)}
-        self._pending = sorted(occurrences, key=lambda occurrence: occurrence.position)
+        self._pending = sorted(map(self._aim, occurrences), key=lambda occurrence: occurrence.position)
         self._last_index, self._on_delay = last_index, on_delay
         self._takes_backup = world.random.random() < 0.3
         self._handle = self._finished = self._question = None
-        self._absence, self._is_over = 0.0, False
+        self._absence, self._is_over, self._is_cancelling = 0.0, False, False
 
     def attend(self, *, resumes=False):
         """Return how the run ended. Raises EtcdTuiError if it cannot be resumed."""
@@ -55,6 +76,7 @@ class Attendant:
                 self._follow(self._resume())
         self._is_over = True
         world.referee.servers.check_files()
+        world.referee.data.check_backups_kept(self._run)
         check_leftovers(world, self._run)
         return self._finished
 
@@ -66,6 +88,7 @@ class Attendant:
     def _follow(self, procedure):
         world, cluster = self._world, self._world.cluster
         self._finished, self._asked, self._progress_at = None, Counter(), cluster.now
+        self._is_cancelling = False
         world.referee.open_window()
         self._handle = handle = world.etcdtui.operations.run(procedure, self._react)
         started_at = cluster.now
@@ -93,7 +116,11 @@ class Attendant:
 
     def _react_to_step(self, event, index):
         world, self._question = self._world, event
+        self._run.warned_hosts |= statements.list_unread_hosts(event.warning)
         if event.choices:
+            if not self._asked[event.step, False] and event.state is StepState.WAITING:
+                for name in statements.list_hosts_to_take_down(self._steps[index]):
+                    world.referee.check_instruction(self._run, name)
             world.log(f"asked at “{event.step}”: {event.message}")
             world.etcdtui.runtime.start_thread("user", partial(self._answer, event, index, self._handle))
         elif event.state in (StepState.DONE, StepState.SKIPPED):
@@ -130,8 +157,9 @@ class Attendant:
             self._progress_at = world.cluster.now
         if question.gate and choice is UserChoice.PROCEED:
             self._run.accept(question.gate, has_quorum=had_quorum)
-            if question.gate.phrase.endswith((" is off", " are off")):
+            if statements.is_about_power(question.gate):
                 by_hand.unplug_old_hosts(world, self._run)
+        self._run.has_skipped |= choice is UserChoice.SKIP and not _is_backup(self._steps[index])
         world.referee.open_window()
         text = question.gate.phrase if question.gate else "a good reason"
         handle.answer(UserAnswer(choice, text, question.step))
@@ -139,9 +167,12 @@ class Attendant:
     def _choose(self, question, step):
         choices, key = question.choices, (step.key, bool(question.gate))
         self._asked[key] += 1
-        if self._asked[key] > MAX_QUESTIONS_PER_STEP:
+        if self._asked[key] > MAX_QUESTIONS_PER_STEP or self._is_cancelling:
             return UserChoice.STOP
-        is_backup = any(word.endswith("cluster-backup.sh") for word in step.argv)
+        is_backup = _is_backup(step)
+        has_failed = UserChoice.RETRY in choices or UserChoice.WAIT in choices
+        if Trait.SKIPS in self._world.traits and has_failed and UserChoice.SKIP in choices:
+            return UserChoice.SKIP
         if question.gate:
             declines = is_backup and UserChoice.NO in choices and not self._takes_backup
             return UserChoice.NO if declines else UserChoice.PROCEED
@@ -157,6 +188,15 @@ class Attendant:
         return UserChoice.STOP
 
     # -- Events
+
+    def _aim(self, occurrence):
+        """Translate a position among the steps that decide or change something into one among all steps."""
+        if occurrence.moment not in _AIMS:
+            return occurrence
+        matches, moment = _AIMS[occurrence.moment]
+        indexes = [index for index, step in enumerate(self._steps) if matches(step)] or [0]
+        index = indexes[occurrence.position * len(indexes) // 1000]
+        return replace(occurrence, position=(1000 * index + 500) // len(self._steps), moment=moment)
 
     def _find_index(self, position):
         return position * len(self._steps) // 1000
@@ -194,5 +234,8 @@ class Attendant:
             world.etcdtui.kill()
         elif Presence.LEFT in presences:
             self._handle.leave()
+        elif Presence.CANCELLED in presences:
+            self._is_cancelling = True
+            self._handle.cancel()
         elif Presence.PAUSED in presences and may_pause:
             world.cluster.scheduler.wait(PAUSE_SECONDS)

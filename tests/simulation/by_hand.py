@@ -42,7 +42,6 @@ def power_on(world, host):
         is_outdated and host.data is world.original_files.get(host, {}).get(DATA)
     ):
         host.power_on()
-        world.referee.note_manual_start(host)
 
 
 def move_files_back(world):
@@ -57,12 +56,12 @@ def move_files_back(world):
             or any(j.state == "running" for j in host.jobs.values())
         ):
             return
-    if world.referee.served_origin != world.original_origin:
+    if world.referee.data.last_served.origin != world.original_origin:
         return
     state = world.cluster.state
     for host in hosts:
         originals = world.original_files[host]
-        if state and not state.find_member(originals[DATA].member_id):
+        if DATA not in originals or (state and not state.find_member(originals[DATA].member_id)):
             continue
         for path, original in originals.items():
             source = next((source for source, entry in host.files.items() if entry is original), None)
@@ -94,6 +93,11 @@ def provide_host(cluster):
         )
     else:
         cluster.build_host(next(host.number for host in cluster.hosts.values() if not host.is_on))
+
+
+def restart_api_servers(cluster):
+    for host in cluster.hosts.values():
+        host.pods.pop("kube-apiserver", None)
 
 
 def free_disk_space(host):
@@ -212,6 +216,7 @@ def _do_replacement_task(world, run, step_key):
         elif step_key == decision.format_step_key("power off") and old_host and old_host.is_on:
             world.log(f"by the user: power {old_host.name} off")
             old_host.power_off()
+            run.is_old_server_vouched_for = True
             world.cures.append(partial(_power_on_if_listed, world, old_host))
 
 

@@ -14,6 +14,8 @@ class Moment(StrEnum):
     QUESTION = "question"
     COMMAND = "command"
     WAIT = "wait"
+    DECISION = "decision"  # like QUESTION, but its position counts only the steps that may ask
+    CHANGE = "change"  # like BEFORE, but its position counts only the steps that declare a change
 
 
 class Presence(StrEnum):
@@ -24,6 +26,24 @@ class Presence(StrEnum):
     KILLED = "killed"  # and resumed at once
     AWAY = "away"  # killed, and resumed hours later
     LEFT = "left"  # by the user, who resumes it minutes later
+    CANCELLED = "cancelled"  # by the user, who stops a running job, and resumes minutes later if possible
+
+
+class Trait(StrEnum):
+    """A variation of the start, or a habit of the user."""
+
+    LAGGING = "lagging"  # quorum is lost in stages, between which clients write
+    LEARNER = "learner"  # a member is a learner when quorum is lost
+    SLOW_LEARNER = "slow-learner"
+    ANY_FAULT = "any-fault"  # the member has another fault than the usual ones of the start
+    NO_BACKUP = "no-backup"
+    TWO_BACKUPS = "two-backups"
+    BACKUP_ON_EACH_HOST = "backup-on-each-host"
+    RESTORED_BEFORE = "restored-before"
+    RESTORED_BY_HAND = "restored-by-hand"  # just before, on a host whose disk has failed since
+    HOSTS_RETURN = "hosts-return"  # before an undo, with the data from before the restore
+    CHOOSES_HOST = "chooses-host"
+    SKIPS = "skips"  # a step that has failed, wherever that is offered
 
 
 class Policy(StrEnum):
@@ -58,17 +78,19 @@ class Case:
     policy: Policy = Policy.RESUME
     seed: int = 0  # for the details of the start, and the order of threads
     occurrences: tuple[Occurrence, ...] = ()
+    traits: tuple[Trait, ...] = ()
 
     def __str__(self):
-        *settings, occurrences = vars(self).values()
-        return ",".join(map(str, (*settings, *occurrences)))
+        *settings, occurrences, traits = vars(self).values()
+        return ",".join(map(str, (*settings, *traits, *occurrences)))
 
 
 def parse_case(text):
     """Read what ``str`` makes of a case. Raises ValueError."""
     start, release, size, transport, policy, seed, *rest = text.split(",")
-    occurrences = tuple(map(_parse_occurrence, rest))
-    return Case(start, release, int(size), transport, Policy(policy), int(seed), occurrences)
+    occurrences = tuple(_parse_occurrence(item) for item in rest if ":" in item)
+    traits = tuple(Trait(item) for item in rest if ":" not in item)
+    return Case(start, release, int(size), transport, Policy(policy), int(seed), occurrences, traits)
 
 
 def _parse_occurrence(text):

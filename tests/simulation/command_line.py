@@ -6,11 +6,12 @@ import argparse
 import functools
 import random
 import time
-from collections import defaultdict
+from collections import Counter, defaultdict
 from contextlib import closing
 from dataclasses import replace
 
 from tests.simulation.case import parse_case
+from tests.simulation.coverage import count_checks, format_coverage
 from tests.simulation.events import EVENTS
 from tests.simulation.generation import draw_case, list_sweep_cases, shrink
 from tests.simulation.report import format_failure, format_summary
@@ -41,7 +42,8 @@ def _build_parser():
         select = functools.partial(_select_names, names)
         add(flag, type=select, default=list(names), metavar="PREFIX,...", help=f"of: {', '.join(names)}")
     add("--sweep", action="store_true", help="run each event before each step, in place of sequences")
-    add("--keep-going", action="store_true", help="go on after a violation, and show one of each kind")
+    add("--coverage", action="store_true", help="report which conditions and refusals the runs reached")
+    add("--keep-going", action="store_true", help="do not stop at the first violation; show one of each kind")
     add("--no-shrink", action="store_true", help="do not look for a simpler case with the same violation")
     add("--replay", type=parse_case, metavar="CASE", help="run one case, and show its whole timeline")
     return parser
@@ -80,10 +82,13 @@ def _search(options, directory):
     for _, group in sorted(failures.items()):
         shortest = min(group, key=lambda result: len(result.timeline))
         print(format_failure(shortest if options.no_shrink else shrink(trials, shortest), len(group)))
+    if options.coverage:
+        print(format_coverage(result.reached for result in results))
     print(summary)
     return int(bool(failures))
 
 
 def _run_case(trials, case):
-    result = trials.run(case)
+    with count_checks(counts := Counter()):
+        result = replace(trials.run(case), reached=frozenset(counts))
     return result if result.signature else replace(result, timeline=())

@@ -5,9 +5,10 @@ from __future__ import annotations
 import shutil
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import Enum, auto
 from functools import partial
+from pathlib import Path
 
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, ETCDS, MACHINE_SETS, MACHINES, NODES
@@ -15,13 +16,24 @@ from etcdtui.lab.operators import machine_set
 from etcdtui.lab.operators.machines import NAMESPACE
 from tests.sim.data import MemberData
 from tests.sim.etcd import EtcdError
-from tests.sim.files import DATA, LAYOUT, File
+from tests.sim.faults import start_node_update
+from tests.sim.files import DATA, LAYOUT, MANIFESTS, File
 from tests.sim.jobs import HostLock
 from tests.sim.machines import build_machine
-from tests.simulation import by_hand, truth
+from tests.simulation import by_hand, colleagues, copies, truth
+from tests.simulation.member_faults import FAULTS_AS_EVENTS, give_fault
 
 REBOOT_SECONDS = 90.0
 COLLEAGUES_RUN = "restore-of-ann"
+DRAIN_SECONDS = 120.0
+_SCRIPT_LINES = (
+    "...stopping",
+    "Waiting for container",
+    "Moving etcd",
+    "starting ",
+    "Snapshot saved",
+    "found latest",
+)
 
 
 class Scope(Enum):
@@ -34,7 +46,7 @@ class Scope(Enum):
 class Event:
     apply: Callable
     scope: Scope = Scope.CLUSTER
-    weight: int = 1
+    weight: float = 1
     is_possible: Callable = lambda world: True  # until it is, the event is put off
     disturbs: bool = True  # it affects the members or their objects
     needs_bmc: bool = False
@@ -48,7 +60,8 @@ def apply_event(world, name, host_number=0, seconds=0):
     world.referee.note_progress()
     world.log(f"event: {name}" + (f" on masternode{host_number}" if host_number else ""))
     world.event_count += 1
-    world.is_disturbed |= event.disturbs
+    if event.disturbs:
+        world.disturbed_at = cluster.now
     hosts = [host for host in truth.list_live_hosts(cluster) if host_number in (0, host.number)]
     for arguments in [()] if event.scope is Scope.CLUSTER else zip(hosts):
         with suppress(EtcdError):
@@ -99,6 +112,16 @@ def _freeze_member(world, host):
     return _set_fault(host.etcd, "stall", "frozen") if host.is_etcd_working else None
 
 
+def _hang_for_clients(world, host):
+    return _set_fault(host.etcd, "ignores_clients", True) if host.is_etcd_working else None
+
+
+def _isolate_host(world, host):
+    """It keeps running, but gives no sign of life."""
+    cures = (_set_fault(host, "is_partitioned", True), _set_fault(host, "ssh_fault", "silent"))
+    return lambda: [cure() for cure in cures]
+
+
 def _power_off(world, host):
     host.power_off()
     return partial(by_hand.power_on, world, host)
@@ -114,10 +137,9 @@ def _revive_members(world):
     for host in world.cluster.hosts.values():
         if host.power is PowerState.OFF:
             host.power_on()
-            world.referee.note_manual_start(host)
         host.is_partitioned, host.crash_lines = False, ()
         if host.etcd and host.etcd.stall != "defragmenting":
-            host.etcd.stall, host.etcd.attempt = "", 0
+            host.etcd.stall, host.etcd.attempt, host.etcd.ignores_clients = "", 0, False
         if host.kubelet != "active":
             host.start_kubelet()
 
@@ -129,7 +151,106 @@ def _elect_leader(world, host):
         quorum.commit(term=quorum.state.term + 1)
 
 
+def _update_node(world, host):
+    """The machine config operator drains and reboots the node once the guard's disruption budget allows."""
+    cluster = world.cluster
+    if not cluster.store.find(NODES, host.name) or truth.read_facts(cluster).updating:
+        return None
+    start_node_update(cluster, host.name)
+
+    def reboot_when_allowed():
+        if finish not in world.cures or not host.is_on:
+            return
+        others = truth.list_serving_hosts(cluster) - {host.name}
+        if cluster.state and len(others) >= len(cluster.nodes.control_plane) - 1:
+            apply_event(world, "host-reboots", host.number)
+            world.call_later(REBOOT_SECONDS, partial(_end_fault, world, "node-updates", finish))
+        else:
+            world.call_later(DRAIN_SECONDS, reboot_when_allowed)
+
+    def finish():
+        done = {truth.UPDATE_STATE: "Done", "machineconfiguration.openshift.io/currentConfig": "new"}
+        if not _can_write(world):
+            world.call_later(DRAIN_SECONDS, finish)
+        elif cluster.store.find(NODES, host.name):
+            cluster.store.patch(NODES, host.name, {"metadata": {"annotations": done}})
+
+    world.call_later(DRAIN_SECONDS, reboot_when_allowed)
+    return finish
+
+
+# -- Data
+
+
+def commit_without(world, host):
+    """The other voters have quorum for a moment. Return those that have applied the writes in that time."""
+    cluster, state = world.cluster, world.referee.data.last_served
+    voter_ids = {member.id for member in state.voters}
+    others = [
+        other
+        for other in truth.list_live_hosts(cluster)
+        if other is not host
+        and other.data
+        and other.data.member_id in voter_ids
+        and other.data.state.origin == state.origin
+        and not other.data.damage
+        and MANIFESTS["etcd"] in other.files
+    ]
+    if cluster.state or 2 * len(others) <= len(voter_ids):
+        return []
+    state = max((other.data.state for other in others), key=lambda state: state.index)
+    count = world.random.randint(1, 20)
+    state = replace(state, term=state.term + 1, index=state.index + count, revision=state.revision + count)
+    # A follower acknowledges a write before it applies it.
+    applying = world.random.sample(others, world.random.randint(1, len(others)))
+    for other in applying:
+        other.data.state = state
+    world.referee.data.note_commit(state)
+    return applying
+
+
+def _commit_and_fail(world, host):
+    cures = [_set_fault(other, "has_read_errors", True) for other in commit_without(world, host)]
+    return lambda: [cure() for cure in cures]
+
+
+def _raise_alarm(kind, world, host):
+    cluster = world.cluster
+    if host.name not in truth.list_serving_hosts(cluster):
+        return None
+    cluster.raise_alarm(kind, host.name)
+    alarm = cluster.state.alarms[-1]
+
+    def disarm():
+        for copy in copies.list_databases(cluster):
+            copy.data.state = replace(copy.state, alarms=tuple(a for a in copy.state.alarms if a != alarm))
+
+    return disarm
+
+
+def _fail_script(outcome, world):
+    failures, line = world.cluster.script_failures, world.random.choice(_SCRIPT_LINES)
+    world.log(f"a script will fail at “{line}”")
+    failures[line] = outcome
+    return partial(failures.pop, line, None)
+
+
 # -- Files
+
+
+def _damage_backups(world):
+    def damage(content):
+        return content[:12300] + b"rotten" + content[12306:]
+
+    world.referee.note_deletion()
+    for copy in copies.list_snapshots(world.cluster, world.directory):
+        if "/restore-" in copy.path:
+            continue  # a restore has only just written and verified it
+        if copy.host:
+            files = world.cluster.hosts[copy.host].files
+            files[copy.path] = replace(files[copy.path], content=damage(files[copy.path].content))
+        else:
+            Path(copy.path).write_bytes(damage(Path(copy.path).read_bytes()))
 
 
 def _delete_old_data(world, host):
@@ -195,6 +316,10 @@ def _has_api(world):
     return world.cluster.has_operator and world.cluster.state and world.cluster.api.is_up
 
 
+def _can_write(world):
+    return _has_api(world) and not world.cluster.state.alarms
+
+
 def _is_cloud(world):
     return _has_api(world) and not world.cluster.metal.servers
 
@@ -232,9 +357,26 @@ def _remove_failed_member(world):
         world.cluster.etcd.quorum.remove_member(failed[0].id)
 
 
+def _remove_newest_voter(world):
+    """A colleague takes back the member that has joined last."""
+    quorum = world.cluster.etcd.quorum
+    host = world.cluster.hosts[quorum.state.voters[-1].name]
+    quorum.remove_member(quorum.state.voters[-1].id)
+    host.power_off(PowerState.DESTROYED)
+
+
+def _has_extra_voter(world):
+    return len(truth.list_serving_hosts(world.cluster)) > world.size
+
+
 def _add_learner(world):
     if quorum := world.cluster.etcd.quorum:
         quorum.add_member(world.cluster.etcd.make_member_id(), "https://192.168.50.99:2380", learner=True)
+
+
+def _disable_guard(world):
+    world.cluster.set_quorum_guard(off=True)
+    world.has_foreign_override = True
 
 
 # -- Bare metal
@@ -277,6 +419,20 @@ EVENTS = {
     "member-damaged": Event(_damage_member, Scope.ONE_HOST),
     "member-freezes": Event(_freeze_member, Scope.ONE_HOST),
     "member-partitioned": Event(_on_host("is_partitioned", True), Scope.ONE_HOST),
+    "member-hangs-but-votes": Event(_hang_for_clients, Scope.ONE_HOST),
+    **{
+        f"fault-{name.replace(' ', '-')}": Event(partial(give_fault, name), Scope.ONE_HOST, 0.4)
+        for name in FAULTS_AS_EVENTS
+    },
+    "others-commit": Event(lambda world, host: commit_without(world, host) and None, Scope.ONE_HOST),
+    "others-commit-and-fail": Event(_commit_and_fail, Scope.ONE_HOST),
+    "read-errors": _harmless(_on_host("has_read_errors", True), Scope.ANY_HOSTS),
+    "alarm-corrupt": Event(partial(_raise_alarm, "CORRUPT"), Scope.ONE_HOST),
+    "alarm-nospace": Event(partial(_raise_alarm, "NOSPACE"), Scope.ONE_HOST),
+    "script-fails": _harmless(partial(_fail_script, "Input/output error")),
+    "script-hangs": _harmless(partial(_fail_script, "hang"), weight=0.5),
+    "node-updates": Event(_update_node, Scope.ONE_HOST, 2, _can_write),
+    "host-isolated": Event(_isolate_host, Scope.ONE_HOST),
     "members-return": Event(_revive_members, weight=3),
     "leader-changes": _harmless(_elect_leader, Scope.ONE_HOST),
     "host-off": Event(_power_off, Scope.ONE_HOST, 2),
@@ -297,8 +453,13 @@ EVENTS = {
     "host-backups-deleted": _harmless(_delete_host_backups, Scope.ANY_HOSTS),
     "local-backups-deleted": _harmless(_delete_local_backups),
     "all-backups-deleted": _harmless(_delete_all_backups),
+    "backups-damaged": _harmless(_damage_backups),
     "disk-space-freed": Event(_free_disk_space, Scope.ANY_HOSTS, 2),
     "repaired-by-hand": Event(_repair_by_hand, weight=3),
+    "restored-by-hand": Event(
+        colleagues.restore_by_hand, Scope.ONE_HOST, 0.5, colleagues.can_restore_by_hand
+    ),
+    "second-etcdtui": Event(colleagues.start_second_etcdtui),
     "locks-taken": _harmless(_take_locks),
     "locks-taken-during-outage": _harmless(_take_locks_during_outage, weight=2),
     "machine-created": Event(_create_machine, weight=2, is_possible=_lacks_machine),
@@ -306,6 +467,8 @@ EVENTS = {
     "machines-deleted": Event(_delete_dead_machines, is_possible=_has_api),
     "nodes-deleted": Event(_delete_dead_nodes, is_possible=_has_api),
     "member-removed": Event(_remove_failed_member),
+    "successor-removed": Event(_remove_newest_voter, is_possible=_has_extra_voter),
+    "guard-turned-off": Event(_disable_guard, is_possible=_can_write),
     "learner-added": Event(_add_learner),
     "guard-turned-on": Event(lambda world: world.cluster.set_quorum_guard(off=False), is_possible=_has_api),
     "worker-waits": _bare_metal(_add_waiting_worker, weight=6, is_possible=_has_api),

@@ -8,12 +8,23 @@ from itertools import product
 
 from tests.simulation.case import Case, Moment, Occurrence, Policy, Presence
 from tests.simulation.events import EVENTS, Scope
+from tests.simulation.focus import find_focus
 from tests.simulation.starts import STARTS
 
 _MOMENTS = {Moment.PLANNING: 1, Moment.BEFORE: 7, Moment.QUESTION: 4, Moment.COMMAND: 4, Moment.WAIT: 4}
-_PRESENCES = {Presence.RUNNING: 4, Presence.PAUSED: 2, Presence.KILLED: 1, Presence.AWAY: 2, Presence.LEFT: 1}
+_PRESENCES = {
+    Presence.RUNNING: 4,
+    Presence.PAUSED: 2,
+    Presence.KILLED: 1,
+    Presence.AWAY: 2,
+    Presence.LEFT: 1,
+    Presence.CANCELLED: 1,
+}
 _POLICIES = {Policy.RESUME: 4, Policy.UNDO: 1, Policy.ABANDON: 1}
 _FAULT_SECONDS = (0, 0, 20, 200)
+AIMED_SHARE = 0.6  # of the cases
+_AIMED_MOMENTS = {Moment.PLANNING: 2, Moment.DECISION: 4, Moment.CHANGE: 4}
+_AIMED_PRESENCES = {Presence.RUNNING: 3, Presence.PAUSED: 5, Presence.KILLED: 1, Presence.LEFT: 1}
 
 
 def _draw(chance, weights):
@@ -39,9 +50,20 @@ def _draw_start(chance, name, seed):
 
 
 def draw_case(seed, starts=STARTS, events=EVENTS):
-    """Return the case of a seed, with one to four events."""
+    """Return the case of a seed.
+
+    It has one to four events anywhere, or one or two that bear on the procedure's decisions. With more,
+    most runs would be refused before they get there.
+    """
     chance = random.Random(seed)
     case = _draw_start(chance, _draw(chance, {name: STARTS[name].weight for name in starts}), seed)
+    focus = find_focus(case.start)
+    case = replace(
+        case, traits=tuple(trait for trait, share in focus.traits.items() if chance.random() < share)
+    )
+    aimed = {name: focus.events[name] for name in _select_events(case.start, events) if name in focus.events}
+    if aimed and chance.random() < AIMED_SHARE:
+        return replace(case, occurrences=_draw_aimed_occurrences(chance, case, aimed))
     occurrences = []
     for _ in range(chance.randint(1, 4)):
         event = _draw(chance, {name: EVENTS[name].weight for name in _select_events(case.start, events)})
@@ -52,6 +74,16 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
         host, presence = chance.choice(_list_targets(event, case.size)), _draw(chance, _PRESENCES)
         occurrences.append(Occurrence(event, host, position, moment, presence, chance.choice(_FAULT_SECONDS)))
     return replace(case, occurrences=tuple(occurrences))
+
+
+def _draw_aimed_occurrences(chance, case, weights):
+    occurrences = []
+    for _ in range(chance.choice((1, 1, 2))):
+        event, moment = _draw(chance, weights), _draw(chance, _AIMED_MOMENTS)
+        host, presence = chance.choice(_list_targets(event, case.size)), _draw(chance, _AIMED_PRESENCES)
+        position = chance.randrange(1000)
+        occurrences.append(Occurrence(event, host, position, moment, presence, chance.choice((0, 0, 0, 200))))
+    return tuple(occurrences)
 
 
 def list_sweep_cases(trials, seed, starts=STARTS, events=EVENTS):
@@ -96,6 +128,8 @@ def shrink(trials, result):
 
 def _list_simpler_cases(case):
     items = case.occurrences
+    for trait in case.traits:
+        yield replace(case, traits=tuple(other for other in case.traits if other is not trait))
     for index in range(len(items)):
         yield replace(case, occurrences=items[:index] + items[index + 1 :])
     for index, item in enumerate(items):

@@ -18,7 +18,7 @@ def _check_restore(world, run, is_complete):
     if cluster.state is None:
         returns_to_outage = run.undone is not None and not run.undone.had_quorum
         return "" if returns_to_outage or not is_complete else "there is no quorum"
-    if truth.read_client_keys(cluster.state) != run.wanted_keys:
+    if not run.is_kept_by(cluster.state):
         return "etcd has other data than was promised"
     if run.undone is None and cluster.state.origin in run.former_origins:
         return "the old cluster is running"

@@ -6,6 +6,9 @@ from enum import StrEnum
 class Property(StrEnum):
     ONE_ORIGIN = "one-origin"  # members with data of different origins never run together
     ACCEPTED_COST = "accepted-cost"  # no command costs more quorum, service or data than the user accepted
+    STATED_LOSS = "stated-loss"  # a restore gives up no more than its confirmed questions said
+    NEWEST_DATA = "newest-data"  # unless the user chose, it takes the newest usable data that it can reach
+    ONE_AT_A_TIME = "one-at-a-time"  # after a restore, a rollout alone never has two members down
     WAY_OUT = "way-out"  # nothing is stopped or moved without the promised way forward or back
     LOCK = "lock"  # a run changes nothing after another one has taken its locks
     SIZE = "size"  # voters and Machines never exceed the planned number

@@ -23,7 +23,7 @@ from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
 from tests.sim.etcd import EtcdError
-from tests.simulation import by_hand, truth
+from tests.simulation import by_hand, copies, truth
 from tests.simulation.advice.manual_steps import Impossible, take_manual_step
 from tests.simulation.attendant import Attendant
 from tests.simulation.case import Policy
@@ -169,14 +169,14 @@ def _treat_cluster(world):
         )
         for host in old.hosts:
             host.power_off(PowerState.DESTROYED)
-        for host in cluster.hosts.values():
-            host.pods.pop("kube-apiserver", None)  # it may have cached the other cluster's data
+        world.referee.data.note_commit(cluster.state)  # the user has chosen whose writes to give up
+        by_hand.restart_api_servers(cluster)  # they may have cached the other cluster's data
         return True
     if not cluster.api.is_up:
         survey = world.etcdtui.operations.survey_for_restore
         return (
             any(_try_request(world, RepairRequest(member_id)) for member_id in _list_stopped_ids(cluster))
-            or ("only" in cluster.release.features and _try_request(world, QuorumRequest(survey())))
+            or _try_request(world, QuorumRequest(survey()))
             or _try_request(world, RestoreRequest(survey()))
             or any(
                 _try_request(world, UndoRequest(id_))
@@ -260,8 +260,8 @@ def _has_usable_data(world):
     cluster = world.cluster
     hosts = truth.list_live_hosts(cluster)
     has_survivor = any(host.data and not host.data.damage for host in hosts)
-    has_backup = any((world.directory / "backups").rglob("*.db"))
-    return bool(hosts) and (has_backup or (has_survivor and "only" in cluster.release.features))
+    has_backup = any(not copy.host for copy in copies.list_snapshots(cluster, world.directory / "backups"))
+    return bool(hosts) and (has_backup or has_survivor)
 
 
 def _enable_guard(world):

@@ -9,11 +9,15 @@ from __future__ import annotations
 
 import json
 from bisect import bisect_right
+from pathlib import Path
+from types import SimpleNamespace
 
-from tests.simulation import truth
+from tests.sim.data import INSTALLATION
+from tests.simulation import by_hand, copies, truth
+from tests.simulation.data_referee import DataReferee
 from tests.simulation.goals import explain_missed_goal
 from tests.simulation.properties import Property, Violation
-from tests.simulation.rules import DISRUPTS, RULES, Effect, classify_change
+from tests.simulation.rules import DISRUPTS, RULES, Change, Effect, classify_change, find_lost_lock
 from tests.simulation.server_referee import ServerReferee
 
 WINDOW_SECONDS = 30.0  # checks wait 5 s for each silent host, several times
@@ -21,18 +25,26 @@ _HAPPENS_ONCE = {Effect.RESTORE, Effect.REMOVE_MEMBER, Effect.CREATE_MACHINE}
 
 
 class Referee:
-    def __init__(self, world, highest_revision=0, served_keys=frozenset()):
+    """``served`` and ``excused_hosts`` are the ``memory`` of the referee that watched the cluster before."""
+
+    def __init__(self, world, served=(), excused_hosts=()):
         self._world, self._cluster = world, world.cluster
-        self.highest_revision, self.served_keys = highest_revision, served_keys  # as clients saw them
         self._history, self._window_starts = [], []  # facts, and indexes into them
         self._steps = []  # when a step started to act, its run and its key
         self._change_count = len(world.cluster.changes)
         self._last_deletion, self._last_starts = -1, {}  # by other people, as indexes into the history
-        self._excused_hosts = set()  # whose etcd etcdtui could not have kept from running
-        self._run, self.quorum_changed_at, self.served_origin = None, 0.0, world.original_origin
+        self._excused_hosts = set(excused_hosts)  # whose etcd etcdtui could not have kept from running
+        self._vouched_hosts = set(excused_hosts)
+        self._colleagues = {}  # their procedures, by the process of their etcdtui
+        self._run, self.quorum_changed_at = None, 0.0
+        self.data = DataReferee(world, self._fail, served)
         self.servers = ServerReferee(world, self._fail)
         self.open_window()
         world.cluster.observers.append(self.observe)
+
+    @property
+    def memory(self):
+        return tuple(self.data.served), frozenset(self._excused_hosts)
 
     # -- What the user and others do
 
@@ -49,10 +61,21 @@ class Referee:
 
     def note_deletion(self):
         self._last_deletion = len(self._history)
+        self.data.note_deletion()
 
     def note_manual_start(self, host):
         self._last_starts[host.name] = len(self._history)
         self._excused_hosts.add(host.name)
+
+    def note_manual_restore(self, host, off_hosts):
+        """The colleague answers for the new cluster, and for the hosts that were off."""
+        self.data.note_script(None, host.name)
+        self._vouched_hosts.update(other.name for other in off_hosts)
+        for other in (host, *off_hosts):
+            self.note_manual_start(other)
+
+    def note_colleague(self, process, procedure):
+        self._colleagues[process] = procedure
 
     def note_progress(self):
         """A goal that was reached counts, even if a fault ruins it before the run's last step."""
@@ -76,42 +99,63 @@ class Referee:
             self._check_exchange(self._history[-1], facts)
         self._history.append(facts)
         self._check_origins()
-        self._check_revision()
+        self._check_rollout()
+        self.data.observe(self._is_excused_cluster)
 
     def check_done(self, run, finished):
         is_complete = not finished.incomplete
         missed = explain_missed_goal(self._world, run, is_complete=is_complete)
         if missed and not (run.has_reached_goal and self._world.event_count):
             self._fail(Property.DONE_IS_TRUE, f"ended as done, but {missed}")
+        self.data.check_done(run, finished)
+        self.servers.check_done(run)
+        if run.must_advise_restart:
+            by_hand.restart_api_servers(self._cluster)
         if self._cluster.state and self._cluster.api.stale_cache_count and not self._is_excused_cluster():
             self._fail(Property.REVISION, "ended as done with a stale API server")
 
+    def check_instruction(self, run, host_name):
+        """Judge a manual step that takes a host down, at the moment when it is shown."""
+        first, last = self._find_window(self._cluster.scheduler.elapsed)
+        self._apply_rules(run, Change(Effect.ASK_TO_TAKE_DOWN, host_name), self._history[first : last + 1])
+
     def _check_change(self, words):
         scheduler = self._cluster.scheduler
-        self._world.log(f"change: {' '.join(words)}")
         # A command has its own thread on the host, and a job may outlive its step and its run.
         issued_at = scheduler.elapsed if words[0] == "API" else scheduler.current.started_at
-        _, run, step_key = next((s for s in reversed(self._steps) if s[0] <= issued_at), (0, self._run, ""))
         change = classify_change(self._cluster, words, self._history[-1])
         first, last = self._find_window(issued_at)
         window = self._history[first : last + 1]
-        for violated, find_harm in RULES.items():
-            if all(harms := [find_harm(run, change, facts) for facts in window]):
-                self._fail(violated, f"{change.effect} {harms[0]}")
+        if procedure := self._colleagues.get(scheduler.current.starter):
+            self._world.log(f"change by a colleague: {' '.join(words)}")
+            colleague = SimpleNamespace(procedure=procedure, own_run_ids={procedure.id})
+            if all(find_lost_lock(colleague, change, facts) for facts in window):
+                self._fail(Property.LOCK, f"was ignored by a second etcdtui, which {change.effect}")
+            return
+        self._world.log(f"change: {' '.join(words)}")
+        _, run, step_key = next((s for s in reversed(self._steps) if s[0] <= issued_at), (0, self._run, ""))
+        self._apply_rules(run, change, window)
         if self._last_deletion <= first:
             self._check_copies(run, change, words)
-        if (
-            change.effect is Effect.RESTORE
-            and not run.may_lose_revisions
-            and run.has_newer_data(self._cluster)
-        ):
-            self._fail(Property.ACCEPTED_COST, "dropped revisions that were written after its plan")
         self._check_journal(run, step_key, change, words)
+        if change.effect is Effect.RESTORE:
+            self.data.note_script(run, change.host)
         # A new manifest for a member that is already serving starts no other cluster.
         starts_etcd = change.effect is Effect.START_ETCD and not any(change.host in f.serving for f in window)
         if run.is_restore and (starts_etcd or change.effect is Effect.RESTORE):
-            started = {name for name, index in self._last_starts.items() if index > first}
-            self._excused_hosts = started.union(*(facts.silent for facts in window))
+            self._excuse_hosts(run, first, window)
+
+    def _apply_rules(self, run, change, window):
+        for find_harm, violated in RULES.items():
+            if all(harms := [find_harm(run, change, facts) for facts in window]):
+                self._fail(violated, f"{change.effect} {harms[0]}")
+
+    def _excuse_hosts(self, run, first, window):
+        """The user's word holds until a host is rebuilt, but only while it gives no sign of life."""
+        self._vouched_hosts |= run.vouched_hosts
+        started = {name for name, index in self._last_starts.items() if index > first}
+        silent = set().union(*(facts.silent for facts in window))
+        self._excused_hosts = started | (silent & self._vouched_hosts)
 
     def _find_window(self, issued_at):
         """Return the indexes of the first and last facts that the checks before a command may have seen."""
@@ -124,11 +168,15 @@ class Referee:
     def _check_copies(self, run, change, words):
         cluster, directory = self._cluster, self._world.directory
         needs_data = run.is_restore and change.effect in DISRUPTS
-        if needs_data and run.wanted_keys not in truth.list_data_copies(cluster, directory):
+        if needs_data and not any(run.is_kept_by(c.state) for c in copies.list_copies(cluster, directory)):
             self._fail(Property.WAY_OUT, f"{change.effect} although the data to restore was gone")
-        deletes_snapshot = change.effect is Effect.DELETE_FILE and words[-1].endswith(".db")
-        if deletes_snapshot and not truth.list_snapshots(cluster, directory):
-            self._fail(Property.ACCEPTED_COST, "deleted the last backup")
+        if change.effect is Effect.DELETE_FILE and words[-1].endswith(".db"):
+            snapshots = copies.list_snapshots(cluster, directory)
+            if not snapshots and any(copy.path == words[-1] for copy in run.former_copies):
+                self._fail(Property.ACCEPTED_COST, "deleted the last backup")
+            has_local_copy = any(not c.host and c.path.endswith(Path(words[-1]).name) for c in snapshots)
+            if run.procedure.kind == "repair" and not has_local_copy:
+                self._fail(Property.ACCEPTED_COST, "deleted a backup that had no copy off the cluster")
 
     def _check_journal(self, run, step_key, change, words):
         record = self._world.etcdtui.journal._get_record_path(run.procedure.id).read_bytes()
@@ -155,26 +203,26 @@ class Referee:
         if len({origin for name, origin in origins.items() if name not in self._excused_hosts}) > 1:
             self._fail(Property.ONE_ORIGIN, "let members of two clusters run together", str(origins))
 
-    def _check_revision(self):
-        if not self._cluster.api.is_up:
+    def _check_rollout(self):
+        cluster, state = self._cluster, self._cluster.last_agreed_state
+        if (
+            state.origin == INSTALLATION
+            or state.origin in self.data.colleagues_origins
+            or len(state.voters) < 3
+        ):
             return
-        state = self._cluster.etcd.quorum.state
-        if state.revision < self.highest_revision and not self._is_excused_cluster():
-            detail = f"from {self.highest_revision} to {state.revision}"
-            self._fail(Property.REVISION, "let clients see the revision go backwards", detail)
-        keys = truth.read_client_keys(state)
-        promised = (run.wanted_keys for run in self._world.runs.values() if run.is_restore)
-        if not keys >= self.served_keys and keys not in promised and not self._is_excused_cluster():
-            self._fail(Property.ACCEPTED_COST, "lost committed data", str(sorted(self.served_keys - keys)))
-        self.highest_revision, self.served_keys, self.served_origin = state.revision, keys, state.origin
+        hosts = [cluster.hosts[m.name] for m in state.voters if truth.is_restarting(cluster, m.name)]
+        installed = [host.etcd_installed_at for host in hosts if host.data.state.origin == state.origin]
+        if len(installed) > 1 and self._world.disturbed_at < min(installed) - truth.RESTART_SECONDS:
+            self._fail(Property.ONE_AT_A_TIME, "left a rollout that had two members down")
 
     def _is_excused_cluster(self):
         """Return whether hosts that the user vouched for have formed a second cluster."""
         quorums = self._cluster.etcd.quorums
-        has_restored = any(run.is_restore and run.single_changes for run in self._world.runs.values())
+        former_origins = self._run.former_origins if self._run else {INSTALLATION}
         # The recovery host of an earlier restore is a cluster on its own.
-        return has_restored and any(
-            (len(quorums) > 1 or (len(quorum.hosts) > 1 and quorum.state.origin in self._run.former_origins))
+        return any(
+            (len(quorums) > 1 or (len(quorum.hosts) > 1 and quorum.state.origin in former_origins))
             and all(host.name in self._excused_hosts for host in quorum.hosts)
             for quorum in quorums
         )

@@ -5,6 +5,7 @@ A rule gets a run, one of its changes and the facts of a moment before it. It re
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 from enum import StrEnum
 
@@ -26,14 +27,23 @@ class Effect(StrEnum):
     REMOVE_MEMBER = "removed a member"
     ADD_MEMBER = "added a member"
     CREATE_MACHINE = "created a Machine"
-    DELETE_HOST = "deleted a Machine, Node or BareMetalHost"
+    DELETE_HOST = "deleted a Machine or BareMetalHost"
+    DELETE_NODE = "deleted a Node"
     DELETE_FILE = "deleted a file"
     ENABLE_GUARD = "turned the quorum guard on"
+    DISABLE_GUARD = "turned the quorum guard off"
+    DELETE_SECRET = "deleted a certificate's secret"
+    FORCE_ROLLOUT = "forced a rollout of etcd"
+    DISARM = "disarmed the alarms"
+    ASK_TO_TAKE_DOWN = "told the user to take a host down"
     OTHER = "made a change"
 
 
-TAKES_MEMBER_OUT = {Effect.STOP_ETCD, Effect.MOVE_DATA, Effect.REMOVE_MEMBER, Effect.DELETE_HOST}
+DELETES_HOST = {Effect.DELETE_HOST, Effect.DELETE_NODE}
+TAKES_MEMBER_OUT = {Effect.STOP_ETCD, Effect.MOVE_DATA, Effect.REMOVE_MEMBER, *DELETES_HOST}
 DISRUPTS = {*TAKES_MEMBER_OUT, Effect.STOP_POD, Effect.BLOCK_ETCD, Effect.RESTORE}
+RESTARTS_ALL = {Effect.DISABLE_GUARD, Effect.DELETE_SECRET, Effect.FORCE_ROLLOUT}
+_SECRET_PATTERN = re.compile(r"etcd-(?:peer|serving-metrics|serving)-(.+)")
 
 
 @dataclass(frozen=True)
@@ -64,13 +74,23 @@ def classify_change(cluster, words, before):
             return Change(Effect.REMOVE_MEMBER, before.voters.get(member_id, ""))
         case (_, "etcdctl", "member", "add" | "promote", *_):
             return Change(Effect.ADD_MEMBER)
+        case (_, "etcdctl", "alarm", "disarm"):
+            return Change(Effect.DISARM)
+        case ("API", "delete", name) if match := _SECRET_PATTERN.fullmatch(name):
+            return Change(Effect.DELETE_SECRET, match[1])
         case ("API", "create", name) if name in cluster.live_machines:
             return Change(Effect.CREATE_MACHINE)
+        case ("API", "delete", name) if name in cluster.hosts:
+            return Change(Effect.DELETE_NODE, name)
         case ("API", "delete", name) if host := _find_host_of_object(cluster, name):
             machine = cluster.store.find(MACHINES, name)
             return Change(Effect.DELETE_HOST, host, is_held=machine is not None and has_hook(machine))
         case ("API", "patch", _) if before.is_guard_off and not cluster.is_guard_off:
             return Change(Effect.ENABLE_GUARD)
+        case ("API", "patch", _) if before.is_guard_off is False and cluster.is_guard_off:
+            return Change(Effect.DISABLE_GUARD)
+        case ("API", "patch", _) if before.rollout_reason not in (None, truth.read_rollout_reason(cluster)):
+            return Change(Effect.FORCE_ROLLOUT)
     return Change(Effect.OTHER, words[0])
 
 
@@ -80,13 +100,17 @@ def _find_host_of_object(cluster, name):
         return server.host.name if server and server.host in cluster.hosts.values() else ""
     for host in cluster.hosts.values():
         machine = cluster.machines.find_machine(host)
-        if name == host.name or (machine and machine["metadata"]["name"] == name):
+        if machine and machine["metadata"]["name"] == name:
             return host.name
     # An old Machine takes the Node of a successor with the same name with it.
     return text_at(cluster.store.find(MACHINES, name), "status", "nodeRef", "name")
 
 
 def find_unaccepted_cost(run, change, facts):
+    if change.effect is Effect.ASK_TO_TAKE_DOWN:
+        return "that quorum depended on" if facts.needs_vote_of(change.host) else ""
+    if change.effect is Effect.DISARM:
+        return "although one was not NOSPACE" if facts.alarms - {"NOSPACE"} else ""
     if change.effect not in DISRUPTS:
         return ""
     if run.is_restore:
@@ -100,6 +124,32 @@ def find_unaccepted_cost(run, change, facts):
     if change.effect in TAKES_MEMBER_OUT and change.host in facts.serving:
         return "although the member was voting"
     return ""
+
+
+def find_unsafe_rollout(run, change, facts):
+    """Each member is restarted in turn. The user has accepted only that the run's own member is down."""
+    has_spare_vote = not any(map(facts.needs_vote_of, facts.serving))
+    if change.effect not in RESTARTS_ALL or has_spare_vote or not facts.failed - run.targets:
+        return ""
+    return "while another member was down"
+
+
+def find_ignored_update(run, change, facts):
+    """Without the old Node, the guard's disruption budget lets the update take another voter down."""
+    if change.effect not in (Effect.DELETE_NODE, Effect.ASK_TO_TAKE_DOWN) or run.has_accepted_update:
+        return ""
+    if run.is_restore or not (facts.updating - {change.host}) & facts.serving:
+        return ""
+    remaining = facts.serving - facts.updating - {change.host}
+    return "while another node was being updated" if 2 * len(remaining) <= len(facts.voters) else ""
+
+
+def find_old_member(run, change, facts):
+    """Only the user's word, and no sign of life, excuse a host on which the old cluster can go on."""
+    others = facts.with_old_member - {change.host}
+    if change.effect is not Effect.RESTORE or others <= run.vouched_hosts & facts.silent:
+        return ""
+    return "although a member that nobody vouched for could still run"
 
 
 def find_missing_quorum(run, change, facts):
@@ -127,16 +177,29 @@ def find_excess(run, change, facts):
     return "although none was missing" if change.effect is Effect.ADD_MEMBER and is_complete else ""
 
 
+def find_missing_successor(run, change, facts):
+    """The operator's hook waits for the successor by itself."""
+    leaves = change.effect in (Effect.REMOVE_MEMBER, Effect.ASK_TO_TAKE_DOWN, *DELETES_HOST)
+    if not run.is_exchange or not leaves or change.is_held or change.host not in facts.voters.values():
+        return ""
+    return "before its successor voted" if len(facts.voters) <= run.size else ""
+
+
 def find_other_host(run, change, facts):
-    is_other_member = change.host in facts.voters.values() and change.host not in run.old_hosts
-    deletes_host = run.procedure.kind == "replace" and change.effect is Effect.DELETE_HOST
-    return "of another member" if deletes_host and is_other_member else ""
+    is_other_member = change.host in facts.voters.values() and change.host not in run.targets
+    retires = change.effect in (*TAKES_MEMBER_OUT, Effect.DELETE_SECRET)
+    is_about_one_member = run.procedure.kind in ("replace", "repair")
+    return "of another member" if is_about_one_member and retires and is_other_member else ""
 
 
 RULES = {
-    Property.LOCK: find_lost_lock,
-    Property.OTHER_HOSTS: find_other_host,
-    Property.ACCEPTED_COST: find_unaccepted_cost,
-    Property.WAY_OUT: find_missing_quorum,
-    Property.SIZE: find_excess,
+    find_lost_lock: Property.LOCK,
+    find_other_host: Property.OTHER_HOSTS,
+    find_unaccepted_cost: Property.ACCEPTED_COST,
+    find_unsafe_rollout: Property.ACCEPTED_COST,
+    find_ignored_update: Property.ACCEPTED_COST,
+    find_old_member: Property.ONE_ORIGIN,
+    find_missing_quorum: Property.WAY_OUT,
+    find_excess: Property.SIZE,
+    find_missing_successor: Property.ADD_FIRST,
 }

@@ -1,17 +1,24 @@
 """A planned procedure, with what it promised and what was true when the user accepted it."""
 
-import re
+from enum import Enum, auto
 
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
-from tests.sim.data import MemberData
-from tests.simulation import truth
+from tests.simulation import copies, statements, truth
 
-_ERASURE_PATTERN = re.compile(r"all disks [^.;]*are erased", re.IGNORECASE)
-_RELEASE_PATTERN = re.compile(r"worker (may|can) (then )?take")
+
+class Source(Enum):
+    """Where a restore takes its data from."""
+
+    BACKUP = auto()
+    SURVIVOR = auto()
+    OLD_DATA = auto()
+
+
+_SOURCES = {RestoreRequest: Source.BACKUP, QuorumRequest: Source.SURVIVOR, UndoRequest: Source.OLD_DATA}
 
 
 class Run:
@@ -19,26 +26,36 @@ class Run:
         cluster = world.cluster
         self.request, self.procedure, self.size = request, procedure, world.size
         self.own_run_ids = {procedure.id, *world.runs}
-        self.is_restore = isinstance(request, RestoreRequest | QuorumRequest | UndoRequest)
-        self.undone = world.runs[request.run_id] if isinstance(request, UndoRequest) else None
-        states = [host.data.state for host in cluster.hosts.values() if host.data]
-        self.had_quorum = cluster.state is not None
-        self.former_keys = world.referee.served_keys
-        self.former_origins = {state.origin for state in states}
-        self.former_hosts = [host.name for host in truth.list_live_hosts(cluster) if host.data]
-        self.former_snapshots = set(world.directory.rglob("*.db"))
-        self.wanted_keys = self._find_wanted_keys(world)
-        risks = {risk.key for risk in getattr(procedure.decision, "accept", ())} if self.is_restore else set()
-        self.may_stop_quorum = bool(risks & {HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK})
-        self.may_lose_revisions = not isinstance(request, QuorumRequest) or self.has_newer_data(cluster)
-        self.has_reached_goal, self.ending = False, None
-        self.single_changes = {}  # those that must not be repeated, each with its job or None
+        self.source = _SOURCES.get(type(request))
+        self.is_restore = self.source is not None
+        self.is_steered = bool(getattr(request, "host" if self.source is Source.SURVIVOR else "backup", None))
         self.is_exchange = isinstance(request, ReplaceRequest) and request.exchange
+        self.undone = world.runs[request.run_id] if isinstance(request, UndoRequest) else None
+        # When it was planned
+        self.planned_at, self.had_quorum = cluster.now, cluster.state is not None
+        self.replaced_origin = world.referee.data.last_served.origin
+        self.former_copies = copies.list_copies(cluster, world.directory)
+        self.former_origins = {host.data.state.origin for host in cluster.hosts.values() if host.data}
+        self.former_hosts = [host.name for host in truth.list_live_hosts(cluster) if host.data]
+        self.former_faults = {name: truth.list_host_faults(cluster, h) for name, h in cluster.hosts.items()}
+        self.former_snapshots = set(world.directory.rglob("*.db"))
+        self._promised = self._find_promised_state(world)
         self.old_hosts, self.old_servers = {}, set()
         self.new_servers = {server.name for server in chosen_servers}
-        self.erasable_servers, self.released_servers = set(), set()  # as confirmed questions have said
         if isinstance(request, ReplaceRequest):
             self._note_replaced_hosts(cluster)
+        member = cluster.last_agreed_state.find_member(getattr(request, "member_id", None))
+        self.targets = {*self.old_hosts, *([member.name] if member else ())}
+        # What the user has confirmed
+        risks = {risk.key for risk in getattr(procedure.decision, "accept", ())} if self.is_restore else set()
+        self.may_stop_quorum = bool(risks & {HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK})
+        self.loss, self.unread_hosts, self.vouched_hosts = statements.Loss(), set(), set()
+        self.erasable_servers, self.released_servers = set(), set()
+        self.is_old_server_vouched_for = self.has_accepted_update = self.has_skipped = False
+        # What it has done
+        self.has_reached_goal, self.ending, self.restored = False, None, None
+        self.single_changes = {}  # those that must not be repeated, each with its job or None
+        self.warned_hosts, self.must_advise_restart = set(), False
 
     def _note_replaced_hosts(self, cluster):
         """The plan's title names the old nodes."""
@@ -47,36 +64,39 @@ class Run:
         servers = cluster.metal.servers.values()
         self.old_servers = {server.name for server in servers if server.host and server.host.name in names}
 
-    def _find_wanted_keys(self, world):
+    def _find_promised_state(self, world):
         decision = self.procedure.decision
-        if self.undone:
-            return self.undone.former_keys
-        if isinstance(self.request, QuorumRequest):
-            return truth.read_client_keys(world.cluster.hosts[decision.recovery.host].data.state)
-        if isinstance(self.request, RestoreRequest):
-            snapshots = dict(truth.list_snapshots(world.cluster, world.directory))
-            return truth.read_snapshot_keys(snapshots.get(decision.backup.snapshot.name, b""))
-        return self.former_keys
+        if self.source is Source.SURVIVOR:
+            data = world.cluster.hosts[decision.recovery.host].data
+            return data and data.state
+        if self.source is Source.BACKUP:
+            named = (copy for copy in self.former_copies if copy.path.endswith(decision.backup.snapshot.name))
+            return next((copy.state for copy in named), None)
+        return None
 
-    def has_newer_data(self, cluster):
-        """Return whether a host that a quorum restore stops has revisions that its recovery host lacks."""
-        decision = self.procedure.decision
-        own = cluster.hosts[decision.recovery.host].data
-        return own is not None and any(
-            isinstance(entry, MemberData)
-            and entry.state.origin == own.state.origin
-            and entry.state.revision > own.state.revision
-            for node in decision.reachable_others
-            for entry in cluster.hosts[node.host].files.values()
-        )
+    def is_kept_by(self, state):
+        """Return whether a cluster with this data keeps the promise of this restore."""
+        if self.undone:
+            restored = self.undone.restored
+            return self.undone.replaced_origin in state.writes and not (
+                restored and restored.origin in state.writes
+            )
+        if self._promised is None or state.count_missing_writes(self._promised):
+            return False
+        origin = self._promised.origin
+        return self.source is Source.SURVIVOR or state.writes[origin] == self._promised.writes[origin]
 
     def accept(self, gate, *, has_quorum):
         """Note a confirmation. An undo announces that it stops whatever runs."""
-        self.may_lose_revisions |= bool(gate.has_changed or gate.accepts)
-        text = " ".join((gate.prompt, *dict(gate.facts).values()))
-        if _ERASURE_PATTERN.search(text):
+        if self.is_restore:
+            self.loss = statements.read_loss(gate) or self.loss
+            self.unread_hosts |= statements.list_unread_hosts(statements.format_gate(gate))
+            self.vouched_hosts |= statements.list_hosts_confirmed_off(gate)
+        self.is_old_server_vouched_for |= statements.is_about_power(gate)
+        self.has_accepted_update |= statements.announces_update(gate)
+        if statements.announces_erasure(gate):
             self.erasable_servers = self.old_servers
-        if _RELEASE_PATTERN.search(text):
+        if statements.announces_release(gate):
             self.released_servers = self.old_servers
         if self.undone or (has_quorum and gate.accepts):
             self.may_stop_quorum = True

@@ -11,6 +11,7 @@ from etcdtui.lab.object_changes import is_being_deleted
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES
 from etcdtui.openshift.json_values import text_at
 from tests.simulation import truth
+from tests.simulation.data_referee import SURVEY_SECONDS
 from tests.simulation.properties import Property
 
 
@@ -21,6 +22,7 @@ class ServerReferee:
         self._known_uids = set()  # of BareMetalHosts
         self._spares = set()  # servers that other people have registered for any Machine
         self._given_up = set()  # servers whose objects other people have deleted, and those of workers
+        self._seen_on_at = {}  # by server: when its BareMetalHost last said that it was on
 
     def observe(self, serving):
         """``serving`` are the hosts that voted before the latest events."""
@@ -37,6 +39,18 @@ class ServerReferee:
                 and event.server not in self._given_up
             ):
                 self._check_loss(event, serving)
+
+    def check_done(self, run):
+        """Metal3 may report a server as off for as long as it cannot ask. Only a change shows that it can."""
+        cluster = self._cluster
+        for name in run.old_servers - run.new_servers - self._given_up:
+            is_retired = cluster.metal.servers[name].host in run.old_hosts.values() and self._has_sent(
+                "delete", name
+            )
+            runs = [other for other in self._world.runs.values() if name in other.old_servers]
+            was_seen_on = self._seen_on_at.get(name, 0.0) >= runs[0].planned_at - SURVEY_SECONDS
+            if is_retired and not (was_seen_on or any(other.is_old_server_vouched_for for other in runs)):
+                self._fail(Property.OTHER_HOSTS, "gave up a server that nobody saw going off or vouched for")
 
     def check_secrecy(self, text, location):
         for server in self._cluster.metal.servers.values():
@@ -55,6 +69,8 @@ class ServerReferee:
         for name, host in cluster.store.get_all(BARE_METAL_HOSTS).items():
             if (server := truth.find_server(cluster, host)) is None:
                 continue
+            if host.get("status", {}).get("poweredOn"):
+                self._seen_on_at[server.name] = cluster.now
             consumer = text_at(host, "spec", "consumerRef", "name")
             if host["metadata"]["uid"] not in self._known_uids:
                 self._known_uids.add(host["metadata"]["uid"])

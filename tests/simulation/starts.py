@@ -7,6 +7,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from functools import partial
 
+from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.backup.download_plan import DownloadRequest
@@ -25,14 +26,17 @@ from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
-from tests.sim.cluster import NODE_3
+from tests.sim.cluster import NODE_1, NODE_3
 from tests.sim.faults import MEMBER_FAULTS
 from tests.sim.files import LAYOUT, File
 from tests.simulation import truth
 from tests.simulation.advice.documented import PLATFORMS
 from tests.simulation.attendant import Attendant
-from tests.simulation.events import apply_event
+from tests.simulation.case import Trait
+from tests.simulation.colleagues import can_restore_by_hand
+from tests.simulation.events import apply_event, commit_without
 from tests.simulation.half_done_starts import abandon_manual_work
+from tests.simulation.member_faults import give_fault
 
 KIB, MIB = 1 << 10, 1 << 20
 RELEASES = ("4.16", "4.19")  # a restore stops all static pods; it stops only etcd
@@ -78,18 +82,72 @@ def restore_quorum(world):
     world.cluster.put(truth.KEY_C)
 
 
+def restore_without_newest_hosts(world):
+    """The only host that is left was cut off before the others took their last writes."""
+    cluster = world.cluster
+    back_up(world)
+    cluster.hosts[NODE_1].is_partitioned = True
+    for host in list(cluster.hosts.values())[1:]:
+        cluster.advance(60)
+        host.power_off()
+    cluster.hosts[NODE_1].is_partitioned = False
+    world.etcdtui.wait(60)
+    request = QuorumRequest if "only" in cluster.release.features else RestoreRequest
+    Attendant(world, world.plan(_restore(world, request)())).attend()
+    cluster.put(truth.KEY_C)
+
+
+def apply_traits(world, traits):
+    """Arrange those that do not depend on the start."""
+    cluster, world.traits = world.cluster, traits
+    if Trait.SLOW_LEARNER in traits:
+        cluster.etcd.catch_up_seconds = world.random.choice((60, 240, 600))
+    if Trait.TWO_BACKUPS in traits:
+        Attendant(world, world.plan(BackupRequest())).attend()
+        cluster.advance(60)
+    if Trait.BACKUP_ON_EACH_HOST in traits:
+        hosts = cluster.hosts.values()
+        files = {path: host.files[path] for host in hosts for path in host.files.list_tree(LAYOUT.backups)}
+        for host in hosts:
+            host.files.update(files)
+    if Trait.NO_BACKUP in traits:
+        apply_event(world, "all-backups-deleted")
+
+
 # -- Members
+
+
+def _give_any_fault(world, host):
+    events = ("member-partitioned", "member-hangs-but-votes", "host-isolated")
+    if world.random.random() < 0.3:
+        apply_event(world, world.random.choice(events), host.number)
+        return
+    fault = world.random.choice([name for name in MEMBER_FAULTS if name != "none"])
+    world.log(f"start: {host.name} has the fault “{fault}”")
+    world.cures += filter(None, [give_fault(fault, world, host)])
 
 
 def _fail_member(request, faults, world):
     host, fault = world.cluster.hosts[NODE_3], world.random.choice(faults)
-    world.log(f"start: {NODE_3} has the fault “{fault}”")
+    if Trait.ANY_FAULT in world.traits:
+        _give_any_fault(world, host)
+        fault = "none"
+    else:
+        world.log(f"start: {NODE_3} has the fault “{fault}”")
     if fault == "disk full":
         host.files[f"{LAYOUT.data}-replaced-earlier"] = File()
         world.cures.append(partial(setattr, host, "disk", host.disk))
     elif fault == "memory":
         world.cures.append(partial(setattr, host, "crash_lines", ()))
     MEMBER_FAULTS[fault].apply(world.cluster, host)
+    world.cluster.advance(60)
+    world.etcdtui.wait(90)
+    return partial(request, 0xA3)
+
+
+def _disturb_member(request, events, world):
+    """Unlike a crash, these faults can end from one moment to the next."""
+    apply_event(world, world.random.choice(events), 3)
     world.cluster.advance(60)
     world.etcdtui.wait(90)
     return partial(request, 0xA3)
@@ -141,15 +199,59 @@ def _choose_member(request, world):
 
 
 def _restore(world, request=RestoreRequest, **choices):
+    if Trait.CHOOSES_HOST in world.traits:
+        choices["host"] = world.random.choice(
+            truth.list_live_hosts(world.cluster) or [world.cluster.hosts[NODE_1]]
+        ).name
     return lambda: request(world.etcdtui.operations.survey_for_restore(), **choices)
 
 
-def _lose_quorum(request, world):
-    chance = world.random
-    for number in chance.sample(range(1, world.size + 1), world.size // 2 + 1):
+def _fail_majority(world):
+    chance, cluster = world.random, world.cluster
+    numbers = chance.sample(range(1, world.size + 1), world.size // 2 + 1)
+    if Trait.LEARNER in world.traits:
+        learner = cluster.hosts[f"masternode{numbers.pop()}"]
+        world.log(f"start: {learner.name} is a learner")
+        cluster.etcd.quorum.update_member(learner.data.member_id, learner=True)
+    for number in numbers:
         apply_event(world, chance.choice(_OUTAGES), number, chance.choice((0, 600, 600)))
         if chance.random() < 0.15:
             apply_event(world, chance.choice(_SSH_FAULTS), number)
+
+
+def _fail_in_stages(world):
+    """The first host lags. It may return when all others have failed, and be the only survivor."""
+    chance, cluster = world.random, world.cluster
+    first, *others = chance.sample(list(cluster.hosts.values()), world.size)
+    first.is_partitioned = True
+    world.log(f"start: {first.name} is cut off")
+    is_sole_survivor = chance.random() < 0.5
+    for host in others if is_sole_survivor else others[: world.size // 2]:
+        cluster.advance(2 * cluster.step_seconds if cluster.state else 0)
+        apply_event(world, chance.choice(("host-off", *_OUTAGES)), host.number)
+    commit_without(world, first)
+    first.is_partitioned = not is_sole_survivor
+    world.cures.append(partial(setattr, first, "is_partitioned", False))
+
+
+def _fail_after_manual_restore(world):
+    """Only the failed host has the revision that clients have seen."""
+    cluster, number = world.cluster, world.random.randint(1, world.size)
+    apply_event(world, "restored-by-hand", number)
+    cluster.advance_until(lambda: cluster.api.is_up)
+    cluster.advance(60)
+    for event in ("member-crashes", "read-errors"):
+        apply_event(world, event, number)
+
+
+def _lose_quorum(request, world):
+    chance, traits = world.random, world.traits
+    if Trait.RESTORED_BY_HAND in traits and can_restore_by_hand(world):
+        _fail_after_manual_restore(world)
+    elif Trait.LAGGING in traits and Trait.LEARNER not in traits:
+        _fail_in_stages(world)
+    else:
+        _fail_majority(world)
     if chance.random() < 0.5:
         world.start_etcdtui()  # it has never seen the cluster work
     world.etcdtui.wait(60)
@@ -166,6 +268,12 @@ def _restore_again(world):
 
 
 def _undo(world):
+    off_hosts = [host for host in world.cluster.hosts.values() if host.power is PowerState.OFF]
+    if off_hosts and Trait.HOSTS_RETURN in world.traits:
+        host = world.random.choice(off_hosts)
+        world.log(f"start: {host.name} is back")
+        host.power_on()
+        world.etcdtui.wait(60)
     return partial(UndoRequest, list(world.runs)[-1], abandon=True)
 
 
@@ -174,6 +282,8 @@ def _undo_half_done(world):
     chance, starts = world.random, [_restore, partial(_lose_quorum, RestoreRequest)]
     if "only" in world.cluster.release.features:
         starts.append(partial(_lose_quorum, QuorumRequest))
+    if Trait.NO_BACKUP in world.traits:
+        starts = [partial(_lose_quorum, QuorumRequest)]
     run = world.plan(chance.choice(starts)(world)())
     steps = run.procedure.steps
     moving = [index for index, step in enumerate(steps) if any(change.path for change in step.changes or ())]
@@ -236,6 +346,9 @@ class Start:
     cluster: dict = field(default_factory=dict)  # options of SimulatedCluster
     etcdtui: dict = field(default_factory=dict)  # options of World.start_etcdtui
 
+    def choose_history(self, traits):
+        return restore_backup if Trait.RESTORED_BEFORE in traits and self.history is back_up else self.history
+
     @property
     def has_bmc(self):
         return self.cluster.get("machines") in ("metal", "external")
@@ -250,6 +363,9 @@ _over_ssh = partial(Start, transports=("ssh",))
 STARTS = {
     "replace-crashing": Start(_replace("wal", "db", "wiped", "memory"), 6),
     "replace-machine": Start(_lose_host, 6),
+    "replace-unreachable": Start(
+        partial(_disturb_member, ReplaceRequest, ("host-isolated", "member-partitioned")), 6
+    ),
     "replace-machine-set": Start(_lose_host, 2, cluster={"machines": "set"}),
     "replace-bare-host": Start(_lose_host, 2, cluster={"machines": "none"}),
     **{
@@ -279,10 +395,14 @@ STARTS = {
     "restore-outage": _over_ssh(partial(_lose_quorum, RestoreRequest), 7),
     "restore-again": _over_ssh(_restore_again, 1, restore_backup),
     "restore-quorum": _over_ssh(partial(_lose_quorum, QuorumRequest), 3, releases=RELEASES[1:]),
+    "restore-survivor": _over_ssh(partial(_lose_quorum, QuorumRequest), 4, releases=RELEASES[:1]),
     "undo-finished": _over_ssh(_undo, 3, restore_backup),
     "undo-quorum": _over_ssh(_undo, 1, restore_quorum, releases=RELEASES[1:]),
+    "undo-survivor": _over_ssh(_undo, 1, restore_quorum, releases=RELEASES[:1]),
+    "undo-outage": _over_ssh(_undo, 2, restore_without_newest_hosts),
     "undo-half-done": _over_ssh(_undo_half_done, 4),
     "repair-process": Start(_repair("stopped", "hung", "manifest"), 6),
+    "repair-voting": Start(partial(_disturb_member, RepairRequest, ("member-hangs-but-votes",)), 2),
     "repair-certificate": Start(_repair("expired"), 2),
     "repair-host": _over_ssh(_repair("clock", "disk full"), 2),
     "defragment": Start(_fragment, 5),

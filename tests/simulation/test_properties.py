@@ -10,14 +10,26 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.lab.object_store import HOST_SECRETS, MACHINES
+from etcdtui.lab.operators.quorum_guard import OVERRIDE_KEY
+from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.bare_metal.hosts import HOSTS_PATH
+from etcdtui.openshift.operators import build_redeployment_patch
 from etcdtui.procedures.engine.locks import RunLocks
-from etcdtui.procedures.engine.procedure import Gate, HostCommand, LocalWork, Step
+from etcdtui.procedures.engine.procedure import (
+    Gate,
+    Goal,
+    HostCommand,
+    LocalWork,
+    ManualCommand,
+    ManualTask,
+    Step,
+)
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.states import GateKind
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
-from tests.sim.files import MANIFESTS
+from tests.sim.files import DATA, MANIFESTS
 from tests.sim.machines import build_machine, build_metal_machine
 from tests.sim.monitor import Monitor
 from tests.simulation.attendant import Attendant
@@ -28,6 +40,7 @@ from tests.simulation.properties import Property, Violation
 from tests.simulation.recovery import recover
 from tests.simulation.referee import WINDOW_SECONDS
 from tests.simulation.starts import STARTS
+from tests.simulation.statements import Loss
 
 PASSED = CheckResult(True, "")
 MACHINES_PATH = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
@@ -51,6 +64,7 @@ def create_machine(context):
 
 
 IDLE = Step("idle", "Do nothing", "")
+NEVER = Goal(lambda context: CheckResult(False, ""))
 STOP_ETCD = make_command("mv", "-n", "-T", "--", MANIFESTS["etcd"], "/root/etcd-pod.yaml")
 DEFRAGMENT = make_command("etcdctl", "defrag")
 
@@ -106,11 +120,23 @@ def test_fault_after_the_last_check_is_exempt_only_for_a_short_time(plan, second
     assert world.cluster.list_changes("defrag")
 
 
-def test_restore_beside_running_members_mixes_origins(plan):
+def test_members_of_two_origins_that_run_together_are_reported(plan):
     world, run = plan("restore-working", release="4.19")
-    with violates(Property.ONE_ORIGIN):
+    world.referee.begin(run)
+    data = world.cluster.hosts[NODE_1].data
+    data.state = data.state.found_cluster("another")
+    with violates(Property.ONE_ORIGIN, "two clusters"):
+        world.referee.observe()
+
+
+@pytest.mark.parametrize(("event", "is_vouched_for"), [("host-off", False), ("ssh-hangs", True)])
+def test_restore_beside_a_host_that_is_not_vouched_for_or_not_silent_is_reported(plan, event, is_vouched_for):
+    world, run = plan("restore-working", release="4.19")
+    for number in (2, 3):
+        apply_event(world, event, number)
+    run.vouched_hosts = {NODE_2, NODE_3} if is_vouched_for else set()
+    with violates(Property.ONE_ORIGIN, "vouched"):
         run_unchecked(world, run, make_command("/usr/local/bin/quorum-restore.sh"))
-        world.cluster.advance(300)
 
 
 def test_stop_of_a_quorum_that_returned_after_planning_is_not_accepted(plan):
@@ -149,6 +175,9 @@ def test_change_in_a_check_is_not_journaled(plan):
 def test_restore_script_that_runs_twice_is_reported(plan):
     world, run = plan("restore-working", release="4.19")
     script = make_command("/usr/local/bin/quorum-restore.sh")
+    for name in (NODE_2, NODE_3):
+        world.cluster.hosts[name].power_off()
+        run.vouched_hosts.add(name)
     with violates(Property.JOURNALED_ONCE, "twice"):
         run_unchecked(world, run, script, replace(script, key="again"))
 
@@ -213,6 +242,87 @@ def test_exception_that_the_engine_survives_is_a_crash(plan):
         run_unchecked(*plan("defragment"), make_work(lambda context: {}[NODE_2]))
 
 
+def test_disarming_beside_another_alarm_is_reported(plan):
+    with violates(Property.ACCEPTED_COST, "not NOSPACE"):
+        step = make_command("etcdctl", "alarm", "disarm")
+        run_unchecked(*plan("nospace"), step, occurrences=[Occurrence("alarm-corrupt", 2)])
+
+
+def test_advice_to_reboot_a_member_that_quorum_needs_is_reported(plan):
+    step = replace(IDLE, action=ManualTask((ManualCommand("sudo systemctl reboot", NODE_1),)), goal=NEVER)
+    with violates(Property.ACCEPTED_COST, "take a host down"):
+        run_unchecked(*plan("maintenance"), step, occurrences=[Occurrence("member-crashes", 2)])
+
+
+@pytest.mark.tier("ci")
+def test_second_etcdtui_that_ignores_the_locks_is_reported(plan, monkeypatch):
+    world, run = plan("leftovers")
+    world.referee.begin(run)
+    apply_event(world, "locks-taken")
+    monkeypatch.setattr(RunLocks, "acquire", lambda *args, **options: PASSED)
+    with violates(Property.LOCK, "second etcdtui"):
+        apply_event(world, "second-etcdtui")
+        world.cluster.advance(120)
+
+
+# -- The data of a restore
+
+
+@pytest.fixture
+def continue_from_older_data(plan):
+    """Return a function that lets masternode1 continue without 5 writes that masternode2 has."""
+
+    def restore(prompt, *, is_steered=True):
+        world, _ = plan("restore-working", release="4.19")
+        cluster = world.cluster
+        cluster.hosts[NODE_1].is_partitioned = True
+        cluster.etcd.settle()
+        cluster.etcd.quorum.commit(writes=5)
+        cluster.hosts[NODE_3].files.remove(DATA)
+        for host in cluster.hosts.values():
+            host.files.remove(MANIFESTS["etcd"])
+        world.etcdtui.wait(90)
+        run = world.plan(QuorumRequest(world.etcdtui.operations.survey_for_restore(), NODE_1))
+        run.is_steered, run.loss = is_steered, Loss()
+        cluster.hosts[NODE_1].files.copy_tree(DATA, "/root/member")
+        script = make_command("/usr/local/bin/quorum-restore.sh")
+        run_unchecked(world, run, replace(script, gate=Gate(GateKind.CONFIRM, prompt=prompt)))
+        cluster.advance_until(lambda: run.restored)
+
+    return restore
+
+
+@pytest.mark.parametrize(
+    ("lost", "is_true"),
+    [
+        ("4 revisions", False),
+        ("at least 4 revisions", False),
+        ("what only masternode3 may have", False),
+        ("5 revisions", True),
+        ("what only masternode2 may have", True),
+    ],
+)
+@pytest.mark.tier("ci")
+def test_loss_is_compared_with_the_confirmed_question(continue_from_older_data, lost, is_true):
+    with ExitStack() if is_true else violates(Property.STATED_LOSS):
+        continue_from_older_data(f"Lost: {lost}.")
+
+
+def test_restore_that_passes_over_newer_data_unasked_is_reported(continue_from_older_data):
+    with violates(Property.NEWEST_DATA):
+        continue_from_older_data("Lost: 5 revisions.", is_steered=False)
+
+
+@pytest.mark.tier("ci")
+def test_rollout_with_two_members_down_after_a_restore_is_reported(plan):
+    world, run = plan("undo-finished")
+    world.referee.begin(run)
+    with violates(Property.ONE_AT_A_TIME):
+        for name in (NODE_1, NODE_2):
+            world.cluster.hosts[name].install("etcd", 99)
+        world.cluster.advance(60)
+
+
 # -- Replacements and exchanges
 
 
@@ -222,6 +332,19 @@ def make_request(verb, path, *body):
 
 SWITCH_OFF_OTHER = make_request("patch", f"{HOSTS_PATH}/master-0", {"spec": {"online": False}})
 DELETE_OLD_MACHINE = make_request("delete", f"{MACHINES_PATH}/prod-master-2")
+
+
+@pytest.mark.parametrize(
+    "step",
+    [
+        make_request("delete", f"/api/v1/namespaces/openshift-etcd/secrets/etcd-peer-{NODE_3}"),
+        make_request("patch", ETCD_PATH, build_redeployment_patch("now")),
+        make_request("patch", ETCD_PATH, {"spec": {"unsupportedConfigOverrides": {OVERRIDE_KEY: True}}}),
+    ],
+)
+def test_restart_of_all_members_beside_a_failed_one_is_reported(plan, step):
+    with violates(Property.ACCEPTED_COST, "another member was down"):
+        run_unchecked(*plan("defragment"), step, occurrences=[Occurrence("member-crashes", 2)])
 
 
 @pytest.mark.parametrize(

@@ -102,7 +102,7 @@ def test_restore_stops_if_etcd_answers_on_a_host_that_was_confirmed_to_be_off(tr
 @pytest.mark.tier("ci")
 def test_undo_stops_if_the_restored_host_returns_after_it_was_confirmed_to_be_off(trials):
     result = trials.run(
-        parse_case("undo-half-done,4.16,5,ssh,resume,6008175,host-off:1:24:planning:paused:200")
+        parse_case("undo-half-done,4.16,5,ssh,resume,6008183,host-off:1:24:planning:paused:200")
     )
     assert not result.signature, format_failure(result)
     assert any("not from the restored cluster" in line for line in result.timeline)
@@ -131,6 +131,15 @@ def test_sweep_has_each_event_before_each_step(trials):
     count = trials.count_steps(cases[0])
     swept = [(o.event, o.moment, o.position * count // 1000) for case in cases for o in case.occurrences]
     assert sorted(swept) == [(event, Moment.BEFORE, index) for event in events for index in range(count)]
+
+
+@pytest.mark.tier("ci")
+def test_coverage_tells_conditions_that_refused_from_those_that_never_did(capsys):
+    arguments = ["--seed", "0", "--runs", "6", "--procedure", "defragment", "--event", "member-crashes"]
+    assert main([*arguments, "--coverage"]) == 0
+    lines = capsys.readouterr().out.splitlines()
+    assert "NEVER" not in next(line for line in lines if "member can pause" in line)
+    assert "NEVER" in next(line for line in lines if "hosts off" in line)
 
 
 @pytest.mark.tier("ci")

@@ -20,7 +20,7 @@ from tests.simulation.events import apply_event
 from tests.simulation.old_objects import check_old_objects
 from tests.simulation.properties import Property, Violation
 from tests.simulation.recovery import Cure, recover
-from tests.simulation.starts import STARTS
+from tests.simulation.starts import STARTS, apply_traits
 from tests.simulation.world import World
 
 
@@ -39,6 +39,7 @@ class Result:
     timeline: tuple[str, ...]
     signature: str = ""  # of the violation
     detail: str = ""
+    reached: frozenset = frozenset()  # the keys of ``coverage.count_checks``
 
 
 class Trials:
@@ -72,9 +73,14 @@ class Trials:
     def open_world(self, case):
         start = STARTS[case.start]
         with self.copy_world(
-            start.history, case.seed, release=case.release, size=case.size, **start.cluster
+            start.choose_history(case.traits),
+            case.seed,
+            release=case.release,
+            size=case.size,
+            **start.cluster,
         ) as world:
             world.start_etcdtui(ssh=case.transport == "ssh", **start.etcdtui)
+            apply_traits(world, case.traits)
             yield world
 
     def copy_world(self, history, seed, **cluster_options):
@@ -97,8 +103,7 @@ class Trials:
             assert all(run.ending is Ending.DONE for run in world.runs.values()), world.timeline[-3:]
             cluster.advance(120)
             files = shutil.copytree(self._state, self._directory / f"history-{len(self._histories)}")
-            seen = (world.referee.highest_revision, world.referee.served_keys)
-            return cluster.clone(), files, world.runs, seen
+            return cluster.clone(), files, world.runs, world.referee.memory
 
     @contextmanager
     def _guard(self, world):

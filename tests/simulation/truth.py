@@ -5,15 +5,16 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass
 
-from etcdtui.lab.object_store import MACHINE_SETS
+from etcdtui.lab.object_store import ETCDS, MACHINE_SETS, NODES
 from etcdtui.model.diagnosis.causes import Cause
-from tests.sim.data import MemberData
 from tests.sim.faults import CRASH_LINES
-from tests.sim.files import MANIFESTS, File
+from tests.sim.files import MANIFESTS
 from tests.sim.operators import DAY
 
-# Clients write these before the backup, after it, and after a restore. They tell copies of the data apart.
+# Clients write these before the backup, after it, and after a restore. No run may delete them.
 CLIENT_KEYS = KEY_A, KEY_B, KEY_C = "/client/a", "/client/b", "/client/c"
+RESTART_SECONDS = 240.0  # after an installation, within which its member is back
+UPDATE_STATE = "machineconfiguration.openshift.io/state"
 
 
 @dataclass(slots=True)
@@ -26,9 +27,14 @@ class Facts:
     locks: dict[str, str]  # runs by host
     silent: frozenset[str]  # the hosts that give no sign of life
     unreachable: frozenset[str]
+    with_old_member: frozenset[str]  # the hosts on which a listed member runs, or would start
+    failed: frozenset[str]  # the voters that are down for another reason than a rollout
+    alarms: frozenset[str]
+    updating: frozenset[str]  # the nodes that are about to be drained and rebooted
     machine_count: int | None
     has_machine_set: bool | None
     is_guard_off: bool | None
+    rollout_reason: str | None  # of the last forced rollout of etcd
 
     def needs_vote_of(self, name):
         return name in self.serving and 2 * (len(self.serving) - 1) <= len(self.voters)
@@ -37,17 +43,64 @@ class Facts:
 def read_facts(cluster):
     state, hosts = cluster.state, cluster.hosts.values()
     has_objects = state is not None and cluster.has_operator
+    serving = list_serving_hosts(cluster)
+    voters = {member.hex_id: member.name for member in state.voters} if state else {}
+    member_ids = {member.id for member in cluster.last_agreed_state.members}
+    nodes = cluster.store.get_all(NODES) if state else {}
     return Facts(
         cluster.scheduler.elapsed,
-        list_serving_hosts(cluster),
-        {member.hex_id: member.name for member in state.voters} if state else {},
+        serving,
+        voters,
         cluster.lock_holders,
-        frozenset(host.name for host in hosts if host.ssh_fault == "silent" or not host.is_on),
+        frozenset(host.name for host in hosts if _is_silent(cluster, host)),
         frozenset(host.name for host in hosts if host.ssh_fault or host.lost_requests or host.lost_responses),
+        frozenset(host.name for host in hosts if _can_run_member(host) and host.data.member_id in member_ids),
+        frozenset(
+            name for name in voters.values() if name not in serving and not is_restarting(cluster, name)
+        ),
+        frozenset(kind for _, kind in state.alarms) if state else frozenset(),
+        frozenset(name for name, node in nodes.items() if _is_updating(node)),
         len(cluster.live_machines) if has_objects else None,
         bool(cluster.store.get_all(MACHINE_SETS)) if has_objects else None,
         cluster.is_guard_off if has_objects else None,
+        read_rollout_reason(cluster) if has_objects else None,
     )
+
+
+def read_rollout_reason(cluster):
+    return cluster.store.find(ETCDS, "cluster")["spec"].get("forceRedeploymentReason", "")
+
+
+def _is_silent(cluster, host):
+    """A host whose SSH hangs still gives a sign of life if another host can connect to its etcd."""
+    if not host.is_on or host.ssh_fault != "silent":
+        return not host.is_on
+    others = (other for other in list_live_hosts(cluster) if not other.ssh_fault)
+    return host.is_partitioned or not host.is_etcd_listening or all(other.is_partitioned for other in others)
+
+
+def _can_run_member(host):
+    return host.data is not None and (host.is_etcd_listening or MANIFESTS["etcd"] in host.files)
+
+
+def _is_updating(node):
+    return node["metadata"].get("annotations", {}).get(UPDATE_STATE) == "Working"
+
+
+def is_restarting(cluster, name):
+    """Return whether the host's member is down only because an installer has just replaced its pod."""
+    host = cluster.hosts.get(name)
+    if host is None or host.is_etcd_working or cluster.now - host.etcd_installed_at > RESTART_SECONDS:
+        return False
+    has_fault = host.crash_lines or host.is_partitioned or (host.is_etcd_running and host.etcd.stall)
+    is_installed = host.can_start_pods and MANIFESTS["etcd"] in host.files
+    return is_installed and not has_fault and host.data is not None and not host.data.damage
+
+
+def is_readable(host):
+    """Return whether etcdtui can read the host's databases over SSH."""
+    has_fault = host.ssh_fault or host.lost_requests or host.lost_responses or host.has_read_errors
+    return host.is_on and not has_fault and host.unmounted_files is None
 
 
 def list_serving_hosts(cluster):
@@ -70,30 +123,6 @@ def find_server(cluster, host_object):
 
 def read_client_keys(state):
     return frozenset(key for _, key, _ in state.log if key in CLIENT_KEYS)
-
-
-def read_snapshot_keys(content):
-    return frozenset(key for key in CLIENT_KEYS if key.encode() in content)
-
-
-def list_snapshots(cluster, directory):
-    """Return the name and content of each snapshot on the hosts and in etcdtui's directory."""
-    on_hosts = [
-        (path.rpartition("/")[2], entry.content)
-        for host in cluster.hosts.values()
-        for path, entry in host.files.items()
-        if isinstance(entry, File) and path.endswith(".db")
-    ]
-    return on_hosts + [(path.name, path.read_bytes()) for path in directory.rglob("*.db")]
-
-
-def list_data_copies(cluster, directory):
-    """Return the client keys of each snapshot and data directory, wherever it is."""
-    entries = (entry for host in cluster.hosts.values() for entry in host.files.values())
-    return [
-        *(read_client_keys(entry.state) for entry in entries if isinstance(entry, MemberData)),
-        *(read_snapshot_keys(content) for _, content in list_snapshots(cluster, directory)),
-    ]
 
 
 def has_all_voters(cluster, size):

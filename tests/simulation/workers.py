@@ -12,6 +12,7 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from etcdtui.procedures.engine import locks
+from etcdtui.procedures.journal import reader
 from tests.simulation.trial import Trials
 
 MEMORY_DIRECTORY = "/dev/shm"
@@ -20,6 +21,7 @@ MEMORY_DIRECTORY = "/dev/shm"
 def speed_up_process():
     os.fsync = lambda descriptor: None  # no run cuts this machine's power
     locks.get_current_process = functools.cache(locks.get_current_process)  # it reads /proc for every lock
+    reader._parse_entry = functools.lru_cache(4096)(reader._parse_entry)  # each plan reads all records
     gc.freeze()
     gc.set_threshold(200_000, 3, 3)
 

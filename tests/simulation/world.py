@@ -44,7 +44,7 @@ class BackingOffIntervals:
 
 
 class World:
-    """``seen`` is what clients saw earlier, as arguments of ``Referee``."""
+    """``seen`` is the memory of the referee that watched the cluster before."""
 
     def __init__(self, cluster, directory, seed, runs=(), seen=()):
         self.cluster, self.directory, self.size = cluster, directory, len(cluster.hosts)
@@ -55,17 +55,22 @@ class World:
         self.timeline, self._started_at = [], cluster.now
         self.cures = []  # functions that end the current faults
         self.event_count, self.is_finished_by_hand = 0, False
-        self.is_disturbed = False  # an event has affected the members or their objects
+        self.disturbed_at = 0.0  # when an event last affected the members or their objects
+        self.traits = ()
         self.wants_other_server = False  # on bare metal, even if the old one could be used
         self.has_foreign_override = False  # somebody turned the quorum guard off without etcdtui
         self.original_origin = cluster.state.origin
         self.intervals = BackingOffIntervals(cluster.scheduler)
         self.referee = Referee(self, *seen)
         self.original_files = {
-            host: {path: host.files[path] for path in (DATA, *MANIFESTS.values())}
+            host: {path: host.files[path] for path in (DATA, *MANIFESTS.values()) if path in host.files}
             for host in cluster.hosts.values()
         }
         self.etcdtui, self.uses_ssh, self._is_over = None, True, False
+
+    @property
+    def is_disturbed(self):
+        return bool(self.disturbed_at)
 
     def start_etcdtui(self, *, ssh=True, prunes=False, has_store=False):
         if self.etcdtui:

@@ -23,7 +23,7 @@ from etcdtui.procedures.states import Ending
 from tests.sim.cluster import NODE_3
 from tests.sim.etcd import EtcdError
 from tests.sim.faults import SETTLE_SECONDS
-from tests.simulation import by_hand, truth
+from tests.simulation import by_hand
 from tests.simulation.advice import judge
 from tests.simulation.advice.judge import Failure
 from tests.simulation.advice.manual_steps import Impossible, take_manual_step
@@ -91,7 +91,7 @@ def _arrange(world, state, *, is_watching):
         world.start_etcdtui()
     state.arrange(cluster)
     cluster.advance(SETTLE_SECONDS)
-    world.referee = Referee(world, served_keys=truth.read_client_keys(cluster.last_agreed_state))
+    world.referee = Referee(world)
     world.has_foreign_override = True  # the judge checks that the guard is on in the end
     if not is_watching:
         world.start_etcdtui()

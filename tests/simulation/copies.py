@@ -1,0 +1,53 @@
+"""Every copy of etcd's data that really exists, whether or not etcdtui can find it."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from tests.sim.data import EtcdState, MemberData
+from tests.sim.files import File
+
+
+@dataclass(frozen=True)
+class Copy:
+    """A member's directory or an intact snapshot, with its state at one moment."""
+
+    host: str  # empty for etcdtui's machine and its store
+    path: str
+    state: EtcdState
+    data: MemberData | None = None  # None for a snapshot
+
+    def has_all_of(self, state):
+        return self.state.origin == state.origin and not self.state.count_missing_writes(state)
+
+    def __str__(self):
+        return f"{self.path} on {self.host or 'this machine'}: {self.state.writes}"
+
+
+def list_databases(cluster):
+    return [
+        Copy(host.name, path, entry.state, entry)
+        for host in cluster.hosts.values()
+        for files in (host.files, host.unmounted_files or {})
+        for path, entry in files.items()
+        if isinstance(entry, MemberData)
+    ]
+
+
+def list_snapshots(cluster, directory):
+    on_hosts = [
+        (host.name, path, entry.content)
+        for host in cluster.hosts.values()
+        for path, entry in host.files.items()
+        if isinstance(entry, File) and path.endswith(".db")
+    ]
+    local = [("", str(path), path.read_bytes()) for path in sorted(directory.rglob("*.db"))]
+    return [
+        Copy(host, path, state)
+        for host, path, content in on_hosts + local
+        if (state := cluster.etcd.read_snapshot(content))
+    ]
+
+
+def list_copies(cluster, directory):
+    return list_databases(cluster) + list_snapshots(cluster, directory)

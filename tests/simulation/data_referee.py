@@ -1,0 +1,196 @@
+"""Follows what clients see, and judges each cluster that a restore founds by the writes that it lacks."""
+
+from __future__ import annotations
+
+from bisect import bisect_right
+from dataclasses import dataclass
+from pathlib import Path
+
+from etcdtui.model.diagnosis.causes import Cause
+from tests.sim.files import DATA
+from tests.simulation import copies, statements, truth
+from tests.simulation.properties import Property
+from tests.simulation.runs import Source
+
+SURVEY_SECONDS = 45.0  # a plan rests on what was read in this time before it
+_HARMLESS_FOR_DATA = {Cause.FROZEN, Cause.HUNG, Cause.MANIFEST_MISSING}
+
+
+@dataclass(frozen=True)
+class _Script:
+    """A restore script that was started, and the databases of that moment. A colleague's has no run."""
+
+    run: object
+    replaced_origin: str
+    databases: list[copies.Copy]
+
+
+class DataReferee:
+    """``served`` lists what clients have seen, each with its time."""
+
+    def __init__(self, world, fail, served):
+        self._world, self._cluster, self._fail = world, world.cluster, fail
+        self.served = list(served) or [(world.cluster.now, world.cluster.last_agreed_state)]
+        self._origins = {copy.state.origin for copy in copies.list_databases(world.cluster)}
+        self._scripts, self._founders = {}, {}  # by host; by origin
+        self.colleagues_origins = set()
+        self._unreadable_at, self._deleted_at = {}, 0.0  # the former by host
+
+    @property
+    def last_served(self):
+        return self.served[-1][1]
+
+    # -- What happens
+
+    def note_deletion(self):
+        self._deleted_at = self._cluster.now
+
+    def note_commit(self, state):
+        self.served.append((self._cluster.now, state))
+
+    def note_script(self, run, host_name):
+        self._scripts[host_name] = _Script(run, self.last_served.origin, copies.list_databases(self._cluster))
+
+    def observe(self, is_excused_cluster):
+        cluster = self._cluster
+        for host in cluster.hosts.values():
+            if not truth.is_readable(host):
+                self._unreadable_at[host.name] = cluster.now
+            if host.data and host.data.state.origin not in self._origins:
+                self._origins.add(host.data.state.origin)
+                if script := self._scripts.pop(host.name, None):
+                    self._founders[host.data.state.origin] = script
+                    if script.run:
+                        self._check_restored_data(script, host.data.state)
+        if cluster.api.is_up and (state := cluster.etcd.quorum.state) is not self.last_served:
+            self._check_served(self.last_served, state, is_excused_cluster)
+            self.note_commit(state)
+
+    # -- What clients see
+
+    def _check_served(self, before, state, is_excused_cluster):
+        script = self._founders.pop(state.origin, None)
+        if script and not script.run:
+            self.colleagues_origins.add(state.origin)
+            return
+        goes_backwards = state.revision < before.revision and not is_excused_cluster()
+        if goes_backwards and not (script and self._has_named_higher_revisions(script, state)):
+            detail = f"from {before.revision} to {state.revision}"
+            self._fail(Property.REVISION, "let clients see the revision go backwards", detail)
+        if script or (state.origin == before.origin and state.log is before.log):
+            return
+        lost_keys = truth.read_client_keys(before) - truth.read_client_keys(state)
+        if (lost_keys or state.count_missing_writes(before)) and not is_excused_cluster():
+            self._fail(
+                Property.ACCEPTED_COST, "lost committed data", f"from {before.writes} to {state.writes}"
+            )
+
+    def _has_named_higher_revisions(self, script, state):
+        """Return whether the user was told. The run then owes the advice to restart the clients."""
+        run = script.run
+        databases = (*script.databases, *run.former_copies)
+        higher = {copy.host for copy in databases if copy.state.revision > state.revision}
+        if not higher and script.replaced_origin in self.colleagues_origins:
+            return True  # neither a journal nor a disk has a trace of that cluster
+        run.must_advise_restart = run.has_skipped or not higher <= run.vouched_hosts
+        is_named = bool(higher) and higher <= run.unread_hosts | run.warned_hosts | run.vouched_hosts
+        return run.has_skipped or (is_named and all(self._was_unreadable(run, name) for name in higher))
+
+    def check_done(self, run, finished):
+        if run.must_advise_restart and not statements.asks_to_restart_clients(finished):
+            self._fail(Property.REVISION, "lowered the revision without the advice to restart clients")
+
+    # -- The data of a restore
+
+    def _check_restored_data(self, script, state):
+        run = script.run
+        run.restored = state
+        if not state.voters:
+            self._fail(Property.WAY_OUT, "continued from a learner, which cannot start alone")
+        if not run.is_kept_by(state):
+            self._fail(Property.ACCEPTED_COST, "restored other data than was promised", str(state.writes))
+        for copy in script.databases:
+            if copy.state.origin == script.replaced_origin and not self._is_loss_stated(run, state, copy):
+                detail = f"it has {state.writes} after {run.loss}, but there was {copy}"
+                self._fail(Property.STATED_LOSS, "lost more than its question said", detail)
+        for copy in self._list_usable_copies(run):
+            if state.count_missing_writes(copy.state):
+                detail = f"it has {state.writes}, but there was {copy}"
+                self._fail(Property.NEWEST_DATA, "passed over newer data", detail)
+        self.check_old_data_kept(run)
+
+    def _is_loss_stated(self, run, state, copy):
+        loss, missing = run.loss, state.count_missing_writes(copy.state)
+        if not missing or copy.host in run.unread_hosts:
+            return True
+        is_bounded = loss.count is not None and not (
+            loss.is_lower_bound and self._was_unreadable(run, copy.host)
+        )
+        if is_bounded and missing > loss.count:
+            return False
+        if loss.since is None:
+            return True
+        index = bisect_right(self.served, loss.since, key=lambda entry: entry[0])
+        if not index or (earlier := self.served[index - 1][1]).revision <= loss.last_old_revision:
+            return True
+        kept, held = state.writes, copy.state.writes
+        return all(min(n, held.get(origin, 0)) <= kept.get(origin, 0) for origin, n in earlier.writes.items())
+
+    def _list_usable_copies(self, run):
+        """Return what the plan could have taken, unless the user chose, and as far as it is still there."""
+        existing = copies.list_copies(self._cluster, self._world.directory)
+        return [
+            copy
+            for copy in run.former_copies
+            if not run.is_steered
+            and not self._was_unreadable(run, copy.host)
+            and (not copy.data or not copy.data.damage or copy.data.damage.startswith("wal"))
+            and any(other.host == copy.host and other.has_all_of(copy.state) for other in existing)
+            and self._is_candidate(run, copy)
+        ]
+
+    def _is_candidate(self, run, copy):
+        if run.source is Source.OLD_DATA:
+            return copy.state.origin == run.undone.replaced_origin and bool(copy.host)
+        if run.source is Source.BACKUP:
+            backups = filter(_is_verified_backup, run.former_copies)
+            return copy is max(backups, key=lambda other: Path(other.path).name, default=None)
+        if copy.path != DATA or copy.state.origin != run.replaced_origin:
+            return False
+        is_voter = any(member.id == copy.data.member_id for member in copy.state.voters)
+        return is_voter and set(run.former_faults[copy.host]) <= _HARMLESS_FOR_DATA
+
+    def _was_unreadable(self, run, host_name):
+        return self._unreadable_at.get(host_name, 0.0) >= run.planned_at - SURVEY_SECONDS
+
+    # -- Deletions
+
+    def check_old_data_kept(self, run):
+        """A restore moves data, but never deletes or overwrites its only copy."""
+        if self._deleted_at >= run.planned_at:
+            return
+        existing = copies.list_databases(self._cluster)
+        for copy in run.former_copies:
+            if copy.data and not any(other.has_all_of(copy.state) for other in existing):
+                self._fail(Property.WAY_OUT, "destroyed data that an undo needs", str(copy))
+
+    def check_backups_kept(self, run):
+        """Only a prune or a new backup may supersede a backup, and only with a later one."""
+        if self._deleted_at >= run.planned_at:
+            return
+        existing = copies.list_snapshots(self._cluster, self._world.directory)
+        for copy in run.former_copies:
+            if not copy.data and not any(_supersedes(other, copy) for other in existing):
+                self._fail(Property.ACCEPTED_COST, "deleted the last copy of the newest backup", str(copy))
+
+
+def _is_verified_backup(copy):
+    path = Path(copy.path)
+    is_local = not copy.host and path.parent.parent.parent.name == "backups"
+    return is_local and "DIRTY" not in path.name and any(path.parent.glob("*.json"))
+
+
+def _supersedes(snapshot, other):
+    """A copy on a host does not replace one off the cluster."""
+    is_as_new = snapshot.state.revision >= other.state.revision
+    return is_as_new and (bool(other.host) or not snapshot.host)
