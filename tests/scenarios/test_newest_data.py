@@ -9,7 +9,7 @@ from etcdtui.etcd.snapshot.bbolt import UnreadableDatabase
 from etcdtui.procedures.restore import databases
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
-from tests.sim.files import DATA
+from tests.sim.files import DATA, MANIFESTS
 from tests.sim.fixtures import SHORT_DELAYS
 from tests.sim.user import User
 from tests.support.restore.simulated import leave_after, lose_quorum, plan_undo
@@ -57,7 +57,7 @@ def test_quorum_restore_asks_again_if_a_database_has_become_unreadable(simulate,
 @CI
 def test_quorum_restore_asks_only_once_about_a_database_that_the_plan_could_not_read(simulate, bad_disks):
     cluster, etcdtui = simulate(lose_quorum, release="4.19")
-    cluster.hosts[NODE_2].files.pop("/etc/kubernetes/manifests/etcd-pod.yaml")
+    cluster.hosts[NODE_2].files.pop(MANIFESTS["etcd"])
     etcdtui.wait(60)
     bad_disks.add(NODE_2)
     etcdtui.run(etcdtui.plan_quorum_restore(host=NODE_1), leave_after("etcd"))
@@ -79,6 +79,19 @@ def test_restore_names_an_unreadable_database_at_the_question_and_when_it_raises
     assert NODE_2 in dict(get_last_gate(user, "restore").facts)["Unknown"]
     assert NODE_2 in user.messages["raise"] and NODE_2 in user.messages["watchers"]
     assert "Restart clients" in " ".join(finished.next_steps)
+
+
+@ALL
+def test_database_that_is_deleted_before_it_could_be_read_leaves_its_revision_unknown(simulate, bad_disks):
+    cluster, etcdtui = simulate(lose_quorum, release="4.16")
+    host = cluster.hosts[NODE_2]
+    host.files.pop(MANIFESTS["etcd"])
+    etcdtui.wait(60)
+    bad_disks.add(NODE_2)
+    plan = etcdtui.plan_restore(host=NODE_1)
+    host.files.remove(DATA)
+    etcdtui.run(plan, leave_after("raise"))
+    assert f"{NODE_2} could not be read" in etcdtui.user.messages["raise"]
 
 
 @CI
@@ -127,7 +140,7 @@ def test_learner_is_never_the_survivor(simulate, is_running):
     cluster.etcd.quorum.update_member(cluster.get_member_id(NODE_1), learner=True)
     cluster.hosts[NODE_3].power_off()
     if not is_running:
-        cluster.hosts[NODE_1].files.pop("/etc/kubernetes/manifests/etcd-pod.yaml")
+        cluster.hosts[NODE_1].files.pop(MANIFESTS["etcd"])
     etcdtui.wait(60)
     assert etcdtui.plan_quorum_restore().decision.recovery.host == NODE_2
     with pytest.raises(NotAllowed, match="it is a learner"):

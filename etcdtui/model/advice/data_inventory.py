@@ -80,7 +80,7 @@ class DataInventory:
         if has_quorum and any(member.running for member in members):
             return ()  # a quorum has every write
         # What a host moved aside is older than the data that it has had since.
-        read_hosts = {member.host for member in members if member.is_usable}
+        read_hosts = {member.host for member in members if member.is_usable and not member.is_empty}
         by_name: dict[str, Survivor] = {}
         for database in self.databases:
             if database.is_unread and database.host not in read_hosts:

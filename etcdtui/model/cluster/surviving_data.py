@@ -18,6 +18,8 @@ from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.revision_bump import format_revision_count, includes_revision_bump
 from etcdtui.text import format_duration, format_number, join_with_and
 
+FIRST_REVISION = 1  # of an etcd without any write
+
 
 @dataclass(frozen=True, slots=True)
 class DataPosition:
@@ -75,6 +77,11 @@ class Survivor:
         return f"the old data on {self.host}" if self.is_moved else self.name
 
     @property
+    def is_empty(self) -> bool:
+        """Whether there is no database, or only the new one that etcd makes where its data has gone."""
+        return self.has_no_data or (self.position is not None and self.revision <= FIRST_REVISION)
+
+    @property
     def is_unread(self) -> bool:
         """Whether it may have, or have had, writes that no other database has."""
         return self.position is None and not (self.foreign or self.has_no_data)
@@ -82,7 +89,10 @@ class Survivor:
     @property
     def can_continue(self) -> bool:
         """Whether its member can become the only one. A learner cannot: etcd would have no voter."""
-        return self.is_usable and not self.is_learner and (self.needs_new_log or not self.cannot_start)
+        has_sound_data = (
+            self.is_usable and not self.is_empty and (self.needs_new_log or not self.cannot_start)
+        )
+        return has_sound_data and not self.is_learner
 
     @property
     def is_usable(self) -> bool:

@@ -122,6 +122,8 @@ def _find_consistency_risk(backup: Backup, backup_label: str) -> AcceptableRisk 
         return None
     if backup.is_pre_restore:
         cause = "by force before a restore"
+    elif backup.is_pre_update:
+        cause = "by OpenShift as an update began"
     else:
         cause = "during a rollout, or assembled from separate files"
     return AcceptableRisk(

@@ -65,7 +65,7 @@ def _assess_survivor_host(survey: Survey, host: HostView) -> RecoveryHostCandida
     survivor = candidate.survivor
     if survivor is not None and survivor.cannot_start and not survivor.needs_new_log:
         return "etcd cannot start with its data"
-    if survivor is None or not survivor.is_usable:
+    if survivor is None or not survivor.is_usable or survivor.is_empty:
         problem = survivor.error.rstrip(".") if survivor else ""
         return f"it has no usable data from this cluster{f': {problem}' if problem else ''}"
     if not survivor.can_continue:

@@ -50,19 +50,22 @@ def ask_if_loss_grew(context: StepContext, decision: RestoreDecision) -> Gate:
     data = read_stopped_data(context, decision)
     copied_revision = context.get_fact("safe", "revision") or 0
     revision = max(decision.highest_revision, copied_revision, data.highest_stored_revision)
-    facts = []
+    changes = []
     if revision > decision.highest_revision:
-        facts.append(("Changed", "a stopped member has newer data than when this was planned"))
-    if unread := join_with_and(_list_unaccepted_hosts(context, decision, data)):
-        facts.append(("Unknown", f"the data on {unread} is unreadable and may be newer"))
-    if not facts:
+        changes.append("a stopped member has newer data than when this was planned")
+    if unaccepted_hosts := _list_unaccepted_hosts(context, decision, data):
+        changes.append("a stopped member's database has become unreadable")
+    if not changes:
         return Gate()
-    accepts = {ACCEPTED_LAST_REVISION: revision, ACCEPTED_UNREADABLE_HOSTS: " ".join(list_hosts(data.unread))}
-    lost = describe_loss(replace(decision, unread_hosts=list_hosts(data.unread)), revision)
+    unread_hosts = (*_list_accepted_hosts(context), *unaccepted_hosts)
+    accepts = {ACCEPTED_LAST_REVISION: revision, ACCEPTED_UNREADABLE_HOSTS: " ".join(unread_hosts)}
+    current = replace(decision, unread_hosts=(*decision.unread_hosts, *unread_hosts))
 
     def build_gate() -> Gate:
-        gate = make_restore_gate(decision, lost, context.now())
-        return replace(gate, facts=(*facts, *gate.facts), has_changed=True, accepts=accepts)
+        gate = make_restore_gate(current, describe_loss(current, revision), context.now())
+        return replace(
+            gate, facts=(("Changed", "; ".join(changes)), *gate.facts), has_changed=True, accepts=accepts
+        )
 
     return keep_ages_current(build_gate)
 

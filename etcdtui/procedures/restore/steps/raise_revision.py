@@ -117,16 +117,25 @@ def _get_restored_revision(decision: RestoreTargets, context: StepContext) -> in
 def _raise_revision(context: StepContext, report: Reporter, decision: RestoreTargets) -> CheckResult:
     data = read_stopped_data(context, decision)
     result = _set_start_revision(context, report, decision, _find_highest_revision(decision, context, data))
-    # The margin covers a member that failed or is off. One that cannot be read may have run until now.
-    hosts = list_hosts(database for database in data.databases if database.unreadable)
+    hosts = _list_hosts_with_unknown_revision(decision, data)
     if not result.allowed or not hosts:
         return result
     warned = pass_with_warnings(
         result.reason,
-        f"A database on {join_with_and(hosts)} cannot be read. Its revision may be higher, "
+        f"A database on {join_with_and(hosts)} could not be read. Its revision may be higher, "
         "so you must restart the API's clients.",
     )
     return replace(warned, facts={**result.facts, **warned.facts, UNREADABLE_HOSTS_FACT: list(hosts)})
+
+
+def _list_hosts_with_unknown_revision(decision: RestoreTargets, data: DataInventory) -> tuple[str, ...]:
+    """List the hosts with a database that cannot be read, or that was deleted before it could be.
+
+    The margin covers a member that is damaged or off. One that cannot be read may have run until now.
+    """
+    hosts_with_data = list_hosts(database for database in data.databases if not database.is_empty)
+    vanished_hosts = set(decision.unread_hosts).difference(hosts_with_data)
+    return list_hosts(entry for entry in data.databases if entry.unreadable or entry.host in vanished_hosts)
 
 
 def _set_start_revision(

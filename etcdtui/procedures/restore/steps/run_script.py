@@ -72,7 +72,7 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcd_data import read_database_position
 from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, download_from_host
 from etcdtui.shell import load_script
-from etcdtui.text import format_duration, format_number, format_size, sanitize
+from etcdtui.text import format_duration, format_number, format_size, join_with_and, sanitize
 
 DELIVER_STEP_KEY = "deliver"
 HOST_COMMAND_TIMEOUT = 60.0  # seconds
@@ -225,6 +225,7 @@ def make_restore_gate(decision: RestoreDecision, lost: str, now: float | None = 
     if decision.merges_questions and decision.had_quorum:  # it is still writing, so a count would be too low
         lost = describe_loss(decision, backup.revision)
     caveat = () if decision.counted or decision.old_data else (("Loss", "cannot be counted in revisions"),)
+    unread = join_with_and(decision.unread_hosts)
     return Gate(
         GateKind.PHRASE,
         decision.phrase,
@@ -232,6 +233,7 @@ def make_restore_gate(decision: RestoreDecision, lost: str, now: float | None = 
         facts=(
             ("Backup", f"{backup.stamp}, {backup_age}verified, revision {format_number(backup.revision)}"),
             *caveat,
+            *((("Unknown", f"the data on {unread} cannot be read, and may be newer"),) if unread else ()),
             ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),
         ),
         command=shlex.join(build_restore_command(decision)),

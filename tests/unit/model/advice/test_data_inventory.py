@@ -57,6 +57,11 @@ def test_unreadable_old_data_matters_only_on_a_host_without_data_of_its_own():
     assert DataInventory(VIEW, (own, absent, *moved)).unread_names == ("masternode2",)
 
 
+def test_new_database_of_a_wiped_member_is_no_survivor_and_hides_no_unreadable_data():
+    data = DataInventory(VIEW, (make_survivor(1, 1), make_survivor(1, is_moved=True, **UNREADABLE)))
+    assert data.best_survivor is None and data.unread_names == ("masternode1",)
+
+
 def test_nothing_is_unread_beside_a_member_with_quorum():
     databases = (make_survivor(1, running=True), make_survivor(2, **UNREADABLE))
     assert DataInventory(make_healthy_view(), databases).unread == ()
