@@ -220,11 +220,10 @@ class HostWatcher(Watcher):
             or self._access is None
             or layout != self._access_layout
             or time.monotonic() - self._access_read_at > FULL_READ_INTERVAL
+            # etcdctl comes with etcd's pod, which may have started since.
+            or (not self._access.can_run_etcdctl and self._read_access(layout).can_run_etcdctl)
         ):
-            completed = self._transport.run(build_access_script(layout), timeout=ACCESS_TIMEOUT)
-            if not completed.ok:
-                raise make_script_error(self._host.name, completed.status, completed.stderr_text())
-            self._access = parse_access(completed.stdout, self._host.name)
+            self._access = self._read_access(layout)
             self._full_facts = None  # so that the whole state is read again
             self._access_read_at = time.monotonic()
             self._access_layout = layout
@@ -237,6 +236,12 @@ class HostWatcher(Watcher):
             self._selector.remove_candidate(self._host.name)
         if self.closed.is_set():  # it was merged with another host in the meantime
             self._selector.remove_candidate(self._host.name)
+
+    def _read_access(self, layout: Layout) -> HostAccess:
+        completed = self._transport.run(build_access_script(layout), timeout=ACCESS_TIMEOUT)
+        if not completed.ok:
+            raise make_script_error(self._host.name, completed.status, completed.stderr_text())
+        return parse_access(completed.stdout, self._host.name)
 
     @staticmethod
     def _apply_access(host: HostView, access: HostAccess) -> HostView:

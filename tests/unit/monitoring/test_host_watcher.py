@@ -26,7 +26,7 @@ from tests.support.clusters.views import make_member
 class SwitchingTransport:
     """SSH is slow: while the first command waits for it, the API takes over."""
 
-    layout = Layout()
+    layout, access_lines = Layout(), ""
 
     def __init__(self) -> None:
         self.access_method, self.method_selected = AccessMethod.SSH, Mock()
@@ -41,8 +41,8 @@ class SwitchingTransport:
 
     def run(self, argv: Sequence[str], *, timeout: float) -> CommandResult:
         self.access_method = AccessMethod.API
-        title = "access" if "etcdtui-access" in argv else "look"
-        return CommandResult(tuple(argv), 0, f"etcdtui {title}\nend\n".encode(), b"")
+        title, lines = ("access", self.access_lines) if "etcdtui-access" in argv else ("look", "")
+        return CommandResult(tuple(argv), 0, f"etcdtui {title}\n{lines}end\n".encode(), b"")
 
 
 def test_facts_read_after_a_switch_to_the_api_are_marked_as_lacking_host_access():
@@ -56,6 +56,20 @@ def test_facts_read_after_a_switch_to_the_api_are_marked_as_lacking_host_access(
     ).poll()
     (host,) = state.view().hosts
     assert host.facts.value is not None and not host.facts.value.has_host_access
+
+
+def test_host_without_etcdctl_is_found_at_the_next_poll_once_its_etcd_has_started():
+    state = ClusterState(ClusterSettings("prod", False, True))
+    state.add_host("master1", "10.0.0.1")
+    selector, transport = QueryHostSelector(state, lambda: None), SwitchingTransport()
+    transport.access_method = AccessMethod.API
+    host = ConfiguredHost("master1", "10.0.0.1")
+    watcher = HostWatcher(host, transport, state, selector, lambda *_: None, lambda lock: lock)
+    watcher.poll()
+    assert not selector.list_usable_hosts()
+    transport.access_lines = f"container {'a' * 64}\n"
+    watcher.poll()
+    assert selector.find_etcdctl()[0] == "master1"
 
 
 @pytest.mark.parametrize(
