@@ -186,6 +186,18 @@ def test_single_member_that_lost_quorum_by_adding_a_voter_continues_alone(simula
     assert len(cluster.state.members) == 1
 
 
+@ALL
+@pytest.mark.parametrize("release", ["4.16", "4.19"])
+def test_alarm_is_announced_and_the_run_finishes_once_it_is_disarmed(simulate, release):
+    cluster, etcdtui = simulate(release=release, machines="none")
+    cluster.raise_alarm("CORRUPT", NODE_2)
+    inject(cluster, "machine gone", NODE_2, NODE_3, settle_seconds=0)
+    etcdtui.wait(60)
+    plan = etcdtui.plan_quorum_restore()
+    assert "the alarm CORRUPT" in plan.warning
+    etcdtui.complete(plan, User().at("etcd", StepState.DONE, lambda: cluster.etcd.quorum.commit(alarms=())))
+
+
 @CI
 def test_script_runs_only_after_a_larger_loss_than_planned_is_accepted(simulate):
     cluster, etcdtui = simulate(lose_host_and_peer)

@@ -32,6 +32,7 @@ from etcdtui.model.findings.finding import (
     list_failed_members,
     make_failed_member_key,
 )
+from etcdtui.model.findings.locks import check_locks
 from etcdtui.model.findings.unread import LATE_WARNING_SECONDS
 from etcdtui.model.obstacles.votes import compute_dependable_quorum
 from etcdtui.model.problems.ordering import list_problems
@@ -49,13 +50,15 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         summary = "Quorum lost: etcd is rejecting writes and the API is down."
         if health.is_stalled_with_leader:
             summary = "Requests are timing out, although the members still follow a leader."
+        # An interrupted run may have stopped the members on purpose, and is the first of the next steps.
+        interrupted = next((finding.action for finding in check_locks(view, health) if finding.action), None)
         yield Finding(
             FindingCode.QUORUM_LOST,
             "quorum",
             Severity.CRITICAL,
             summary,
             f"{health.summary}{source_note}",
-            action.message,
+            (interrupted or action).message,
             member_id=action.member_id,
             action=action,
             alert=Alert.INSUFFICIENT_MEMBERS,

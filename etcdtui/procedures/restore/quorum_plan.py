@@ -50,6 +50,7 @@ from etcdtui.procedures.restore.plan import (
 from etcdtui.procedures.restore.step_order import make_quorum_restore_steps, make_restore_procedure
 from etcdtui.procedures.restore.survey import Survey
 from etcdtui.procedures.restore.survivor_route import SurvivorRoute, choose_survivor_route
+from etcdtui.text import join_with_and
 
 KIND = QUORUM_RESTORE_KIND
 
@@ -113,7 +114,20 @@ def plan_quorum_restore(
         procedure = restore_plan.build(procedure_id, view.name, restore, (*route.reasons, restore.raising))
     require_client_url(procedure.decision.recovery)
     warning = format_restore_warning(survey, procedure.decision, advise_on_survey(survey))
+    warning = f"{warning} {_warn_about_alarms(view, route.candidate.host.name)}".strip()
     return replace(procedure, warning=warning, unread=survey.unread_sources)
+
+
+def _warn_about_alarms(view: ClusterView, host: str) -> str:
+    """Return a warning if a member has reported an alarm, which every member's data holds."""
+    statuses = filter(None, (endpoint.status.value for endpoint in view.endpoints))
+    alarms = sorted({alarm for status in statuses for alarm in status.alarms})
+    if not alarms:
+        return ""
+    return (
+        f"The data has the alarm {join_with_and(alarms)}, so the run will stall once etcd has started. "
+        f"If you trust the data of {host}, then run “etcdctl alarm disarm” in its etcd container."
+    )
 
 
 def _require_lost_quorum(view: ClusterView) -> None:

@@ -18,13 +18,14 @@ class RestoreStage(StrEnum):
     RUN = "Run"
 
 
+SURVIVOR_STAGES = (RestoreStage.ADVICE, RestoreStage.PLAN, RestoreStage.RUN)
+
+
 def list_stages(procedure: Procedure) -> tuple[RestoreStage, ...]:
     """List the stages that lead to this run. Only a restore has any."""
     if procedure.kind not in RESTORE_KINDS:
         return ()
-    if procedure.decision.continues_from_survivor:
-        return RestoreStage.ADVICE, RestoreStage.PLAN, RestoreStage.RUN
-    return tuple(RestoreStage)
+    return SURVIVOR_STAGES if procedure.decision.continues_from_survivor else tuple(RestoreStage)
 
 
 def render_stages(

@@ -17,7 +17,7 @@ from etcdtui.ui import keys, requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.backups.reading_page import PROGRESS_INTERVAL
 from etcdtui.ui.messages import MemberChosen, ReplaceRequested
-from etcdtui.ui.procedure.restore_stages import RestoreStage
+from etcdtui.ui.procedure.restore_stages import SURVIVOR_STAGES, RestoreStage, render_stages
 from etcdtui.ui.rendering.styled_text import Paragraph, wrap_line
 from etcdtui.ui.restore.base_page import FinishedSurvey, RestorePage
 from etcdtui.ui.restore.choice import ChoiceWithDetails, EvidencePane
@@ -256,6 +256,8 @@ class RestoreAdviceScreen(RestorePage):
                 )
             )
             self.message_bar.set_line(())
+        stages = SURVIVOR_STAGES if self._prefers_survivor else tuple(RestoreStage)
+        self.stage_bar.set_line(render_stages(self.STAGE, stages))
         self._show_proposed_backup()
         self.choice.arrange_panes()
         if self.is_surveying != self._footer_is_for_survey:

@@ -35,6 +35,7 @@ from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.lock import LockClaim, LockResult
 from etcdtui.remote.runner import CommandResult
 from tests.support.clusters.views import NOW, make_healthy_view, make_host_view
+from tests.support.restore.builders import make_view_without_quorum
 from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
 
@@ -369,6 +370,14 @@ class TestLockVisibility:
         for key in (WriteKey.RESUME, WriteKey.UNDO_RESTORE):
             (finding,) = self.collect_lock_findings(replace(held, recovery_key=key))
             assert key.key in finding.next_step
+
+    def test_lost_quorum_first_advises_resuming_an_interrupted_run(self):
+        held = Lock(
+            "r-1", "jane", "Restore", "prod", 9.0, 9.0, end_reason="gone", recovery_key=WriteKey.RESUME
+        )
+        view = replace(self.make_view(held), endpoints=make_view_without_quorum().endpoints)
+        first, *_ = collect_findings(view, assess_cluster_health(view))
+        assert first.key == "quorum" and WriteKey.RESUME.key in first.next_step
 
     def test_lock_is_not_stale_while_any_host_has_a_fresh_copy(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 4000.0, 3700.0)
