@@ -31,15 +31,19 @@ def _is_backup(step):
     return any(word.endswith("cluster-backup.sh") for word in step.argv)
 
 
-def _may_ask(step):
-    return step.gate.kind is not GateKind.NONE or isinstance(step.action, ManualTask)
+def _weigh_question(step):
+    """What has to be typed cannot be undone."""
+    if step.gate.kind is GateKind.PHRASE:
+        return 6
+    may_ask = step.gate.kind is not GateKind.NONE or isinstance(step.action, ManualTask)
+    return may_ask and not step.may_need_no_input
 
 
-def _may_change(step):
+def _weigh_change(step):
     return bool(step.changes) or isinstance(step.action, ManualTask)
 
 
-_AIMS = {Moment.DECISION: (_may_ask, Moment.QUESTION), Moment.CHANGE: (_may_change, Moment.BEFORE)}
+_AIMS = {Moment.DECISION: (_weigh_question, Moment.QUESTION), Moment.CHANGE: (_weigh_change, Moment.BEFORE)}
 
 
 class Attendant:
@@ -193,8 +197,8 @@ class Attendant:
         """Translate a position among the steps that decide or change something into one among all steps."""
         if occurrence.moment not in _AIMS:
             return occurrence
-        matches, moment = _AIMS[occurrence.moment]
-        indexes = [index for index, step in enumerate(self._steps) if matches(step)] or [0]
+        weigh, moment = _AIMS[occurrence.moment]
+        indexes = [index for index, step in enumerate(self._steps) for _ in range(weigh(step))] or [0]
         index = indexes[occurrence.position * len(indexes) // 1000]
         return replace(occurrence, position=(1000 * index + 500) // len(self._steps), moment=moment)
 

@@ -22,6 +22,7 @@ from tests.sim.jobs import HostLock
 from tests.sim.machines import build_machine
 from tests.simulation import by_hand, colleagues, copies, truth
 from tests.simulation.member_faults import FAULTS_AS_EVENTS, give_fault
+from tests.simulation.runs import Source
 
 REBOOT_SECONDS = 90.0
 COLLEAGUES_RUN = "restore-of-ann"
@@ -209,8 +210,15 @@ def commit_without(world, host):
     return applying
 
 
-def _commit_and_fail(world, host):
-    cures = [_set_fault(other, "has_read_errors", True) for other in commit_without(world, host)]
+def _commit_on_others(world, *, then_fail=False):
+    """Mostly, the host that is left out is the one from which a restore is about to continue."""
+    hosts = world.cluster.hosts
+    planned = [
+        run.procedure.decision.recovery.host for run in world.runs.values() if run.source is Source.SURVIVOR
+    ]
+    name = planned[-1] if planned and world.random.random() < 0.8 else world.random.choice(list(hosts))
+    applying = commit_without(world, hosts[name])
+    cures = [_set_fault(other, "has_read_errors", True) for other in applying if then_fail]
     return lambda: [cure() for cure in cures]
 
 
@@ -424,8 +432,8 @@ EVENTS = {
         f"fault-{name.replace(' ', '-')}": Event(partial(give_fault, name), Scope.ONE_HOST, 0.4)
         for name in FAULTS_AS_EVENTS
     },
-    "others-commit": Event(lambda world, host: commit_without(world, host) and None, Scope.ONE_HOST),
-    "others-commit-and-fail": Event(_commit_and_fail, Scope.ONE_HOST),
+    "others-commit": Event(_commit_on_others),
+    "others-commit-and-fail": Event(partial(_commit_on_others, then_fail=True)),
     "read-errors": _harmless(_on_host("has_read_errors", True), Scope.ANY_HOSTS),
     "alarm-corrupt": Event(partial(_raise_alarm, "CORRUPT"), Scope.ONE_HOST),
     "alarm-nospace": Event(partial(_raise_alarm, "NOSPACE"), Scope.ONE_HOST),

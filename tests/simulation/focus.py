@@ -27,7 +27,7 @@ _MEMBER_FAILS = {
 _BACKUPS_VANISH = {"local-backups-deleted": 1, "all-backups-deleted": 1, "backups-damaged": 1}
 _DATA_CHANGES = {
     "members-return": 4,
-    "others-commit": 3,
+    "others-commit": 5,
     "others-commit-and-fail": 3,
     "read-errors": 2,
     "host-off": 1,

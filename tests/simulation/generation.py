@@ -22,9 +22,9 @@ _PRESENCES = {
 }
 _POLICIES = {Policy.RESUME: 4, Policy.UNDO: 1, Policy.ABANDON: 1}
 _FAULT_SECONDS = (0, 0, 20, 200)
-AIMED_SHARE = 0.6  # of the cases
-_AIMED_MOMENTS = {Moment.PLANNING: 2, Moment.DECISION: 4, Moment.CHANGE: 4}
-_AIMED_PRESENCES = {Presence.RUNNING: 3, Presence.PAUSED: 5, Presence.KILLED: 1, Presence.LEFT: 1}
+AIMED_SHARE = 0.7  # of the cases
+_AIMED_MOMENTS = {Moment.PLANNING: 2, Moment.DECISION: 6, Moment.CHANGE: 4}
+_AIMED_PRESENCES = {Presence.RUNNING: 5, Presence.PAUSED: 4, Presence.KILLED: 1, Presence.LEFT: 1}
 
 
 def _draw(chance, weights):

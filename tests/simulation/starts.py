@@ -364,7 +364,7 @@ STARTS = {
     "replace-crashing": Start(_replace("wal", "db", "wiped", "memory"), 6),
     "replace-machine": Start(_lose_host, 6),
     "replace-unreachable": Start(
-        partial(_disturb_member, ReplaceRequest, ("host-isolated", "member-partitioned")), 6
+        partial(_disturb_member, ReplaceRequest, ("host-isolated", "member-partitioned")), 10
     ),
     "replace-machine-set": Start(_lose_host, 2, cluster={"machines": "set"}),
     "replace-bare-host": Start(_lose_host, 2, cluster={"machines": "none"}),
