@@ -12,7 +12,7 @@ from etcdtui.procedures.states import UserChoice
 from tests.sim.files import DATA, LAYOUT, MANIFESTS, STATIC_PODS, File
 from tests.sim.program import Etcdtui
 from tests.sim.shell import Shell
-from tests.simulation import truth
+from tests.simulation import by_hand, truth
 
 BACKUP_DIRECTORY = "/home/core/by-hand"
 HESITATION_SECONDS = 300.0
@@ -50,6 +50,7 @@ def restore_by_hand(world, host):
         other.end_etcd(0)
         if other is not host and other.data:
             other.files.replace(DATA, f"{LAYOUT.data}-by-hand")
+    by_hand.restart_api_servers(cluster)
     for path in _list_backup_files(world):
         host.files[f"{BACKUP_DIRECTORY}/{path.name}"] = File(path.read_bytes(), cluster.now)
     shell = _ColleaguesShell(cluster, host)

@@ -20,7 +20,9 @@ _CONDITION_IN_SOURCE = re.compile(r'\b(?:Condition|require)\(\s*"([^"]+)"')
 REFUSAL = "refusal"
 
 # By the kind of procedure, or "" for one that the search never plans, and the condition's name.
-CANNOT_REFUSE = {}
+CANNOT_REFUSE = {
+    ("", "namespaces accept objects"): "it belongs to recover, which the simulated cluster does not run",
+}
 
 
 @contextmanager

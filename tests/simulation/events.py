@@ -123,6 +123,12 @@ def _isolate_host(world, host):
     return lambda: [cure() for cure in cures]
 
 
+def _rename_host(world, host):
+    """To etcdtui, another machine seems to answer at its address."""
+    host.hostname = "workernode1"
+    return partial(setattr, host, "hostname", host.name)
+
+
 def _power_off(world, host):
     host.power_off()
     return partial(by_hand.power_on, world, host)
@@ -254,6 +260,7 @@ def _damage_backups(world):
     for copy in copies.list_snapshots(world.cluster, world.directory):
         if "/restore-" in copy.path:
             continue  # a restore has only just written and verified it
+        world.damaged_paths.add(copy.path)
         if copy.host:
             files = world.cluster.hosts[copy.host].files
             files[copy.path] = replace(files[copy.path], content=damage(files[copy.path].content))
@@ -448,6 +455,7 @@ EVENTS = {
     "ssh-hangs": _harmless(_on_host("ssh_fault", "silent"), Scope.ANY_HOSTS),
     "ssh-refused": _harmless(_on_host("ssh_fault", "refused"), Scope.ANY_HOSTS),
     "ssh-login-refused": _harmless(_on_host("ssh_fault", "login"), Scope.ANY_HOSTS),
+    "host-renamed": _harmless(_rename_host, Scope.ONE_HOST, 0.5),
     "command-dropped": _harmless(_on_host("lost_requests", 1), Scope.ANY_HOSTS),
     "command-reply-lost": _harmless(_on_host("lost_responses", 1), Scope.ANY_HOSTS, 2),
     "api-refused": _harmless(_on_api("is_unreachable", True)),
@@ -476,6 +484,11 @@ EVENTS = {
     "nodes-deleted": Event(_delete_dead_nodes, is_possible=_has_api),
     "member-removed": Event(_remove_failed_member),
     "successor-removed": Event(_remove_newest_voter, is_possible=_has_extra_voter),
+    "voter-removed": Event(
+        _remove_newest_voter,
+        weight=0.5,
+        is_possible=lambda world: truth.has_all_voters(world.cluster, world.size),
+    ),
     "guard-turned-off": Event(_disable_guard, is_possible=_can_write),
     "learner-added": Event(_add_learner),
     "guard-turned-on": Event(lambda world: world.cluster.set_quorum_guard(off=False), is_possible=_has_api),

@@ -22,6 +22,9 @@ _MEMBER_FAILS = {
     "node-updates": 1,
     "rollout-starts": 1,
     "learner-added": 0.5,
+    "voter-removed": 0.5,
+    "host-renamed": 0.5,
+    "api-refused": 0.5,
     "locks-taken": 0.5,
 }
 _BACKUPS_VANISH = {"local-backups-deleted": 1, "all-backups-deleted": 1, "backups-damaged": 1}
@@ -37,7 +40,8 @@ _DATA_CHANGES = {
     "restored-by-hand": 1,
     "old-data-deleted": 1,
     "fault-wiped": 1,
-    "fault-disk-full": 0.5,
+    "fault-disk-full": 1,
+    "host-renamed": 0.5,
     "learner-added": 0.5,
     "rollout-starts": 0.5,
     "script-fails": 1,
@@ -58,7 +62,7 @@ _REPLACEMENT = {
     "member-removed": 1,
     "machine-created": 1,
     "machine-set-activated": 0.5,
-    "guard-turned-on": 1,
+    "guard-turned-on": 2,
     "all-backups-deleted": 0.5,
     "bmcs-die": 1,
     "worker-waits": 1,

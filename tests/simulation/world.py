@@ -56,7 +56,7 @@ class World:
         self.cures = []  # functions that end the current faults
         self.event_count, self.is_finished_by_hand = 0, False
         self.disturbed_at = 0.0  # when an event last affected the members or their objects
-        self.traits = ()
+        self.traits, self.damaged_paths = (), set()  # the latter of snapshots
         self.wants_other_server = False  # on bare metal, even if the old one could be used
         self.has_foreign_override = False  # somebody turned the quorum guard off without etcdtui
         self.original_origin = cluster.state.origin
