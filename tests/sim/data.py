@@ -98,6 +98,11 @@ class MemberData:
     damage: str = ""  # the line with which etcd exits when it opens this data
     is_diverged: bool = False  # its keys differ from those of the other members
     modified: float = 0.0
+    logged: EtcdState | None = None  # what its WAL has, if it acknowledged writes without applying them
+
+    @property
+    def latest_state(self):
+        return self.logged if self.logged and self.logged.index > self.state.index else self.state
 
 
 def encode_database(state):

@@ -127,7 +127,9 @@ class Etcd:
         self.quorums = sorted(quorums, key=lambda quorum: -len(quorum.hosts))
 
     def _form_quorum(self, hosts):
-        state = max((host.etcd.data.state for host in hosts), key=lambda state: (state.term, state.index))
+        state = max(
+            (host.etcd.data.latest_state for host in hosts), key=lambda state: (state.term, state.index)
+        )
         is_learner_by_id = {member.id: member.learner for member in state.members}
         for host in hosts:
             if host.etcd.data.member_id not in is_learner_by_id:
@@ -300,6 +302,7 @@ class Etcd:
         state = data.state.found_cluster(origin, members=(data.state.find_member(data.member_id),))
         raft_index = read_raft_index(host, LAYOUT.data)
         data.state = _bump_revision(state, DEFAULT_REVISION_BUMP if raft_index is None else raft_index // 5)
+        data.logged = None  # it drops the entries that it does not know to be committed
         host.etcd.data = data
 
 

@@ -205,11 +205,13 @@ def commit_without(world, host):
     ]
     if cluster.state or 2 * len(others) <= len(voter_ids):
         return []
-    state = max((other.data.state for other in others), key=lambda state: state.index)
+    state = max((other.data.latest_state for other in others), key=lambda state: state.index)
     count = world.random.randint(1, 20)
     state = replace(state, term=state.term + 1, index=state.index + count, revision=state.revision + count)
     # A follower acknowledges a write before it applies it.
     applying = world.random.sample(others, world.random.randint(1, len(others)))
+    for other in others:
+        other.data.logged = state
     for other in applying:
         other.data.state = state
     world.referee.data.note_commit(state)
