@@ -51,7 +51,9 @@ def test_quorum_restore_asks_again_if_a_database_has_become_unreadable(simulate,
     user = leave_after("etcd").at("begin", StepState.WAITING, lambda: bad_disks.add(NODE_2))
     etcdtui.run(etcdtui.plan_quorum_restore(host=NODE_1), user)
     assert get_last_gate(user, "restore").phrase == f"go on without {NODE_2}"
-    assert f"Lost: what only {NODE_3} and {NODE_2} may have" in user.messages["etcd"]
+    assert (
+        f"Lost: what only {NODE_2} may have (planned: what only {NODE_3} may have)" in user.messages["etcd"]
+    )
 
 
 @CI

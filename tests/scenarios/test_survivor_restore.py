@@ -169,7 +169,7 @@ def test_survivor_whose_manifest_is_gone_is_restored_and_its_wal_is_named(simula
     cluster.hosts[NODE_1].files.remove(MANIFESTS["etcd"])
     etcdtui.wait(120)
     plan = etcdtui.plan_quorum_restore()
-    assert "only in the WAL of masternode1" in plan.get_step("begin").gate.prompt
+    assert "only in the survivor's WAL" in plan.get_step("begin").gate.prompt
     with expect_restore(cluster, LATER_KEYS):
         etcdtui.run(plan, leave_after("api"))
 

@@ -10,7 +10,7 @@ from tests.simulation.properties import Property, Violation
 
 _HOST = re.compile(r"masternode\d+")
 _LOSS = re.compile(r"(?<!quorum )(?<!quorum is )\b(lose|lost|loss|lacks)\b(?! quorum)", re.IGNORECASE)
-_NOTHING = re.compile(r"\blost: (nothing|any last writes that are only in the WAL)\b", re.IGNORECASE)
+_NOTHING = re.compile(r"\blost: (nothing|any last writes that only|any writes only in)\b", re.IGNORECASE)
 _COUNT = re.compile(r"(at least )?(\d[\d,]*) revisions?\b")
 _SINCE = re.compile(r"everything written since (?:the restore at )?(\d{4}-\d\d-\d\d \d\d:\d\d(?::\d\d)?)")
 _LAST_WRITES = re.compile(r"last writes, up to revision (\d[\d,]*\d), are lost")

@@ -22,6 +22,7 @@ from etcdtui.model.cluster.surviving_data import (
 )
 from etcdtui.model.cluster.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.text import sanitize
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,12 +30,16 @@ class DataLoss:
     """What is given up by continuing with one database.
 
     ``revisions`` are known to be missing, and ``holder`` has them; it is empty if a member only reported
-    them. ``unread`` may have more. ``foreign`` is data of another etcd cluster with a higher revision.
+    them. ``unread`` may have more. The members in ``gone`` may have had more, but have no data left.
+    ``unknown_backups`` names the backups that may hold such writes. ``foreign`` is data of another etcd
+    cluster with a higher revision.
     """
 
     revisions: int = 0
     holder: str = ""
     unread: tuple[Survivor, ...] = ()
+    gone: tuple[Survivor, ...] = ()
+    unknown_backups: tuple[str, ...] = ()
     foreign: tuple[Survivor, ...] = ()
 
 
@@ -56,9 +61,16 @@ class DataInventory:
         return tuple(backup for backup in view.known_backups if not is_from_other_cluster(view, backup))
 
     @property
-    def unlisted_locations(self) -> tuple[str, ...]:
-        """The locations that may hold further backups."""
-        return tuple(gap.subject for gap in find_unlisted_locations(self.view).values())
+    def unknown_backups(self) -> tuple[str, ...]:
+        """Name the newest backup if its revision is unknown, and the unlisted locations off the cluster."""
+        unlisted = find_unlisted_locations(self.view).items()
+        names = [
+            f"a backup in {sanitize(gap.subject, 100)}" for location, gap in unlisted if not location.is_host
+        ]
+        newest = next((backup for backup in self.backups if backup.is_complete), None)
+        if newest is not None and not newest.is_verified:
+            names.insert(0, f"the unverified {format_backup_label(newest, self.view.now)}")
+        return tuple(names)
 
     @property
     def newest_database(self) -> Survivor | None:
@@ -68,9 +80,16 @@ class DataInventory:
         return max(filter(None, (newest, *moved)), key=lambda database: database.revision, default=None)
 
     @property
-    def best_survivor(self) -> Survivor | None:
-        """The member with the newest data that the cluster can continue from."""
-        return find_newest_survivor(member for member in self.members if member.can_continue)
+    def gone(self) -> tuple[Survivor, ...]:
+        """The members that have started, but whose hosts certainly have no data of this cluster."""
+        member_list = self.view.members.value
+        names = {member.label for member in member_list.members if member.started} if member_list else None
+        hosts_with_data = {entry.host for entry in self.databases if not (entry.is_empty or entry.foreign)}
+        return tuple(
+            member
+            for member in self.members
+            if member.host not in hosts_with_data and (names is None or member.name in names)
+        )
 
     @property
     def unread(self) -> tuple[Survivor, ...]:
@@ -136,7 +155,12 @@ class DataInventory:
         revision, holder = max(holders, key=lambda entry: (entry[0], bool(entry[1])))
         foreign = (member for member in self.members if member.foreign and member.revision > kept.revision)
         lost_revisions = max(0, revision - kept.revision)
-        return DataLoss(lost_revisions, holder if lost_revisions else "", self.unread, tuple(foreign))
+        unread, gone = self.unread, self.gone
+        # A backup has only what some member had.
+        unknown_backups = self.unknown_backups if unread or gone else ()
+        return DataLoss(
+            lost_revisions, holder if lost_revisions else "", unread, gone, unknown_backups, tuple(foreign)
+        )
 
 
 def list_hosts(databases: Iterable[Survivor]) -> tuple[str, ...]:

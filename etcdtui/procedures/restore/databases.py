@@ -16,7 +16,7 @@ from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.remote.etcd_data import READ_TIMEOUT, read_database_file
 from etcdtui.shell import load_script
 
-MAX_MOVED_DATABASES_PER_HOST = 5  # the most recently written ones
+MAX_MOVED_DATABASES_PER_HOST = 12  # the most recently written ones; each takes about ten requests
 
 _LIST_DATABASES_SCRIPT = load_script("restore/databases")
 
@@ -54,7 +54,10 @@ def read_moved_databases(cluster: ClusterAccess, host: str) -> tuple[Survivor, .
     if paths is None:
         return (make_unlisted_entry(host, describe_unreadable_host(host)),)
     moved_paths = [path for path in paths if path != get_own_database_path(cluster, host)]
-    return tuple(read_database(cluster, host, path) for path in moved_paths[:MAX_MOVED_DATABASES_PER_HOST])
+    databases = [read_database(cluster, host, path) for path in moved_paths[:MAX_MOVED_DATABASES_PER_HOST]]
+    if len(moved_paths) > len(databases):
+        databases.append(make_unlisted_entry(host, f"{host} has too many old databases to read them all."))
+    return tuple(databases)
 
 
 def make_unlisted_entry(host: str, error: str) -> Survivor:

@@ -256,6 +256,8 @@ def _list_members_without_host(view: ClusterView, member_list: MemberList | None
     members = member_list.members if member_list else ()
     return tuple(
         Survivor(member.label, "", error="Its SSH host is unknown. Add it to clusters.toml.")
+        if member.started
+        else Survivor(member.label, "", error="It never started, so it has no data.", has_no_data=True)
         for member in members
         if member.id not in hosted_ids
     )

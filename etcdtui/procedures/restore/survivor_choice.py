@@ -75,8 +75,13 @@ def _assess_survivor_host(survey: Survey, host: HostView) -> RecoveryHostCandida
     return selection.assess_host(survey, host, sizes=(survivor.size, 0))
 
 
-def assess_survivor_loss(survey: Survey, survivor: Survivor) -> tuple[str, tuple[AcceptableRisk, ...]]:
-    """Describe the data that the survivor lacks, or may lack, and return the risks to accept."""
+def assess_survivor_loss(
+    survey: Survey, survivor: Survivor, drops_log: bool = False
+) -> tuple[str, tuple[AcceptableRisk, ...]]:
+    """Describe the data that the survivor lacks, or may lack, and return the risks to accept.
+
+    With ``drops_log``, only its database is kept. A write can be acknowledged before a member applies it.
+    """
     loss = survey.data.measure_loss(survivor)
     losses: list[str] = []
     risks: list[AcceptableRisk] = []
@@ -100,6 +105,12 @@ def assess_survivor_loss(survey: Survey, survivor: Survivor) -> tuple[str, tuple
                 f"go on without {unread}",
             )
         )
+    if gone := join_with_and([database.name for database in loss.gone]):
+        losses.append(f"any last writes that only {gone} had")
+    if loss.unknown_backups:
+        losses[-1] += f" (maybe in {' or '.join(loss.unknown_backups)})"
     if foreign := join_with_and([database.name for database in loss.foreign]):
         losses.append(f"the data of another etcd cluster on {foreign}")
-    return " and ".join(losses) or f"nothing: {survivor.name} has the newest data", tuple(risks)
+    if drops_log:
+        losses.append("any writes only in the survivor's WAL")
+    return ", and ".join(losses) or f"nothing: {survivor.name} has the newest data", tuple(risks)

@@ -32,13 +32,9 @@ def choose_survivor_route(survey: Survey, requested_host: str | None) -> Survivo
     candidate, reasons = choose_survivor(survey, requested_host)
     survivor, host = candidate.survivor, candidate.host.name
     assert survivor is not None
-    lost, risks = assess_survivor_loss(survey, survivor)
     uses_quorum_script = can_run_quorum_script(candidate)
+    lost, risks = assess_survivor_loss(survey, survivor, not uses_quorum_script)
     if not uses_quorum_script:
         why = "does not start on its data directory" if survivor.needs_new_log else "has no quorum-restore.sh"
         reasons += (f"{host} {why}, so cluster-restore.sh restores its own database.",)
-        # A running member has applied what it knows to be committed. A killed one does so at its next start.
-        if not survivor.running:
-            unapplied = f"any last writes that are only in the WAL of {survivor.name}"
-            lost = f"{lost}, and {unapplied}" if risks else unapplied
     return SurvivorRoute(candidate, survivor, uses_quorum_script, lost, risks, reasons)

@@ -73,11 +73,9 @@ def ask_if_loss_grew(context: StepContext, decision: RestoreDecision) -> Gate:
 # -- from a survivor
 
 
-def _get_planned_revision(decision: RestoreTargets) -> int:
-    if isinstance(decision, RestoreDecision):
-        return decision.backup.revision
-    assert isinstance(decision, QuorumDecision)
-    return decision.revision
+def _count_planned_revisions(decision: RestoreTargets) -> int:
+    assert isinstance(decision, RestoreDecision | QuorumDecision)
+    return max(0, decision.highest_revision - decision.revision)
 
 
 def _count_lost_revisions(context: StepContext, decision: RestoreTargets, data: DataInventory) -> int:
@@ -99,8 +97,7 @@ def _read_other_data(context: StepContext, decision: RestoreTargets) -> tuple[in
 
 
 def _get_accepted_revisions(context: StepContext, decision: RestoreTargets) -> int:
-    planned = max(0, decision.highest_revision - _get_planned_revision(decision))
-    return max(planned, context.get_accepted(ACCEPTED_LOST_REVISIONS) or 0)
+    return max(_count_planned_revisions(decision), context.get_accepted(ACCEPTED_LOST_REVISIONS) or 0)
 
 
 @precheck(Refusal.STATE_CHANGED)
@@ -142,10 +139,10 @@ def make_larger_loss_gate(context: StepContext, decision: RestoreTargets) -> Gat
 
 def describe_accepted_loss(decision: RestoreTargets, context: StepContext) -> str:
     """Describe what continuing from a survivor loses, including what a second question added."""
-    count, later_hosts = context.get_accepted(ACCEPTED_LOST_REVISIONS), _list_accepted_hosts(context)
-    if not count and not later_hosts:
-        return decision.lost
-    losses = [f"at least {format_revision_count(count)} of other members"] if count else []
-    if unread := join_with_and([*decision.unread_hosts, *later_hosts]):
+    count = context.get_accepted(ACCEPTED_LOST_REVISIONS) or 0
+    losses = []
+    if count > _count_planned_revisions(decision):
+        losses.append(f"at least {format_revision_count(count)} of other members")
+    if unread := join_with_and(_list_accepted_hosts(context)):
         losses.append(f"what only {unread} may have")
-    return " and ".join(losses)
+    return f"{', and '.join(losses)} (planned: {decision.lost})" if losses else decision.lost

@@ -6,7 +6,13 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.model.advice.data_inventory import DataInventory
-from etcdtui.model.cluster.surviving_data import DataPosition, Survivor, is_same_cluster, rank_survivors
+from etcdtui.model.cluster.surviving_data import (
+    DataPosition,
+    Survivor,
+    find_newest_survivor,
+    is_same_cluster,
+    rank_survivors,
+)
 from tests.support.clusters.restore_candidates import make_survivor
 from tests.support.clusters.views import make_healthy_view
 from tests.support.restore.builders import make_backup_copy, make_restore_survey, make_view_without_quorum
@@ -34,20 +40,20 @@ def test_moved_database_is_the_newest_only_if_it_is_ahead():
     assert DataInventory(VIEW, (moved, own)).newest_database is own
     data = DataInventory(VIEW, (own, make_survivor(2, 950, is_moved=True)))
     loss = data.measure_loss(own)
-    assert (loss.revisions, loss.holder) == (50, "the old data on masternode2") and data.best_survivor is own
+    assert (loss.revisions, loss.holder) == (50, "the old data on masternode2")
 
 
 @pytest.mark.parametrize("flaw", ["is_learner", "cannot_start"])
-def test_member_that_cannot_continue_is_not_the_best_survivor_but_its_data_counts_as_lost(flaw):
+def test_data_of_a_member_that_cannot_continue_counts_as_lost(flaw):
     own = make_survivor(1, 900)
     data = DataInventory(VIEW, (own, make_survivor(2, 905, **{flaw: True})))
-    assert data.best_survivor is own and data.measure_loss(own).revisions == 5
+    assert not data.members[1].can_continue and data.measure_loss(own).revisions == 5
 
 
-def test_member_with_a_damaged_log_is_the_best_survivor_only_if_it_is_ahead():
+def test_member_with_a_damaged_log_is_preferred_only_if_it_is_ahead():
     sound, damaged = make_survivor(2, 900), make_survivor(1, 900, cannot_start=True, needs_new_log=True)
-    assert DataInventory(VIEW, (damaged, sound)).best_survivor is sound
-    assert DataInventory(VIEW, (damaged, make_survivor(2, 899))).best_survivor is damaged
+    assert damaged.can_continue and find_newest_survivor((damaged, sound)) is sound
+    assert find_newest_survivor((damaged, make_survivor(2, 899))) is damaged
 
 
 def test_unreadable_old_data_matters_only_on_a_host_without_data_of_its_own():
@@ -59,7 +65,7 @@ def test_unreadable_old_data_matters_only_on_a_host_without_data_of_its_own():
 
 def test_new_database_of_a_wiped_member_is_no_survivor_and_hides_no_unreadable_data():
     data = DataInventory(VIEW, (make_survivor(1, 1), make_survivor(1, is_moved=True, **UNREADABLE)))
-    assert data.best_survivor is None and data.unread_names == ("masternode1",)
+    assert not data.members[0].can_continue and data.unread_names == ("masternode1",)
 
 
 def test_nothing_is_unread_beside_a_member_with_quorum():
@@ -73,6 +79,20 @@ def test_data_of_another_cluster_is_named_but_not_counted():
     loss = data.measure_loss(own)
     assert (loss.revisions, loss.foreign) == (0, (foreign,))
     assert (data.highest_revision, data.highest_revision_of_any_cluster) == (900, 5000)
+
+
+@pytest.mark.parametrize("has_other_data", [False, True])
+def test_unverified_backup_may_hold_the_writes_of_members_whose_data_is_gone(has_other_data):
+    view = replace(
+        make_restore_survey(make_backup_copy(verified=False, manifest=False, ago=1)).view, endpoints=()
+    )
+    own = make_survivor(1)
+    other = make_survivor(2) if has_other_data else make_survivor(2, position=None, has_no_data=True)
+    loss = DataInventory(view, (own, other)).measure_loss(own)
+    assert loss.gone == (() if has_other_data else (other,))
+    assert [name.startswith("the unverified backup") for name in loss.unknown_backups] == [True] * len(
+        loss.gone
+    )
 
 
 def test_backup_that_is_ahead_of_the_survivor_counts_as_lost():

@@ -127,7 +127,7 @@ def test_quorum_restore_needs_no_data_loss_confirmation_for_a_host_without_data(
         Survivor("masternode3", "masternode3", False, DataPosition(990, 890, 7)),
     )
     decision = make_quorum_decision(make_quorum_survey(surviving=surviving))
-    assert decision.accept == () and decision.lost == "nothing: masternode1 has the newest data"
+    assert decision.accept == () and decision.lost.startswith("any last writes that only masternode2 had")
 
 
 def test_no_step_of_a_quorum_restore_mentions_a_backup() -> None:
@@ -164,17 +164,12 @@ def test_quorum_restore_is_refused_if_the_cluster_may_still_have_quorum() -> Non
         make_quorum_plan(make_quorum_survey(view=make_healthy_view(endpoints=tuple(unasked), api=Reading())))
 
 
-@pytest.mark.parametrize(
-    ("running", "lost"),
-    [
-        ({2}, "nothing: masternode2 has the newest data"),
-        (set(), "any last writes that are only in the WAL of masternode2"),
-    ],
-)
-def test_survivor_without_the_script_has_its_database_restored(running: set[int], lost: str) -> None:
+@pytest.mark.parametrize("running", [{2}, set()])
+def test_survivor_without_the_script_has_its_database_restored(running: set[int]) -> None:
     plan = make_quorum_plan(
         make_quorum_survey(900, 950, 900, running=frozenset(running), without_script=frozenset({2}))
     )
+    lost = "any writes only in the survivor's WAL"
     assert (plan.kind, plan.decision.recovery.host, plan.decision.lost) == ("restore", "masternode2", lost)
     keys = list_step_keys(plan)
     ordered = [
