@@ -259,7 +259,7 @@ async def test_enter_continues_from_a_survivor_that_is_newer_than_every_backup(s
 async def test_enter_lists_the_backups_if_one_is_newer_and_q_still_continues_from_the_survivor() -> None:
     async with drive_restore(survey_result=make_restore_survey(make_backup_copy(revision=990))) as driver:
         await open_advice(driver)
-        assert driver.text.index("⏎ Restore a backup") < driver.text.index("Q Continue from a survivor")
+        assert driver.text.index("⏎ Restore a backup") < driver.text.index("Q Use a survivor anyway")
         await driver.press("enter")
         assert driver.screen_name == "RestoreBackupScreen"
         await driver.press("escape", "Q")

@@ -194,7 +194,7 @@ def _render_survivor_offer(advice: RestoreAdvice) -> list[Paragraph]:
     if offer is None:
         return []
     key = "⏎" if advice.prefers_survivor else ALTERNATIVE_KEYS[AlternativeKind.QUORUM]
-    title = "Continue from a survivor" if advice.recommends_restore else "Continue from a survivor anyway"
+    title = "Continue from a survivor" if advice.recommends_restore else "Use a survivor anyway"
     name = f"  {sanitize(offer.survivor.name, 100)}  ".ljust(LOSS_COLUMN_OFFSET)
     return [
         Paragraph(()),
