@@ -54,15 +54,15 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         "--backup",
         metavar="STAMP|PATH",
         help=f"the backup to restore, or {LAST_BACKUP_HELP} (default: the newest verified one in any "
-        "location). A directory, archive or file is copied into the "
-        "local backup directory, even with --read-only",
+        "location, unless quorum is lost and a member has newer data). A directory, archive or file is "
+        "copied into the local backup directory, even with --read-only",
     )
     command.add_argument("--host", metavar="NAME", help="restore on this host (default: the best one)")
     command.add_argument(
         "--quorum",
         action="store_true",
         help="continue from one member's data instead of a backup (the default without quorum, if that data "
-        "is newer than every backup)",
+        "is newer than the default backup)",
     )
     command.set_defaults(run=_run_restore_command)
 

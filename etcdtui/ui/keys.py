@@ -279,6 +279,7 @@ RESTORE = [
     _make_binding("X", "replace", "Replace…", "Plan the replacement of the member", show=True),
     _make_binding("b", "backup_instead", "Backups…", "Choose a backup instead of a survivor", show=True),
     _make_binding("Q", "quorum", "Survivor…", "Continue from a member's data, without a backup", show=True),
+    _make_binding("o", "other_survivor", "Other member…", "Choose the member to continue from"),
     _make_binding("d", "details", "Details", "Show every member's data and all backups", show=True),
     _make_binding("r", "reload", "Refresh", "Check every host again", show=True),
 ]

@@ -109,10 +109,10 @@ def make_restore_request(survey: Survey, stamp: str, host: str) -> PlanRequest:
     return RestoreRequest(survey, stamp, host)
 
 
-def make_quorum_restore_request(survey: Survey) -> PlanRequest:
+def make_quorum_restore_request(survey: Survey, host: str | None = None) -> PlanRequest:
     from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 
-    return QuorumRequest(survey)
+    return QuorumRequest(survey, host)
 
 
 def make_recover_request(

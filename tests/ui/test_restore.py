@@ -256,6 +256,16 @@ async def test_enter_continues_from_a_survivor_that_is_newer_than_every_backup(s
         assert driver.procedures.started == [] and isinstance(driver.procedures.requests[-1], QuorumRequest)
 
 
+async def test_another_survivor_can_be_chosen_and_its_loss_is_shown() -> None:
+    async with drive_restore() as driver:
+        await open_advice(driver)
+        await driver.press("o")
+        await driver.wait_for_text("2  masternode2. You lose 50 revisions")
+        assert_frame(driver.app, "restore-other-survivor-80x24")
+        await driver.press("2")
+        await driver.wait_for_text("Restore the quorum of prod on masternode2")
+
+
 async def test_enter_lists_the_backups_if_one_is_newer_and_q_still_continues_from_the_survivor() -> None:
     async with drive_restore(survey_result=make_restore_survey(make_backup_copy(revision=990))) as driver:
         await open_advice(driver)

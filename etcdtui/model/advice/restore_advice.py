@@ -14,7 +14,7 @@ from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.backup_inventory import describe_searched_directories
+from etcdtui.model.cluster.backup_inventory import describe_searched_directories, find_latest_verified_backup
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, describe_member_state
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.surplus_member import is_surplus_member
@@ -23,6 +23,7 @@ from etcdtui.model.cluster.surviving_data import (
     Survivor,
     describe_survivor,
     find_newest_survivor,
+    has_comparable_revisions,
     rank_survivors,
 )
 from etcdtui.model.cluster.topology import find_external_manager
@@ -93,6 +94,7 @@ class SurvivorOffer:
 
     survivor: Survivor
     lost: str
+    others: tuple[SurvivorOffer, ...] = ()  # for when its database turns out to be damaged
 
     @property
     def alternative(self) -> Alternative:
@@ -107,7 +109,7 @@ class RestoreAdvice:
     ``reason`` explains ``need``. ``facts`` are labelled lines about etcd, the API and SSH.
     ``survivor_descriptions`` and ``backup_descriptions`` correspond to ``ranked_survivors`` and ``gaps``.
     ``unusable_data_reason`` says why the newest data that was found is not offered.
-    ``prefers_survivor`` means that ``survivor_offer`` comes first, because no backup would keep as much.
+    ``prefers_survivor`` means that ``survivor_offer`` comes first, because the proposed backup is older.
     """
 
     need: RestoreNeed
@@ -193,17 +195,16 @@ def advise_restore(
         gaps=gaps,
         unusable_data_reason=unusable_data_reason,
         survivor_offer=offer,
-        prefers_survivor=offer is not None and not _has_better_backup(data, offer.survivor),
+        prefers_survivor=offer is not None and not _has_better_backup(view, offer.survivor),
     )
 
 
-def _has_better_backup(data: DataInventory, survivor: Survivor) -> bool:
-    """Return whether a backup is newer than the survivor's data, or as new and without a risk of its own."""
-    is_equalled = any(
-        backup.revision == survivor.revision and backup.is_verified and not backup.dirty
-        for backup in data.backups
-    )
-    return is_equalled or data.find_newer_backup(survivor) is not None
+def _has_better_backup(view: ClusterView, survivor: Survivor) -> bool:
+    """Return whether the backup that a restore would propose has everything that the survivor has."""
+    backup = find_latest_verified_backup(view)
+    if backup is None or not has_comparable_revisions(backup, survivor):
+        return False
+    return (backup.revision or 0) >= survivor.revision
 
 
 def _describe_moved_data(view: ClusterView, database: Survivor) -> str:

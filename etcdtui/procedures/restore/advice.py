@@ -8,7 +8,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.restore_advice import RestoreAdvice, SurvivorOffer, advise_restore
 from etcdtui.model.backups.locations import Backup
 from etcdtui.procedures.restore.survey import Survey
-from etcdtui.procedures.restore.survivor_route import choose_survivor_route
+from etcdtui.procedures.restore.survivor_route import choose_survivor_route, list_survivor_routes
 
 
 def advise_on_survey(survey: Survey, backups: Sequence[Backup] | None = None) -> RestoreAdvice:
@@ -17,7 +17,10 @@ def advise_on_survey(survey: Survey, backups: Sequence[Backup] | None = None) ->
     offer: SurvivorOffer | str
     try:
         route = choose_survivor_route(survey, None)
-        offer = SurvivorOffer(route.survivor, route.lost)
+        others = (other for other in list_survivor_routes(survey) if other.survivor != route.survivor)
+        offer = SurvivorOffer(
+            route.survivor, route.lost, tuple(SurvivorOffer(other.survivor, other.lost) for other in others)
+        )
     except NotAllowed as refusal:
         offer = refusal.message
     return advise_restore(

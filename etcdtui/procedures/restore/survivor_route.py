@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import dataclass
 
+from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.surviving_data import Survivor
 from etcdtui.procedures.restore.selection import RecoveryHostCandidate
@@ -38,3 +40,12 @@ def choose_survivor_route(survey: Survey, requested_host: str | None) -> Survivo
         why = "does not start on its data directory" if survivor.needs_new_log else "has no quorum-restore.sh"
         reasons += (f"{host} {why}, so cluster-restore.sh restores its own database.",)
     return SurvivorRoute(candidate, survivor, uses_quorum_script, lost, risks, reasons)
+
+
+def list_survivor_routes(survey: Survey) -> list[SurvivorRoute]:
+    """List the route of every host that can continue with its own data, the newest data first."""
+    routes = []
+    for host in survey.view.hosts:
+        with suppress(NotAllowed):
+            routes.append(choose_survivor_route(survey, host.name))
+    return sorted(routes, key=lambda route: -route.survivor.revision)

@@ -9,7 +9,7 @@ from textual.binding import ActiveBinding, BindingType
 from textual.geometry import Size
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind
+from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind, SurvivorOffer
 from etcdtui.procedures.restore.options import RestoreOptions
 from etcdtui.procedures.restore.survey_data import SurveyProgress
 from etcdtui.procedures.restore.text import format_advice_lines
@@ -130,6 +130,8 @@ class RestoreAdviceScreen(RestorePage):
                 return self._find_alternative(AlternativeKind.START) is not None
             case "deleted":
                 return self._find_alternative(AlternativeKind.RECOVER) is not None
+            case "other_survivor":
+                return len(self._list_survivor_offers()) > 1
             case "quorum":
                 return self._find_alternative(AlternativeKind.QUORUM) is not None
         return True
@@ -174,6 +176,29 @@ class RestoreAdviceScreen(RestorePage):
         """Plan a restore from one member's data, without a backup."""
         if self._find_alternative(AlternativeKind.QUORUM) is not None:
             self.plan_from_survey(requests.make_quorum_restore_request)
+
+    def action_other_survivor(self) -> None:
+        """Ask which member to continue from, and plan that."""
+        from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
+
+        offers = {str(number): offer for number, offer in enumerate(self._list_survivor_offers(), 1)}
+
+        def plan_chosen(number: str | None) -> None:
+            if number is not None:
+                host = offers[number].survivor.host
+                self.plan_from_survey(lambda survey: requests.make_quorum_restore_request(survey, host))
+
+        question = QuestionScreen(
+            "Continue from which member? The plan is shown next.",
+            [f"{number}  {offer.survivor.name}. You lose {offer.lost}." for number, offer in offers.items()],
+            [AnswerOption(number, number, "Member") for number in offers],
+            title="Choose a survivor",
+        )
+        self.app.push_screen(question, plan_chosen)
+
+    def _list_survivor_offers(self) -> tuple[SurvivorOffer, ...]:
+        offer = self.survey_result.offer.advice.survivor_offer if self.survey_result is not None else None
+        return (offer, *offer.others) if offer else ()
 
     def action_copy(self) -> None:
         if self.survey_result is not None:

@@ -195,12 +195,13 @@ def _render_survivor_offer(advice: RestoreAdvice) -> list[Paragraph]:
         return []
     key = "⏎" if advice.prefers_survivor else ALTERNATIVE_KEYS[AlternativeKind.QUORUM]
     title = "Continue from a survivor" if advice.recommends_restore else "Use a survivor anyway"
+    other_hint = " Press o for another member." if offer.others else ""
     name = f"  {sanitize(offer.survivor.name, 100)}  ".ljust(LOSS_COLUMN_OFFSET)
     return [
         Paragraph(()),
         _render_choice_heading(key, title),
         Paragraph(((name, Role.PLAIN), (sanitize(offer.lost, 600), Role.PLAIN)), LOSS_COLUMN_OFFSET),
-        Paragraph(muted_line(f"  {SURVIVOR_CAVEAT}"), 2),
+        Paragraph(muted_line(f"  {SURVIVOR_CAVEAT}{other_hint}"), 2),
     ]
 
 

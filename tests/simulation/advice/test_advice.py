@@ -64,7 +64,7 @@ def test_wrong_advice_fails_with_its_kind(trials, monkeypatch, name, step, failu
 
 @pytest.mark.tier("ci")
 def test_restore_of_an_older_backup_beside_a_survivor_is_too_harsh(trials, monkeypatch):
-    monkeypatch.setattr(restore_advice, "_has_better_backup", lambda data, survivor: True)
+    monkeypatch.setattr(restore_advice, "_has_better_backup", lambda view, survivor: True)
     assert follow_advice(trials, "two/wiped,wiped").signature.startswith(Failure.TOO_HARSH)
 
 

@@ -80,8 +80,7 @@ def make_snapshot(context: StepContext, report: Reporter, database: Path, target
     if origin.is_foreign:
         raise DamagedDatabase(origin.evidence)
     padding = facts.page_size if verification.kind is FileKind.COPY_OR_TRUNCATED else 0
-    target.unlink(missing_ok=True)
-    copy_backup_file(database, target, append_digest=verification.lacks_only_digest, padding=padding)
+    _replace_with_copy(database, target, append_digest=verification.lacks_only_digest, padding=padding)
     return facts
 
 
@@ -90,8 +89,15 @@ def copy_archive(archive: Path, target: Path) -> None:
     verification = verify_resources(archive)
     if not verification.is_good:
         raise DamagedDatabase(verification.verdict)
-    target.unlink(missing_ok=True)
-    copy_backup_file(archive, target)
+    _replace_with_copy(archive, target)
+
+
+def _replace_with_copy(source: Path, target: Path, *, append_digest: bool = False, padding: int = 0) -> None:
+    """Keep an earlier ``target`` until the copy is complete, because it may be the only verified one."""
+    new_file = target.with_name(f".{target.name}.new")
+    new_file.unlink(missing_ok=True)
+    copy_backup_file(source, new_file, append_digest=append_digest, padding=padding)
+    new_file.replace(target)
 
 
 def describe_collected_backup(planned: ChosenBackup, facts: SnapshotFacts, directory: Path) -> ChosenBackup:

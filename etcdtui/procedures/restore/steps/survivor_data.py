@@ -16,7 +16,7 @@ from typing import Final
 from etcdtui.errors import NotAllowed, NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_cli_command, format_key
+from etcdtui.guidance.current_hints import choose_wording, format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.local_files import ensure_private_directory
@@ -122,9 +122,10 @@ def _make_current_gate(context: StepContext, decision: RestoreDecision) -> Gate:
 def _verify_current_data(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
     host, directory = decision.recovery.host, locate_local_backup(decision, context)
     ensure_private_directory(directory)
+    other_member = format_cli_command("restore --dry-run --quorum --host NAME")
     advice = (
-        "Nothing was stopped. Try again, or abandon this run and continue from another member or restore a "
-        f"backup: {format_key(WriteKey.RESTORE)}."
+        "Nothing was stopped. Try again, or abandon this run. Then choose another member or a backup: "
+        f"{choose_wording('press R, then o or b', other_member)}."
     )
     try:
         facts, digest = _download_changing_database(context, report, decision, directory)

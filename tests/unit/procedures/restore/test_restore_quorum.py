@@ -215,6 +215,7 @@ def test_quorum_restore_plan_is_rebuilt_identically_from_the_journal() -> None:
         ({"revision": 950}, False),
         ({"revision": 950, "dirty": True}, True),
         ({"revision": 951}, False),
+        ({"revision": 951, "dirty": True}, True),
     ],
 )
 def test_survivor_comes_first_unless_a_backup_keeps_as_much(backup: dict, prefers_survivor: bool) -> None:
