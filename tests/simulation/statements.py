@@ -16,8 +16,8 @@ _SINCE = re.compile(r"everything written since (?:the restore at )?(\d{4}-\d\d-\
 _LAST_WRITES = re.compile(r"last writes, up to revision (\d[\d,]*\d), are lost")
 _NOT_COUNTED = re.compile(r"cannot be counted")
 _UNREAD = re.compile(
-    r"what only [^.;:]* may have"
-    r"|(?:data|database|writes) (?:on|of) [^.;:]*(?:cannot be read|unreadable|may be)"
+    r"what only [^;]*? may have"
+    r"|(?:data|database|writes) (?:on|of) (?:[^.;:]|[.:]\S)*(?:cannot be read|unreadable|may be)"
     r"|later writes that \S+ has|another etcd cluster on [^.;:]*",
     re.IGNORECASE,
 )
