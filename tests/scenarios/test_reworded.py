@@ -17,7 +17,7 @@ from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.change_report import list_changes
 from etcdtui.procedures.restore.steps.final_checks import make_final_check_steps
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
-from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from etcdtui.procedures.states import Ending, GateKind, StepState
 from tests.sim.cluster import NODE_1, NODE_3
 from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
@@ -107,8 +107,6 @@ def test_restore_and_undo_do_not_depend_on_message_text(simulate, fails_at):
         undo, user = etcdtui.plan(UndoRequest(plan.id)), User()
         if undo.decision.second_restore:
             user.leave_at("etcd", StepState.DONE)
-        if not fails_at:  # cluster-backup.sh fails beside the restore pod
-            user.answers("fresh", UserChoice.SKIP)
         undone = record_run(etcdtui, undo, user)
         assert undone[0] is (Ending.STOPPED if undo.decision.second_restore else Ending.DONE)
         assert read_wanted_keys(cluster.state) == LATER_KEYS

@@ -35,11 +35,9 @@ from tests.support.restore.simulated import (
 CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
 
 
-def undo_until_etcd_runs(cluster, etcdtui, plan=None, *, has_restore_pod=False):
+def undo_until_etcd_runs(cluster, etcdtui, plan=None):
     """Return the gate that the user confirmed."""
     user = leave_after("api")
-    if has_restore_pod:  # cluster-backup.sh fails beside it
-        user.answers("fresh", UserChoice.SKIP)
     with expect_restore(cluster, LATER_KEYS):
         finished = etcdtui.run(plan or plan_undo(etcdtui, etcdtui.prepared.plan), user)
         assert finished.ending is Ending.STOPPED
@@ -113,7 +111,7 @@ def test_gate_states_the_loss_the_downtime_and_the_result_before_anything_is_sto
 
 @CI
 def test_gate_says_first_that_the_old_cluster_had_no_quorum(simulate):
-    gate = undo_until_etcd_runs(*simulate(restore_after(lose_quorum, until="etcd")), has_restore_pod=True)
+    gate = undo_until_etcd_runs(*simulate(restore_after(lose_quorum, until="etcd")))
     assert gate.prompt.startswith("The old cluster was not known to have quorum")
     assert "quorum without masternode3, which must stay off" in dict(gate.facts)["Result"]
 
@@ -225,7 +223,7 @@ def test_abandoned_undo_can_be_planned_again(simulate, step):
         plan_undo(etcdtui, etcdtui.prepared.plan)
     assert refusal.value.code is Refusal.UNFINISHED_RUN
     abandon(etcdtui, first)
-    undo_until_etcd_runs(cluster, etcdtui, has_restore_pod=step == "etcd")
+    undo_until_etcd_runs(cluster, etcdtui)
 
 
 @pytest.mark.parametrize("release", [pytest.param("4.19", marks=CI), pytest.param("4.16", marks=ALL)])
