@@ -17,6 +17,7 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "old data that its pod archives after planning": "undo-outage,4.19,3,ssh,resume,7073,hosts-return",
     "unreadable database that is deleted later": "restore-outage,4.16,3,ssh,resume,2025,chooses-host,"
     "restored-by-hand,two-backups,fault-wiped:1:27:decision:paused:0",
     "one spare offered for two members": "replace-metal-spare,4.19,5,api,resume,23000993,"

@@ -13,7 +13,7 @@ from etcdtui.model.cluster.unread_sources import list_unread_sources
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings import all_rules, unread
 from etcdtui.procedures import planning
-from etcdtui.procedures.restore import quorum_plan
+from etcdtui.procedures.restore import survivor_route
 from tests.sim.cluster import NODE_2
 from tests.sim.withholding import Way
 from tests.simulation.advice.states import sample_states
@@ -92,7 +92,7 @@ def overlook_unread_survivors(monkeypatch):
 
 
 def ask_nothing_in_quorum_restore(monkeypatch):
-    monkeypatch.setattr(quorum_plan, "assess_survivor_loss", lambda *arguments: ("nothing", ()))
+    monkeypatch.setattr(survivor_route, "assess_survivor_loss", lambda *arguments: ("nothing", ()))
 
 
 RESTART_KUBELET = replace(REPLACE_SECOND, kind=NextStepKind.MANUAL, problem=Cause.KUBELET_STOPPED)

@@ -23,7 +23,9 @@ from etcdtui.procedures.restore.chosen_backup import (
     VERIFY_STEP_KEY,
     locate_local_backup,
 )
+from etcdtui.procedures.restore.databases import get_own_database_path, read_database, read_moved_databases
 from etcdtui.procedures.restore.decision import OldData, OldFile, RestoreDecision
+from etcdtui.procedures.restore.revision_bump import MIN_REVISION_MARGIN
 from etcdtui.procedures.restore.steps import database_copies
 from etcdtui.procedures.restore.steps.save_resources import save_resources
 from etcdtui.text import format_number, join_with_and
@@ -52,8 +54,9 @@ def _collect_old_data(
     directory = locate_local_backup(decision, context)
     ensure_private_directory(directory)
     snapshot, archive = (directory / file.name for file in decision.backup.files)
+    databases = [_follow_move(context, file) for file in old_data.databases]
     source, facts = _use_first_intact(
-        context, report, old_data.databases, snapshot, partial(database_copies.make_snapshot, context, report)
+        context, report, databases, snapshot, partial(database_copies.make_snapshot, context, report)
     )
     save_resources(decision)(context, report)
     current_resources = OldFile(decision.recovery.host, decision.saved_resources)
@@ -72,8 +75,23 @@ def _collect_old_data(
         f"It is saved in {directory}.",
         *warnings,
     )
-    collected = {COLLECTED_BACKUP_FACT: asdict(backup), SOURCE_FACT: old_data.databases.index(source)}
+    collected = {COLLECTED_BACKUP_FACT: asdict(backup), SOURCE_FACT: databases.index(source)}
     return replace(result, facts={**result.facts, **collected})
+
+
+def _follow_move(context: StepContext, file: OldFile) -> OldFile:
+    """Return where a database is now. etcd's pod archives the data of a host that joins the cluster again."""
+    if file.path != get_own_database_path(context, file.host):
+        return file
+    current = read_database(context, file.host, file.path)
+    if current.revision == file.revision:
+        return file
+    moved = (entry for entry in read_moved_databases(context, file.host) if entry.revision == file.revision)
+    if entry := next(moved, None):
+        return replace(file, path=entry.path)
+    # The old members may have written more. Data that is far ahead, or behind, is the restored cluster's.
+    may_be_old = current.is_unread or 0 < current.revision - file.revision < MIN_REVISION_MARGIN
+    return file if may_be_old else replace(file, path="")
 
 
 def _use_first_intact(
@@ -85,6 +103,9 @@ def _use_first_intact(
 ) -> tuple[OldFile, T]:
     """Download the files in turn, until ``convert`` makes ``target`` from one without a DamagedDatabase."""
     for number, file in enumerate(files):
+        if not file.path:
+            report.log(f"The old data in etcd's directory on {file.host} is gone.")
+            continue
         try:
             result, _ = database_copies.download_and_convert(
                 context, report, file, target, convert, download_name=str(number)
@@ -95,7 +116,7 @@ def _use_first_intact(
             report.log(f"{file.path} on {file.host} cannot be used. {damage.message}")
         else:
             return file, result
-    locations = join_with_and([f"{file.path} on {file.host}" for file in files])
+    locations = join_with_and([f"{file.path or 'the old data'} on {file.host}" for file in files])
     raise NotAllowed(
         f"None of these files is intact: {locations}. Nothing was stopped.",
         f"Abandon this run, and restore a backup: {format_key(WriteKey.RESTORE)}.",
