@@ -7,6 +7,7 @@ import pytest
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.procedures.backup.adopt import adopt_backup
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.steps import database_copies
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.shell import load_script
@@ -254,3 +255,11 @@ def test_undo_returns_to_the_survivors_data_without_a_failed_step(simulate, unti
         etcdtui.run(undo, leave_after("api"))
     assert "A fresh backup of masternode1" in etcdtui.user.messages["fresh"]
     assert not any(state is StepState.FAILED for _, state in etcdtui.user.states)
+
+
+@ALL
+def test_replacement_after_the_restore_says_that_its_backup_can_only_be_skipped(simulate):
+    _, etcdtui = simulate(lose_two_hosts, release="4.16", delays=SHORT_DELAYS)
+    etcdtui.complete(etcdtui.plan_quorum_restore())
+    plan = etcdtui.plan(ReplaceRequest(node=NODE_2))
+    assert plan.get_step("backup").skippable and "skip this step" in plan.get_step("backup").explanation

@@ -51,7 +51,8 @@ def make_backup_steps(procedure_id: str, cluster: str, decision: BackupDecision 
         optional_steps = make_optional_backup_steps(
             procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup
         )
-    return (*(replace(step, phase=BACKUP_PHASE) for step in optional_steps), _make_fresh_backup_step())
+    last_step = _make_fresh_backup_step(is_possible=decision is not None)
+    return (*(replace(step, phase=BACKUP_PHASE) for step in optional_steps), last_step)
 
 
 def make_optional_backup_steps(
@@ -113,11 +114,14 @@ def _skip_unless_backup_taken(step: Step) -> Step:
     return replace(step, skip_if=check_no_backup_taken, skippable=True)
 
 
-def _make_fresh_backup_step() -> Step:
+def _make_fresh_backup_step(*, is_possible: bool) -> Step:
+    explanation = "The next steps cannot be undone. They require a verified backup from the last hour."
+    if not is_possible:  # as after a restore, until the other members have joined
+        explanation += " None could be taken when this was planned. If that is still so, skip this step."
     return Step(
         key="backup",
         title="Take a fresh backup",
-        explanation="The next steps cannot be undone. They require a verified backup from the last hour.",
+        explanation=explanation,
         phase=BACKUP_PHASE,
         action=ManualTask((ManualCommand(format_cli_command("backup"), "this machine"),)),
         already_done=check_fresh_backup,
