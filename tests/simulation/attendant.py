@@ -7,7 +7,7 @@ from dataclasses import replace
 from functools import partial
 
 from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
-from etcdtui.procedures.engine.procedure import ManualTask
+from etcdtui.procedures.engine.procedure import HostCommand, HostJob, ManualTask
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.simulation import by_hand, statements
 from tests.simulation.case import Moment, Presence, Trait
@@ -40,7 +40,7 @@ def _weigh_question(step):
 
 
 def _weigh_change(step):
-    return bool(step.changes) or isinstance(step.action, ManualTask)
+    return bool(step.changes) or isinstance(step.action, HostCommand | HostJob | ManualTask)
 
 
 _AIMS = {Moment.DECISION: (_weigh_question, Moment.QUESTION), Moment.CHANGE: (_weigh_change, Moment.BEFORE)}

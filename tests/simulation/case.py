@@ -15,7 +15,7 @@ class Moment(StrEnum):
     COMMAND = "command"
     WAIT = "wait"
     DECISION = "decision"  # like QUESTION, but its position counts only the steps that may ask
-    CHANGE = "change"  # like BEFORE, but its position counts only the steps that declare a change
+    CHANGE = "change"  # like BEFORE, but its position counts only the steps that change something
 
 
 class Presence(StrEnum):
