@@ -46,11 +46,11 @@ AUXILIARY_FILE_PATTERNS = (
     DOWNLOAD_RECORD_FILE,
     FETCHED_MANIFEST_FILE,
     ".*.age",
-    f"*{MANIFEST_SUFFIX}.refuted",
+    "*.refuted",
     f"*.json.*{PART_SUFFIX}",
 )
 """Auxiliary files next to a backup: download records, encrypted files from an interrupted transfer,
-invalidated manifests, and partial versions of any of these.
+damaged files and their manifests, and partial versions of any of these.
 """
 EXIT_FILES_EXIST = 3  # the script found that the backup's files exist again
 BACKUPS_REMOVED: Final = StepChange("old backups are removed", "cannot be undone")

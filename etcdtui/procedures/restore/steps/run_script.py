@@ -7,17 +7,12 @@ from collections.abc import Iterable
 
 from etcdtui.errors import NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
-from etcdtui.etcd.snapshot.resources_archive import verify_resources
-from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_key, get_hint_style
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.local_files import TransferProgress
-from etcdtui.model.backups.origin import RunningCluster, identify_origin
 from etcdtui.model.backups.time_taken import compute_backup_age
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
-from etcdtui.procedures.backup.manifests import correct_stored_manifest
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
@@ -35,7 +30,7 @@ from etcdtui.procedures.engine.procedure import (
     keep_ages_current,
 )
 from etcdtui.procedures.host_query import describe_unreadable_host
-from etcdtui.procedures.restore.chosen_backup import VERIFY_STEP_KEY, get_backup, locate_local_backup
+from etcdtui.procedures.restore.chosen_backup import get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_state import (
     make_host_identity_check,
@@ -68,9 +63,10 @@ from etcdtui.procedures.restore.steps.script_changes import (
 )
 from etcdtui.procedures.restore.steps.stale_watches import describe_current_loss, describe_loss
 from etcdtui.procedures.restore.steps.stop_hosts import make_stop_pod_step
+from etcdtui.procedures.restore.steps.verify_backup import make_verify_backup_step
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcd_data import read_database_position
-from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, download_from_host
+from etcdtui.remote.host_download import compute_digest_on_host
 from etcdtui.shell import load_script
 from etcdtui.text import format_duration, format_number, format_size, join_with_and, sanitize
 
@@ -88,17 +84,11 @@ _SAFETY_COPY_SCRIPT = load_script("restore/safety_copy")
 
 def make_copy_to_host_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps that verify the backup and copy it to the host, before anything is stopped."""
-    verify_step = Step(
-        key=VERIFY_STEP_KEY,
-        title="Verify the backup again",
-        explanation="Its files may have changed since they were last verified.",
-        action=LocalWork(_verify_backup_again(decision)),
-        skippable=False,
-        estimate=estimate_verification_seconds(decision),
-        changes=(),
-    )
+    estimate = estimate_verification_seconds(decision)
     if decision.old_data:
-        verify_step = make_collect_old_data_step(decision, decision.old_data, verify_step.estimate)
+        verify_step = make_collect_old_data_step(decision, decision.old_data, estimate)
+    else:
+        verify_step = make_verify_backup_step(decision, estimate)
     return verify_step, make_deliver_step(decision)
 
 
@@ -242,51 +232,6 @@ def make_restore_gate(decision: RestoreDecision, lost: str, now: float | None = 
 
 
 # -- backup
-
-
-@deferred_work
-def _verify_backup_again(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
-    """Download the backup if it is on a host, then verify its files, their checksums and their cluster."""
-    backup = decision.backup
-    directory = locate_local_backup(decision, context)
-    if backup.host:
-        download_from_host(
-            context.runner(backup.host),
-            [
-                HostFileSpec(f"{backup.directory}/{file.name}", file.size, file.sha256)
-                for file in backup.files
-            ],
-            directory,
-            sudo=context.get_layout(backup.host).sudo,
-            progress=report.report_progress,
-            cancelled=report.cancelled,
-            clock=context.runtime.monotonic,
-        )
-    snapshot_result = verify_snapshot(
-        directory / backup.snapshot.name,
-        progress=lambda done, total: report.report_progress(
-            TransferProgress(f"the verification of {backup.stamp}", done, total)
-        ),
-        cancelled=report.cancelled.is_set,
-    )
-    resources_result = verify_resources(directory / backup.resources.name, cancelled=report.cancelled.is_set)
-    for check in (*snapshot_result.checks, *resources_result.checks):
-        report.log(f"{check.name}: {check.message}")
-    if not snapshot_result.is_good:
-        return CheckResult(
-            False, f"{snapshot_result.format_verdict(get_hint_style())} It will not be restored."
-        )
-    if not resources_result.is_good:
-        return CheckResult(False, f"{resources_result.verdict} It will not be restored.")
-    expected_checksums = (backup.snapshot.sha256, backup.resources.sha256)
-    if (snapshot_result.sha256, resources_result.sha256) != expected_checksums:
-        return CheckResult(False, f"The SHA-256 of the files in {directory} does not match the manifest.")
-    origin = identify_origin(snapshot_result.facts, RunningCluster(openshift=context.view().openshift))
-    if origin.is_foreign:
-        # Correct its manifest, so that no other plan uses this backup.
-        correct_stored_manifest(directory / backup.snapshot.name, snapshot_result)
-        return CheckResult(False, f"{backup.snapshot.name} will not be restored. {origin.evidence}")
-    return CheckResult(True, f"{snapshot_result.format_verdict(get_hint_style())} {resources_result.verdict}")
 
 
 @deferred_work
