@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable
+from collections.abc import Collection, Iterable, Sequence
 from dataclasses import replace
 
 from etcdtui.errors import CommandFailed, NotFound, Unreachable
@@ -73,6 +73,21 @@ def mark_foreign(databases: Iterable[Survivor], member_ids: Collection[int]) -> 
         else database
         for database in databases
     )
+
+
+def accept_unseen_restore(own: Sequence[Survivor], moved: Iterable[Survivor]) -> tuple[Survivor, ...]:
+    """Count the data of a restore as this cluster's, although the member list is still from before it.
+
+    That is so if no host has the listed cluster's data in place, and a restored host has moved it aside.
+    """
+    read = [entry for entry in own if entry.position is not None]
+    former_hosts = {entry.host for entry in moved if entry.is_usable}
+    if any(entry.running or not entry.foreign for entry in read):
+        return tuple(own)
+    restored = [entry for entry in read if entry.host in former_hosts]
+    if not restored or not all(is_same_cluster(e.member_ids, restored[0].member_ids) for e in read):
+        return tuple(own)
+    return tuple(replace(entry, foreign=False) for entry in own)
 
 
 def list_member_ids(view: ClusterView) -> set[int]:

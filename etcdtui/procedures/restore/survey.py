@@ -31,6 +31,7 @@ from etcdtui.openshift.restore_scripts import (
 )
 from etcdtui.parallel import BackgroundCall, Failure, Finished, Outcome, Timeout
 from etcdtui.procedures.engine.procedure import ClusterAccess
+from etcdtui.procedures.restore.databases import accept_unseen_restore
 from etcdtui.procedures.restore.survey_data import (
     SurveyProgress,
     SurveyProgressCallback,
@@ -118,7 +119,8 @@ def survey_hosts(cluster: ClusterAccess, on_progress: SurveyProgressCallback = i
         host.name: _get_report_or_reason(host, call.wait())
         for host, call in zip(view.hosts, calls, strict=True)
     }
-    return Survey(view, survivors, reports, moved=collect_moved_data())
+    moved = collect_moved_data()
+    return Survey(view, accept_unseen_restore(survivors, moved), reports, moved=moved)
 
 
 def _get_report_or_reason(host: HostView, outcome: Outcome[HostReport]) -> HostReport | str:
