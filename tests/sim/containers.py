@@ -15,12 +15,12 @@ def read_containers(host, now, log_status=0):
     host_now = now + host.clock_offset
     lines = ["etcdtui member", f"date {host_now}", "runtime 0"]
     for container in filter(None, (host.etcd, host.previous_etcd)):
-        lines += _format_container(host, container, log_status)
+        lines += _format_container(host, container, log_status, now)
     output = "\n".join((*lines, f"ended {host_now}", "end", ""))
     return parse_member_probe(output.encode(), host.name, LAYOUT, RequestTimes(now, now)).containers
 
 
-def _format_container(host, container, log_status):
+def _format_container(host, container, log_status, now):
     fields = {"attempt": container.attempt, "startedAt": _format_time(host, container.started_at)}
     yield f"container {container.id}"
     if container.is_running:
@@ -32,11 +32,11 @@ def _format_container(host, container, log_status):
         fields["state"], fields["exitCode"] = "CONTAINER_EXITED", container.exit_code
         fields["finishedAt"] = _format_time(host, container.finished_at)
     yield from (f'inspect     "{name}": {json.dumps(value)},' for name, value in fields.items())
-    yield from (f"log {line}" for line in _format_log(host, container))
+    yield from (f"log {line}" for line in _format_log(host, container, now))
     yield f"logged {log_status}"
 
 
-def _format_log(host, container):
+def _format_log(host, container, now):
     last_line = container.last_line
     if container.awaits_member:
         data_note = " but dataDir exists" if host.data else ""
@@ -54,6 +54,8 @@ def _format_log(host, container):
             yield "+ exec nice -n -19 ionice -c2 -n0 etcd"
     if container.ready_at is not None:
         yield _format_entry(host, container.ready_at, "info", "ready to serve client requests")
+    elif container is host.etcd and host.is_etcd_working:  # every 7 s
+        yield _format_entry(host, now, "warn", "failed to publish local member to cluster through raft")
     if container.signalled_at is not None:
         yield _format_entry(host, container.signalled_at, "info", "received signal; shutting down")
     if last_line:

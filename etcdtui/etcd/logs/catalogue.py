@@ -237,6 +237,11 @@ KNOWN_MESSAGES = (
         r"leadership transfer|[0-9a-f]+ \[term [0-9]+\] received MsgTimeoutNow",
         delay=LogEventKind.LEADER_TRANSFER,
     ),
+    # Logged every few seconds from its start until it has joined a quorum.
+    KnownMessage(
+        r"failed to publish local member|etcdserver: publish error",
+        Symptom("unjoined", 19, "it has not joined a quorum since its start"),
+    ),
     # Connections.
     KnownMessage(r"(?:sending|receiving) buffer is full", category=categories.SEND_BUFFER_FULL),
     KnownMessage(

@@ -94,7 +94,19 @@ def list_next_steps(
     for step in filter(None, steps):
         is_cluster_wide = step.problem in _CLUSTER_WIDE_PROBLEMS
         unique_steps.setdefault((step.problem, "" if is_cluster_wide else step.node), step)
-    return tuple(unique_steps.values())
+    return _put_stale_api_before_replacements(list(unique_steps.values()))
+
+
+def _put_stale_api_before_replacements(steps: list[NextStep]) -> tuple[NextStep, ...]:
+    """A replacement relies on what the API says about pods and nodes, and so do the operators."""
+    first = next((index for index, step in enumerate(steps) if _may_replace(step)), len(steps))
+    later = sorted(steps[first:], key=lambda step: step.problem is not Cause.API_STALE)
+    return (*steps[:first], *later)
+
+
+def _may_replace(step: NextStep) -> bool:
+    is_replacement = step.kind in (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
+    return is_replacement or (step.fallback is not None and _may_replace(step.fallback))
 
 
 def _changes_nothing(step: NextStep) -> bool:

@@ -448,6 +448,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     invariant_rules.diagnose_stalled_writes,
     _diagnose_missing_leader,
     diagnose_shutdown,
+    unreachable_rules.diagnose_failed_join,
     unreachable_rules.diagnose_starting_container,
     unreachable_rules.diagnose_partial_reachability,
     diagnose_uninspected_host,

@@ -281,6 +281,33 @@ def diagnose_frozen_process(evidence: Evidence) -> Diagnosis | None:
     return Diagnosis(Cause.FROZEN, summary, reasons, Confidence.CERTAIN)
 
 
+def diagnose_failed_join(evidence: Evidence) -> Diagnosis | None:
+    """Detect an etcd that has never joined the others' quorum, although its peer port works.
+
+    It answers no client and looks hung, but a restart changes nothing.
+    """
+    container = evidence.container
+    log_entry = container.find_signature("unjoined") if container else None
+    if container is None or log_entry is None or container.find_signature("serves"):
+        return None
+    is_reachable = any(attempt.is_trusted for attempt in evidence.peer_attempts)
+    if evidence.is_responding or not is_reachable or not evidence.health.quorum.has_majority:
+        return None
+    if (evidence.container_uptime or 0.0) <= STARTUP_PROBE_SECONDS:
+        return None
+    return Diagnosis(
+        Cause.CUT_OFF,
+        f"etcd on {evidence.name} has started, but cannot join the other members",
+        (
+            f"its log: {log_entry.line}",
+            "they have quorum; its data may be from a restore that they were not part of",
+        ),
+        step="Check that it reaches the others on port 2380. A restart does not help",
+        log_entries=(log_entry,),
+        may_need_replacement=True,
+    )
+
+
 def diagnose_starting_container(evidence: Evidence) -> Diagnosis | None:
     """Detect a container that is still starting. It must not be stopped, as it would have to start waiting
     again.

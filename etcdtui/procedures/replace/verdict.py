@@ -14,6 +14,7 @@ from etcdtui.model.cluster.health import (
     MemberHealth,
     MemberState,
 )
+from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode, find_member_node
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.surplus_member import is_surplus_member
@@ -93,7 +94,7 @@ def judge_removal(
         return RemovalJudgement(
             RemovalStatus.REFUSED,
             message,
-            hint=_advise_on_live_member(row, observations),
+            hint=_advise_on_live_member(view, row, observations),
             code=Refusal.MEMBER_ALIVE,
         )
     unstarted = assess_cluster(view).diagnose(member_id, probe) if probe and not row.member.started else None
@@ -248,7 +249,9 @@ def _allow(view: ClusterView, verdict: RemovalVerdict, action: Action, node: Clu
     )
 
 
-def _advise_on_live_member(row: MemberHealth, observations: Sequence[FailureEvidence]) -> str:
+def _advise_on_live_member(
+    view: ClusterView, row: MemberHealth, observations: Sequence[FailureEvidence]
+) -> str:
     """Return the next step for a member that may still be alive."""
     if row.state is MemberState.FOREIGN and row.problem is not None:
         return row.problem.hint
@@ -257,6 +260,8 @@ def _advise_on_live_member(row: MemberHealth, observations: Sequence[FailureEvid
         return f"Check whether its data differs from the others (:hashes). {STOP_BEFORE_REPLACING_ADVICE}"
     evidence = describe_evidence(observations)
     doubt = f"The sources disagree: {evidence}. " if evidence else ""
+    if evidence and (stale := assess_cluster(view).health.find_violation(Invariant.API_CURRENT)):
+        return f"{doubt}{stale.summary}. Restart the API servers first, one at a time."
     return f"{doubt}Press Enter on its row to diagnose it."
 
 

@@ -188,7 +188,14 @@ def _stop_other_cluster(cluster, step):
     return names
 
 
+def _restart_api_servers(cluster, step):
+    if is_stale := bool(cluster.api.stale_cache_count):
+        by_hand.restart_api_servers(cluster)
+    return is_stale
+
+
 _CLUSTER_CURES = {
+    Cause.API_STALE: _restart_api_servers,
     FindingCode.CLUSTER_IDS_DIFFER: _stop_other_cluster,
     FindingCode.NO_HOST_REACHABLE: _power_on_all,
     Cause.CSR_PENDING: _approve_requests,
