@@ -81,7 +81,11 @@ def _has_new_snapshot(world, run):
 
 
 def _is_pruned(world, run):
-    return len(list((world.directory / "backups").rglob("*.db"))) <= 1
+    """No rule removes backups from before a restore, which gives the cluster a new ID."""
+    cluster, directory = world.cluster, world.directory / "backups"
+    cluster_id = cluster.last_agreed_state.cluster_id
+    states = (cluster.etcd.read_snapshot(path.read_bytes()) for path in directory.rglob("*.db"))
+    return sum(state is None or state.cluster_id == cluster_id for state in states) <= 1
 
 
 _GOALS = {

@@ -66,6 +66,17 @@ FOUND_BUGS = {
     "defragmentation of two voters": "nospace,4.19,3,api,resume,1000642,"
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
+SLOW_FOUND_BUGS = {
+    "damaged backups, and a restore that was never seen": "restore-outage,4.16,3,ssh,abandon,500079,lagging,"
+    "restored-by-hand,two-backups,backups-damaged:0:490:planning:running:0",
+    "restore pod whose data is wiped": "restore-outage,4.16,3,ssh,resume,500104,lagging,learner,"
+    "fault-wiped:2:655:change:running:200",
+    "restored member beside the old majority": "undo-outage,4.19,5,ssh,resume,6074,hosts-return,"
+    "members-return:0:561:change:paused:200",
+    "prune that is resumed after a restore": "prune,4.19,3,ssh,abandon,500294,"
+    "host-isolated:1:923:command:away:0,restored-by-hand:2:423:command:killed:0,"
+    "rollout-starts:0:287:before:away:20,repaired-by-hand:0:287:before:paused:200",
+}
 
 
 @pytest.mark.parametrize(
@@ -81,10 +92,16 @@ def test_procedure_with_seeded_events_has_every_property(trials, seed):
     assert not result.signature, format_failure(result)
 
 
-@pytest.mark.tier("ci")
-@pytest.mark.parametrize("bug", FOUND_BUGS)
-def test_case_that_found_a_bug_has_every_property(trials, bug):
-    result = trials.run(parse_case(FOUND_BUGS[bug]))
+@pytest.mark.parametrize(
+    "case",
+    [
+        pytest.param(case, id=bug, marks=pytest.mark.tier(tier))
+        for tier, bugs in (("ci", FOUND_BUGS), ("all", SLOW_FOUND_BUGS))
+        for bug, case in bugs.items()
+    ],
+)
+def test_case_that_found_a_bug_has_every_property(trials, case):
+    result = trials.run(parse_case(case))
     assert not result.signature, format_failure(result)
 
 
