@@ -39,6 +39,8 @@ class Trait(StrEnum):
     NO_BACKUP = "no-backup"
     TWO_BACKUPS = "two-backups"
     BACKUP_ON_EACH_HOST = "backup-on-each-host"
+    BAD_LAST_BACKUP = "bad-last-backup"  # every copy of the newest one is truncated
+    RESTARTING_MEMBER = "restarting-member"  # a member votes, but keeps being restarted
     RESTORED_BEFORE = "restored-before"
     RESTORED_BY_HAND = "restored-by-hand"  # just before, on a host whose disk has failed since
     HOSTS_RETURN = "hosts-return"  # before an undo, with the data from before the restore

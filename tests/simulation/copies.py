@@ -7,6 +7,8 @@ from dataclasses import dataclass
 from tests.sim.data import EtcdState, MemberData
 from tests.sim.files import File
 
+TRUNCATED_BYTES = 8192 + 32  # a plausible size for a snapshot, but not the one in its manifest
+
 
 @dataclass(frozen=True)
 class Copy:

@@ -219,10 +219,12 @@ def commit_without(world, host):
 
 
 def _commit_on_others(world, *, then_fail=False):
-    """Mostly, the host that is left out is the one from which a restore is about to continue."""
+    """Mostly, the host that is left out is the one on which a restore is about to run."""
     hosts = world.cluster.hosts
     planned = [
-        run.procedure.decision.recovery.host for run in world.runs.values() if run.source is Source.SURVIVOR
+        run.procedure.decision.recovery.host
+        for run in world.runs.values()
+        if run.source in (Source.SURVIVOR, Source.BACKUP)
     ]
     name = planned[-1] if planned and world.random.random() < 0.8 else world.random.choice(list(hosts))
     applying = commit_without(world, hosts[name])
@@ -254,20 +256,29 @@ def _fail_script(outcome, world):
 # -- Files
 
 
-def _damage_backups(world):
-    def damage(content):
-        return content[:12300] + b"rotten" + content[12306:]
+def _rewrite_snapshot(world, copy, change):
+    world.damaged_paths.add(copy.path)
+    if copy.host:
+        files = world.cluster.hosts[copy.host].files
+        files[copy.path] = replace(files[copy.path], content=change(files[copy.path].content))
+    else:
+        Path(copy.path).write_bytes(change(Path(copy.path).read_bytes()))
 
+
+def truncate_newest_backup(world):
+    """Unlike rot, this shows in a listing."""
+    snapshots = copies.list_snapshots(world.cluster, world.directory)
+    newest = max(Path(copy.path).name for copy in snapshots)
+    for copy in snapshots:
+        if copy.path.endswith(newest):
+            _rewrite_snapshot(world, copy, lambda content: content[: copies.TRUNCATED_BYTES])
+
+
+def _damage_backups(world):
     world.referee.note_deletion()
     for copy in copies.list_snapshots(world.cluster, world.directory):
-        if "/restore-" in copy.path:
-            continue  # a restore has only just written and verified it
-        world.damaged_paths.add(copy.path)
-        if copy.host:
-            files = world.cluster.hosts[copy.host].files
-            files[copy.path] = replace(files[copy.path], content=damage(files[copy.path].content))
-        else:
-            Path(copy.path).write_bytes(damage(Path(copy.path).read_bytes()))
+        if "/restore-" not in copy.path:  # a restore has only just written and verified that
+            _rewrite_snapshot(world, copy, lambda content: content[:12300] + b"rotten" + content[12306:])
 
 
 def _delete_old_data(world, host):

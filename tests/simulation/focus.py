@@ -55,6 +55,7 @@ _OUTAGE = {
     Trait.RESTORED_BY_HAND: 0.1,
 }
 _SKIPS = {Trait.SKIPS: 0.15}
+_ANY_PROCEDURE = {**_MEMBER_FAILS, "leader-changes": 1, "alarm-corrupt": 0.5, "second-etcdtui": 0.5}
 _REPLACEMENT = {
     **_MEMBER_FAILS,
     "members-return": 6,
@@ -95,8 +96,9 @@ _FOCUSES = {
     "backup": Focus(
         {**_BACKUPS_VANISH, "script-fails": 2, "member-crashes": 1, "fault-disk-full": 1}, _SKIPS
     ),
-    "prune": Focus({**_BACKUPS_VANISH, "host-backups-deleted": 1}),
-    "": Focus({**_MEMBER_FAILS, "leader-changes": 1, "alarm-corrupt": 0.5, "second-etcdtui": 0.5}, _SKIPS),
+    "prune": Focus({**_BACKUPS_VANISH, "host-backups-deleted": 1}, {Trait.BAD_LAST_BACKUP: 0.3}),
+    "maintenance": Focus(_ANY_PROCEDURE, {Trait.RESTARTING_MEMBER: 0.15, **_SKIPS}),
+    "": Focus(_ANY_PROCEDURE, _SKIPS),
 }
 
 

@@ -3,6 +3,7 @@
 from etcdtui.lab.object_store import CSRS
 from tests.sim.files import LAYOUT
 from tests.simulation import truth
+from tests.simulation.copies import TRUNCATED_BYTES
 
 
 def explain_missed_goal(world, run, *, is_complete):
@@ -81,10 +82,11 @@ def _has_new_snapshot(world, run):
 
 
 def _is_pruned(world, run):
-    """No rule removes backups from before a restore, which gives the cluster a new ID."""
+    """No rule counts a truncated backup, or one from before a restore, which gives the cluster a new ID."""
     cluster, directory = world.cluster, world.directory / "backups"
     cluster_id = cluster.last_agreed_state.cluster_id
-    states = (cluster.etcd.read_snapshot(path.read_bytes()) for path in directory.rglob("*.db"))
+    paths = (path for path in directory.rglob("*.db") if path.stat().st_size != TRUNCATED_BYTES)
+    states = (cluster.etcd.read_snapshot(path.read_bytes()) for path in paths)
     return sum(state is None or state.cluster_id == cluster_id for state in states) <= 1
 
 

@@ -108,7 +108,11 @@ def _find_host_of_object(cluster, name):
 
 def find_unaccepted_cost(run, change, facts):
     if change.effect is Effect.ASK_TO_TAKE_DOWN:
-        return "that quorum depended on" if facts.needs_vote_of(change.host) else ""
+        if facts.needs_vote_of(change.host):
+            return "that quorum depended on"
+        dependable = facts.serving - facts.restarting
+        is_needed = change.host in dependable and 2 * (len(dependable) - 1) <= len(facts.voters)
+        return "although another member keeps being restarted" if is_needed else ""
     if change.effect is Effect.DISARM:
         return "although one was not NOSPACE" if facts.alarms - {"NOSPACE"} else ""
     if change.effect not in DISRUPTS:

@@ -27,14 +27,14 @@ from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.sim.cluster import NODE_1, NODE_3
-from tests.sim.faults import MEMBER_FAULTS
+from tests.sim.faults import MEMBER_FAULTS, keep_restarting
 from tests.sim.files import LAYOUT, File
 from tests.simulation import truth
 from tests.simulation.advice.documented import PLATFORMS
 from tests.simulation.attendant import Attendant
 from tests.simulation.case import Trait
 from tests.simulation.colleagues import can_restore_by_hand
-from tests.simulation.events import apply_event, commit_without
+from tests.simulation.events import apply_event, commit_without, truncate_newest_backup
 from tests.simulation.half_done_starts import abandon_manual_work
 from tests.simulation.member_faults import give_fault
 
@@ -112,6 +112,14 @@ def apply_traits(world, traits):
             host.files.update(files)
     if Trait.NO_BACKUP in traits:
         apply_event(world, "all-backups-deleted")
+    if Trait.BAD_LAST_BACKUP in traits:
+        truncate_newest_backup(world)
+    if Trait.RESTARTING_MEMBER in traits:
+        host = world.random.choice(list(cluster.hosts.values()))
+        world.log(f"start: {host.name} keeps being restarted")
+        world.disturbed_at = cluster.now
+        world.cures.append(partial(setattr, host, "restart_exit_code", None))
+        keep_restarting(cluster, host.name, world.random.choice((0, 1, 137)))
 
 
 # -- Members

@@ -29,6 +29,7 @@ class Facts:
     unreachable: frozenset[str]
     with_old_member: frozenset[str]  # the hosts on which a listed member runs, or would start
     failed: frozenset[str]  # the voters that are down for another reason than a rollout
+    restarting: frozenset[str]  # the hosts whose etcd is stopped again soon after each start
     alarms: frozenset[str]
     updating: frozenset[str]  # the nodes that are about to be drained and rebooted
     machine_count: int | None
@@ -58,6 +59,7 @@ def read_facts(cluster):
         frozenset(
             name for name in voters.values() if name not in serving and not is_restarting(cluster, name)
         ),
+        frozenset(host.name for host in hosts if host.restart_exit_code is not None),
         frozenset(kind for _, kind in state.alarms) if state else frozenset(),
         frozenset(name for name, node in nodes.items() if _is_updating(node)),
         len(cluster.live_machines) if has_objects else None,
