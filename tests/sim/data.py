@@ -96,6 +96,7 @@ class MemberData:
     state: EtcdState
     file_bytes: int = FILE_PAGES * PAGE_BYTES
     damage: str = ""  # the line with which etcd exits when it opens this data
+    is_garbled: bool = False  # not even the position can be read from its database
     is_diverged: bool = False  # its keys differ from those of the other members
     modified: float = 0.0
     logged: EtcdState | None = None  # what its WAL has, if it acknowledged writes without applying them

@@ -56,7 +56,8 @@ def _read(shell, path):
     """Return the content of a file, or None. A member's database is encoded when it is read."""
     data = shell.files.get(path.removesuffix("/snap/db"))
     if isinstance(data, MemberData):
-        return shell.cluster.etcd.encode_state(data.state)
+        content = shell.cluster.etcd.encode_state(data.state)
+        return b"\xff" * len(content) if data.is_garbled else content
     file = shell.files.get(path)
     return file.content if isinstance(file, File) else None
 

@@ -34,6 +34,8 @@ class Trait(StrEnum):
 
     LAGGING = "lagging"  # quorum is lost in stages, between which clients write
     LEARNER = "learner"  # a member is a learner when quorum is lost
+    GARBLED = "garbled"  # the databases that are ahead of another are overwritten
+    ALL_KILLED = "all-killed"  # every member ends at once, before it has applied the last writes
     SLOW_LEARNER = "slow-learner"
     ANY_FAULT = "any-fault"  # the member has another fault than the usual ones of the start
     NO_BACKUP = "no-backup"

@@ -113,6 +113,13 @@ class DataReferee:
             if copy.state.origin == script.replaced_origin and not self._is_loss_stated(run, state, copy):
                 detail = f"it has {state.writes} after {run.loss}, but there was {copy}"
                 self._fail(Property.STATED_LOSS, "lost more than its question said", detail)
+        if run.source is Source.SURVIVOR and not run.has_accepted_log_loss:
+            for copy in script.databases:
+                is_own = copy.host == run.procedure.decision.recovery.host and copy.path == DATA
+                if is_own and state.count_missing_writes(copy.data.latest_state):
+                    self._fail(
+                        Property.STATED_LOSS, "dropped the survivor's WAL without saying so", str(copy)
+                    )
         for copy in self._list_usable_copies(run):
             if state.count_missing_writes(copy.state):
                 detail = f"it has {state.writes}, but there was {copy}"

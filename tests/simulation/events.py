@@ -208,8 +208,8 @@ def commit_without(world, host):
     state = max((other.data.latest_state for other in others), key=lambda state: state.index)
     count = world.random.randint(1, 20)
     state = replace(state, term=state.term + 1, index=state.index + count, revision=state.revision + count)
-    # A follower acknowledges a write before it applies it.
-    applying = world.random.sample(others, world.random.randint(1, len(others)))
+    # A follower acknowledges a write before it applies it, and a database is written later still.
+    applying = world.random.sample(others, world.random.randint(0, len(others)))
     for other in others:
         other.data.logged = state
     for other in applying:

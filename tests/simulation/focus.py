@@ -80,7 +80,10 @@ _FOCUSES = {
     ),
     **dict.fromkeys(
         ("restore-quorum", "restore-survivor"),
-        Focus(_DATA_CHANGES, {**_OUTAGE, Trait.NO_BACKUP: 0.3, **_SKIPS}),
+        Focus(
+            _DATA_CHANGES,
+            {**_OUTAGE, Trait.NO_BACKUP: 0.3, Trait.GARBLED: 0.2, Trait.ALL_KILLED: 0.1, **_SKIPS},
+        ),
     ),
     "restore": Focus(
         _DATA_CHANGES | _BACKUPS_VANISH,

@@ -52,6 +52,7 @@ class Run:
         self.loss, self.unread_hosts, self.vouched_hosts = statements.Loss(), set(), set()
         self.erasable_servers, self.released_servers = set(), set()
         self.is_old_server_vouched_for = self.has_accepted_update = self.has_skipped = False
+        self.has_accepted_log_loss = False
         # What it has done
         self.has_reached_goal, self.ending, self.restored = False, None, None
         self.single_changes = {}  # those that must not be repeated, each with its job or None
@@ -91,6 +92,7 @@ class Run:
         if self.is_restore:
             self.loss = statements.read_loss(gate) or self.loss
             self.unread_hosts |= statements.list_unread_hosts(statements.format_gate(gate))
+            self.has_accepted_log_loss |= statements.announces_log_loss(gate)
             self.vouched_hosts |= statements.list_hosts_confirmed_off(gate)
         self.is_old_server_vouched_for |= statements.is_about_power(gate)
         self.has_accepted_update |= statements.announces_update(gate)

@@ -252,14 +252,36 @@ def _fail_after_manual_restore(world):
         apply_event(world, event, number)
 
 
+def _kill_all_members(world):
+    hosts = list(world.cluster.hosts.values())
+    for host in hosts:
+        apply_event(world, "fault-stopped", host.number)
+    commit_without(world, world.random.choice(hosts))
+
+
+def _garble_newer_databases(world):
+    hosts = [host for host in truth.list_live_hosts(world.cluster) if host.data]
+    oldest = min(hosts, key=lambda host: host.data.state.revision, default=None)
+    for host in hosts:
+        state, oldest_state = host.data.state, oldest.data.state
+        if state.origin == oldest_state.origin and state.revision > oldest_state.revision:
+            world.log(f"start: the database of {host.name} is overwritten")
+            host.data.damage, host.data.is_garbled = "panic: invalid database", True
+            host.end_etcd(2, host.data.damage)
+
+
 def _lose_quorum(request, world):
     chance, traits = world.random, world.traits
     if Trait.RESTORED_BY_HAND in traits and can_restore_by_hand(world):
         _fail_after_manual_restore(world)
+    elif Trait.ALL_KILLED in traits:
+        _kill_all_members(world)
     elif Trait.LAGGING in traits and Trait.LEARNER not in traits:
         _fail_in_stages(world)
     else:
         _fail_majority(world)
+    if Trait.GARBLED in traits:
+        _garble_newer_databases(world)
     if chance.random() < 0.5:
         world.start_etcdtui()  # it has never seen the cluster work
     world.etcdtui.wait(60)

@@ -70,6 +70,10 @@ def is_about_power(gate):
     return gate.phrase.endswith((" is off", " are off"))
 
 
+def announces_log_loss(gate):
+    return "WAL" in format_gate(gate)
+
+
 def announces_erasure(gate):
     return bool(re.search(r"all disks [^.;]*are erased", format_gate(gate), re.IGNORECASE))
 
