@@ -104,7 +104,9 @@ def test_filesystem_in_fstab_above_the_data_directory_is_expected_to_be_mounted(
 
 
 @needs_linux
-@pytest.mark.parametrize(("text", "is_edited"), [("seven", False), ('{"revision":"0"}', False), ("changed", True)])
+@pytest.mark.parametrize(
+    ("text", "is_edited"), [("seven", False), ('{"revision":"0"}', False), ("changed", True)]
+)
 def test_manifest_counts_as_edited_if_it_equals_no_revision(tmp_path, text, is_edited):
     write_file(tmp_path / "etc/kubernetes/manifests/etcd-pod.yaml", text)
     for number, copy in ((7, "seven"), (8, '{"revision":"8"}')):
