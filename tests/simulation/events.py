@@ -232,6 +232,24 @@ def _commit_on_others(world, *, then_fail=False):
     return lambda: [cure() for cure in cures]
 
 
+def _commit_on_survivor(world):
+    """The member from which a restore is about to continue applies writes that nobody else has kept."""
+    for run in world.runs.values():
+        host = (
+            world.cluster.hosts[run.procedure.decision.recovery.host]
+            if run.source is Source.SURVIVOR
+            else None
+        )
+        if host and host.is_etcd_running and not world.cluster.state and not run.restored:
+            state = host.data and host.data.latest_state
+            if state and state.origin == run.replaced_origin and _is_newest(world, state):
+                host.data.state = replace(state, index=state.index + 1, revision=state.revision + 1)
+
+
+def _is_newest(world, state):
+    return all(copy.data.latest_state.index <= state.index for copy in copies.list_databases(world.cluster))
+
+
 def _raise_alarm(kind, world, host):
     cluster = world.cluster
     if host.name not in truth.list_serving_hosts(cluster):
@@ -454,6 +472,7 @@ EVENTS = {
     },
     "others-commit": Event(_commit_on_others),
     "others-commit-and-fail": Event(partial(_commit_on_others, then_fail=True)),
+    "survivor-applies": Event(_commit_on_survivor, weight=0.2),
     "read-errors": _harmless(_on_host("has_read_errors", True), Scope.ANY_HOSTS),
     "alarm-corrupt": Event(partial(_raise_alarm, "CORRUPT"), Scope.ONE_HOST),
     "alarm-nospace": Event(partial(_raise_alarm, "NOSPACE"), Scope.ONE_HOST),

@@ -81,7 +81,7 @@ _FOCUSES = {
     **dict.fromkeys(
         ("restore-quorum", "restore-survivor"),
         Focus(
-            _DATA_CHANGES,
+            {**_DATA_CHANGES, "survivor-applies": 4},
             {**_OUTAGE, Trait.NO_BACKUP: 0.3, Trait.GARBLED: 0.2, Trait.ALL_KILLED: 0.1, **_SKIPS},
         ),
     ),
