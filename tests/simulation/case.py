@@ -44,6 +44,7 @@ class Trait(StrEnum):
     BAD_LAST_BACKUP = "bad-last-backup"  # every copy of the newest one is truncated
     RESTARTING_MEMBER = "restarting-member"  # a member votes, but keeps being restarted
     RESTORED_BEFORE = "restored-before"
+    SCRIPT_LEFTOVERS = "script-leftovers"  # each host has unique data where the restore script keeps old data
     RESTORED_BY_HAND = "restored-by-hand"  # just before, on a host whose disk has failed since
     HOSTS_RETURN = "hosts-return"  # before an undo, with the data from before the restore
     CHOOSES_HOST = "chooses-host"

@@ -87,7 +87,7 @@ _FOCUSES = {
     ),
     "restore": Focus(
         _DATA_CHANGES | _BACKUPS_VANISH,
-        {**_OUTAGE, Trait.TWO_BACKUPS: 0.3, Trait.SLOW_LEARNER: 0.1, **_SKIPS},
+        {**_OUTAGE, Trait.TWO_BACKUPS: 0.3, Trait.SLOW_LEARNER: 0.1, Trait.SCRIPT_LEFTOVERS: 0.1, **_SKIPS},
     ),
     "undo": Focus(_DATA_CHANGES, {**_OUTAGE, Trait.HOSTS_RETURN: 0.7, Trait.NO_BACKUP: 0.3, **_SKIPS}),
     "repair-host": Focus(_MEMBER_FAILS | dict.fromkeys(_BACKUPS_VANISH, 4), {Trait.BACKUP_ON_EACH_HOST: 0.8}),

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 
 from etcdtui.lab.hosts.fleet import PowerState
@@ -27,8 +27,9 @@ from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.sim.cluster import NODE_1, NODE_3
+from tests.sim.data import MemberData
 from tests.sim.faults import MEMBER_FAULTS, keep_restarting
-from tests.sim.files import LAYOUT, File
+from tests.sim.files import LAYOUT, OLD_DATA_DIRECTORY, File
 from tests.simulation import truth
 from tests.simulation.advice.documented import PLATFORMS
 from tests.simulation.attendant import Attendant
@@ -112,6 +113,11 @@ def apply_traits(world, traits):
             host.files.update(files)
     if Trait.NO_BACKUP in traits:
         apply_event(world, "all-backups-deleted")
+    if Trait.SCRIPT_LEFTOVERS in traits:
+        for host in cluster.hosts.values():
+            member = replace(cluster.state.members[0], id=0xE0 + host.number)
+            state = replace(cluster.state, origin=f"former {host.name}", members=(member,))
+            host.files.setdefault(f"{OLD_DATA_DIRECTORY}/member", MemberData(member.id, state))
     if Trait.BAD_LAST_BACKUP in traits:
         truncate_newest_backup(world)
     if Trait.RESTARTING_MEMBER in traits:
