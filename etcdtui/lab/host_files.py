@@ -7,9 +7,8 @@ import json
 import os
 import shutil
 import sys
-from collections.abc import Callable, Mapping
+from collections.abc import Mapping
 from dataclasses import dataclass
-from functools import partial
 from pathlib import Path
 from typing import Any
 
@@ -53,8 +52,8 @@ def write_image(layout: LabLayout, binaries: EtcdBinaries) -> None:
             (layout.image_dir / program.name).symlink_to(program)
 
 
-def prepare_system_path(layout: LabLayout) -> tuple[str, Callable[[], None]]:
-    """Return the PATH of a host without its own tools, and a function to call before that PATH is used.
+def prepare_system_path(layout: LabLayout) -> str:
+    """Return the PATH of a host without its own tools. Logins and etcd's start script both need it.
 
     If this machine has programs that a new host lacks, the PATH is a directory with links to all other
     programs.
@@ -65,9 +64,10 @@ def prepare_system_path(layout: LabLayout) -> tuple[str, Callable[[], None]]:
         (Path(directory) / name).exists() for directory in directories for name in _HIDDEN_PROGRAMS
     )
     if not has_programs_to_hide:
-        return ":".join(directories), lambda: None
+        return ":".join(directories)
     links_dir = layout.directory / "system"
-    return str(links_dir), partial(_link_programs, links_dir, directories)
+    _link_programs(links_dir, directories)
+    return str(links_dir)
 
 
 def _link_programs(target_dir: Path, directories: list[str]) -> None:

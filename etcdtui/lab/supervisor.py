@@ -7,7 +7,6 @@ import secrets
 import threading
 import time
 from collections.abc import Callable, Sequence
-from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from etcdtui.child_processes import etcd_binaries
@@ -77,10 +76,7 @@ class LabSupervisor:
         self.store = LabObjectStore()
         self.certificate_secrets = CertificateSecrets(self.store, self.authority)
         access, tls_files = self._write_shared_files(programs)
-        system_path, link_programs = host_files.prepare_system_path(self.layout)
-        # This can take a second, and only logins need it.
-        self._link_executor = ThreadPoolExecutor(1)
-        self._links_ready = self._link_executor.submit(link_programs)
+        system_path = host_files.prepare_system_path(self.layout)
         self.monitor = LabMemberMonitor()
         self.fleet = Fleet(self.layout, system_path, ssh, self.monitor, reaper, pace.ports, pace.stop)
         self.fleet.on_change = self._write_client_config
@@ -122,8 +118,6 @@ class LabSupervisor:
             self.monitor.watch(node)
         if self.fleet.has_ssh:
             self.report_progress(f"starting SSH on {', '.join(node.name for node in self.layout.nodes)}")
-        self._links_ready.result()
-        self._link_executor.shutdown()
         self.fleet.start_ssh(self.report_progress)
         self.report_progress("waiting for a quorum")
         # The members need a moment for their election anyway. The last keys are the signer and

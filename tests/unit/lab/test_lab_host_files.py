@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 import stat
 import subprocess
 from dataclasses import replace
@@ -66,6 +67,17 @@ def test_certificates_are_valid_and_at_the_openshift_paths(node, kind):
 def test_fresh_host_lacks_the_pod_certificate_and_bin_directories_like_a_real_host(node):
     assert not node.local_path(paths.POD_CERTIFICATES_DIR).exists()
     assert not node.local_path(f"{paths.RESOURCES_DIR}/bin").exists()
+
+
+def test_system_path_has_the_tools_of_the_start_script_at_once_and_no_etcdctl(tmp_path, monkeypatch):
+    system = tmp_path / "bin"
+    system.mkdir()
+    for name in ("grep", "etcdctl"):
+        (system / name).touch(0o755)
+    monkeypatch.setattr(host_files, "_SYSTEM_BIN_DIRS", (str(system),))
+    layout = paths.create_layout(tmp_path, node_count=1, identity="x", user="core", etcd_version="3.5.1")
+    path = host_files.prepare_system_path(layout)
+    assert shutil.which("grep", path=path) and not shutil.which("etcdctl", path=path)
 
 
 def test_etcd_env_file_exports_the_client_settings(layout, node):
