@@ -97,6 +97,16 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
     return None
 
 
+def may_be_between_pods(evidence: Evidence) -> bool:
+    """Return whether a rollout could explain that the API lists no pod for this member."""
+    if evidence.seconds_in_state >= WAIT_SECONDS[Cause.ROLLOUT]:
+        return False
+    _, operator = _read_routine_facts(evidence.view, evidence.row)
+    if isinstance(operator, Unknown):
+        return True
+    return operator is not None and operator.installing_node == evidence.row.member.name
+
+
 def list_unread_routine_facts(
     view: ClusterView, health: ClusterHealth, row: MemberHealth, apparent_cause: str
 ) -> tuple[Unknown, ...]:

@@ -11,6 +11,7 @@ from etcdtui.model.diagnosis.causes import (
 )
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import describe_container
+from etcdtui.model.diagnosis.routine_rules import may_be_between_pods
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.problems import Fault
 
@@ -43,6 +44,7 @@ def diagnose_uninspected_host(evidence: Evidence) -> Diagnosis | None:
         and evidence.view.platform.find_pod_on_node(evidence.row.member.name) is None
         and evidence.node
         and evidence.node.ready
+        and not may_be_between_pods(evidence)
     ):
         summary = f"etcd on {evidence.name} has no pod: its static pod manifest is missing or invalid"
         return Diagnosis(Cause.MANIFEST_MISSING, summary, ("its node is Ready", *reasons))

@@ -18,6 +18,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, NodeFacts, OperatorMemberReport, TimeSource
+from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts
 from etcdtui.model.cluster.probe import (
     ConnectionAttempt,
     ContainerInfo,
@@ -1362,8 +1363,16 @@ def test_api_error_is_shown_but_not_used_as_evidence_about_the_host_or_network(f
     assert (report.cause, report.reasons[0]) == (Cause.UNKNOWN, error.message)
 
 
-@pytest.mark.parametrize(("ready", "cause"), [(True, Cause.MANIFEST_MISSING), (False, Cause.UNKNOWN)])
-def test_missing_pod_is_blamed_on_the_manifest_only_if_the_node_is_ready(ready, cause):
+@pytest.mark.parametrize(
+    ("ready", "operator", "cause"),
+    [
+        (True, EtcdOperatorFacts(), Cause.MANIFEST_MISSING),
+        (False, EtcdOperatorFacts(), Cause.UNKNOWN),
+        (True, EtcdOperatorFacts(installing_node=NODE3), Cause.ROLLOUT),
+        (True, EtcdOperatorFacts(installing_node=NODE_NAMES[0]), Cause.MANIFEST_MISSING),
+    ],
+)
+def test_missing_pod_is_blamed_on_the_manifest_only_on_a_ready_node_without_a_rollout(ready, operator, cause):
     error = Problem(Fault.NO_POD, "No pod.")
     hosts = (
         make_host_view(1),
@@ -1373,7 +1382,9 @@ def test_missing_pod_is_blamed_on_the_manifest_only_if_the_node_is_ready(ready, 
     view = make_view_with_node3(
         make_down_endpoint(3),
         hosts=hosts,
-        api=make_api_reading(pods=(), nodes=(NodeFacts(NODE3, "192.168.50.12", ready),)),
+        api=make_api_reading(
+            pods=(), nodes=(NodeFacts(NODE3, "192.168.50.12", ready),), etcd_operator=operator
+        ),
     )
     assert (
         diagnose_node3(view, make_probe(make_attempts(REFUSED, NODE_NAMES[:2]), own_host_problem=error)).cause
