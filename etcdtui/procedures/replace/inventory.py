@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
@@ -116,6 +117,9 @@ def take_inventory(
         if not is_listed:
             old = old or next(iter(lost), None)
     name = target.name if is_listed else (old or new or HostObjects(target.name)).name
+    failed = [machine for machine in failed if not machine.node or machine.node == name]
+    if vacancies == 1 and old is not None:
+        failed += _list_lost_successors(old, lost, kept_machines)
     return NodeInventory(
         plane,
         name,
@@ -126,11 +130,20 @@ def take_inventory(
         is_exchange=is_exchange,
         kept_nodes=kept_nodes,
         kept_machines=kept_machines,
-        failed_machines=tuple(m for m in failed if not m.node or m.node == name),
+        failed_machines=tuple(failed),
         unrelated=tuple(host for host in (*live, *lost) if host not in (old, new)),
         claimed=frozenset(claimed),
         machine_names=frozenset((*claimed, *(machine.name for machine in plane.machines))),
     )
+
+
+def _list_lost_successors(
+    old: HostObjects, lost: Sequence[HostObjects], kept_machines: Sequence[Machine]
+) -> list[Machine]:
+    """Return the Machines that were made for the only free place, and whose hosts have failed since."""
+    machines = filter(None, (old.machine, *kept_machines))
+    newest = max((machine.created_at for machine in machines), default=math.inf)
+    return [host.machine for host in lost if host.machine and host.machine.created_at > newest]
 
 
 def count_node_members(members: Iterable[Member]) -> int:

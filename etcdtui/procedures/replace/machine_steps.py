@@ -86,7 +86,7 @@ def make_delete_failed_machine_steps(decision: ReplaceDecision) -> tuple[Step, .
     step = Step(
         key="machine failed",
         title=f"Delete the failed machine {names}",
-        explanation="It never got a member, and keeps another machine from taking its place.",
+        explanation="It has no member, and keeps another machine from taking its place.",
         action=LocalWork(delete_machines, argv=("oc", "delete", "machine", "-n", NAMESPACE, *machines)),
         gate=Gate(GateKind.CONFIRM, prompt=f"Delete the failed machine {names}?", action="Delete"),
         changes=(StepChange(f"the failed machine {names} is deleted", "cannot be undone"),),

@@ -47,6 +47,18 @@ def test_unready_node_is_kept_only_if_it_is_new_and_its_kubelet_reports(reason, 
     assert (bool(inventory.old.node), bool(inventory.new.node)) == (is_old, not is_old)
 
 
+@pytest.mark.parametrize(("age", "is_deleted"), [(3600, True), (1e7, False)])
+def test_lost_machine_without_a_member_is_deleted_only_if_it_was_made_for_the_free_place(age, is_deleted):
+    old, lost, target = (
+        make_machine("m-c", "c", deleting=True),
+        make_machine("m-d", "d", age=age),
+        Member(3, "c"),
+    )
+    plane = make_plane([make_node("c"), make_node("d", "unreachable", age)], [old, lost], (*MEMBERS, target))
+    inventory = take_inventory(plane, target, is_exchange=True)
+    assert (inventory.old.machine, inventory.failed_machines) == (old, (lost,) * is_deleted)
+
+
 def test_unlinked_machine_is_left_alone_if_it_may_be_that_of_a_member():
     unlinked = make_machine("m-b", phase=MachinePhase.FAILED)
     plane = ControlPlane(
