@@ -44,9 +44,12 @@ class ServerReferee:
         """Metal3 may report a server as off for as long as it cannot ask. Only a change shows that it can."""
         cluster = self._cluster
         for name in run.old_servers - run.new_servers - self._given_up:
-            is_retired = cluster.metal.servers[name].host in run.old_hosts.values() and self._has_sent(
-                "delete", name
+            host = cluster.metal.servers[name].host
+            # A server that was reinstalled before the plan is the successor, under a new BareMetalHost.
+            is_in_use = (
+                host is not None and host.is_etcd_working and host.name in truth.list_serving_hosts(cluster)
             )
+            is_retired = host in run.old_hosts.values() and self._has_sent("delete", name) and not is_in_use
             runs = [other for other in self._world.runs.values() if name in other.old_servers]
             was_seen_on = self._seen_on_at.get(name, 0.0) >= runs[0].planned_at - SURVEY_SECONDS
             if is_retired and not (was_seen_on or any(other.is_old_server_vouched_for for other in runs)):
