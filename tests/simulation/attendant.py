@@ -10,7 +10,7 @@ from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, ManualTask
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.simulation import by_hand, statements
-from tests.simulation.case import Moment, Presence, Trait
+from tests.simulation.case import SUBJECT, Moment, Presence, Trait
 from tests.simulation.events import EVENTS, apply_event
 from tests.simulation.leftovers import check_leftovers
 from tests.simulation.properties import Property, Violation
@@ -138,6 +138,8 @@ class Attendant:
         elif event.state is StepState.RUNNING:
             world.referee.note_action(event.step)
             self._happen_soon(index, Moment.COMMAND)
+            if index == self._last_index and Trait.LEFT_DURING_JOB in world.traits:
+                world.call_later(2, self._handle.leave)
         elif event.state is StepState.VERIFYING:
             self._happen_soon(index, Moment.WAIT)
 
@@ -194,13 +196,30 @@ class Attendant:
     # -- Events
 
     def _aim(self, occurrence):
-        """Translate a position among the steps that decide or change something into one among all steps."""
+        """Translate a key, or a position among the steps that decide or change, into one among all steps."""
+        if isinstance(occurrence.position, str):
+            keys = (step.key.replace(" ", "-") for step in self._steps)
+            index = next((i for i, key in enumerate(keys) if key.startswith(occurrence.position)), 0)
+            host = self._find_subject(self._steps[index]) if occurrence.host == SUBJECT else occurrence.host
+            return replace(occurrence, host=host, position=(1000 * index + 500) // len(self._steps))
         if occurrence.moment not in _AIMS:
             return occurrence
         weigh, moment = _AIMS[occurrence.moment]
         indexes = [index for index, step in enumerate(self._steps) for _ in range(weigh(step))] or [0]
         index = indexes[occurrence.position * len(indexes) // 1000]
         return replace(occurrence, position=(1000 * index + 500) // len(self._steps), moment=moment)
+
+    def _find_subject(self, step):
+        decision, name = self._run.procedure.decision, step.host
+        if self._run.is_restore:
+            name = (
+                (getattr(decision, "second_restore", None) or decision.undone_restore).recovery.host
+                if self._run.undone
+                else decision.recovery.host
+            )
+        elif getattr(decision, "move", None):
+            name = decision.move.name
+        return next((host.number for host in self._world.cluster.hosts.values() if host.name == name), 1)
 
     def _find_index(self, position):
         return position * len(self._steps) // 1000

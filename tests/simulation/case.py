@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+SUBJECT = -1  # in place of a host's number: the recovery host, the new leader, or else the host of the step
+
 
 class Moment(StrEnum):
     """When an event happens. If the step has no such moment, it happens at the next one."""
@@ -47,6 +49,13 @@ class Trait(StrEnum):
     SCRIPT_LEFTOVERS = "script-leftovers"  # each host has unique data where the restore script keeps old data
     RESTORED_BY_HAND = "restored-by-hand"  # just before, on a host whose disk has failed since
     HOSTS_RETURN = "hosts-return"  # before an undo, with the data from before the restore
+    POWER_CUT = "power-cut"  # quorum is lost because hosts are off
+    FROZEN = "frozen"  # quorum is lost because members are frozen
+    LEFT_DURING_JOB = "left-during-job"  # the restore that is undone never saw the end of its safety copy
+    MANIFEST_MOVED = "manifest-moved"
+    FAILED_MACHINE = "failed-machine"  # an abandoned replacement has left one
+    NO_MEMBER = "no-member"  # an abandoned replacement has left a running host without member and Machine
+    LEADER = "leader"  # is the member that the user chooses
     CHOOSES_HOST = "chooses-host"
     SKIPS = "skips"  # a step that has failed, wherever that is offered
 
@@ -65,7 +74,9 @@ class Occurrence:
 
     event: str
     host: int = 0  # its number; 0 for all hosts
-    position: int = 0  # of the step, in thousandths of the plan
+    position: int | str = (
+        0  # of the step, in thousandths of the plan, or how its key starts, with - for spaces
+    )
     moment: Moment = Moment.BEFORE
     presence: Presence = Presence.RUNNING
     seconds: int = 0
@@ -93,11 +104,12 @@ class Case:
 def parse_case(text):
     """Read what ``str`` makes of a case. Raises ValueError."""
     start, release, size, transport, policy, seed, *rest = text.split(",")
-    occurrences = tuple(_parse_occurrence(item) for item in rest if ":" in item)
+    occurrences = tuple(parse_occurrence(item) for item in rest if ":" in item)
     traits = tuple(Trait(item) for item in rest if ":" not in item)
     return Case(start, release, int(size), transport, Policy(policy), int(seed), occurrences, traits)
 
 
-def _parse_occurrence(text):
+def parse_occurrence(text):
     event, host, position, moment, presence, seconds = text.split(":")
-    return Occurrence(event, int(host), int(position), Moment(moment), Presence(presence), int(seconds))
+    position = int(position) if position.isdigit() else position
+    return Occurrence(event, int(host), position, Moment(moment), Presence(presence), int(seconds))

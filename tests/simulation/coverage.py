@@ -11,8 +11,9 @@ from unittest import mock
 from etcdtui import procedures
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.engine import step_guard
 from etcdtui.procedures.engine.checks import Checker
-from etcdtui.procedures.engine.conditions import CheckState, get_check_state
+from etcdtui.procedures.engine.conditions import CheckState, evaluate_check, get_check_state
 from etcdtui.procedures.service import Operations
 
 _CONDITION_IN_JOURNAL = re.compile(r"condition “(.+)”")
@@ -27,7 +28,8 @@ CANNOT_REFUSE = {
 
 @contextmanager
 def count_checks(counts):
-    """Count (kind, condition, state) for each verdict that is journaled, and (REFUSAL, code, None)."""
+    """Count (kind, condition, state) for each verdict, and (REFUSAL, code, None)."""
+    names_by_check = {}
     record_result, plan, run, kinds = Checker.record_result, Operations.plan, Operations.run, {}
 
     def record_and_count(checker, step, check_name, result):
@@ -36,6 +38,12 @@ def count_checks(counts):
         if not result.allowed and (match or check_name in ("precheck", "lock")):
             counts[REFUSAL, result.code, None] += 1
         record_result(checker, step, check_name, result)
+
+    def evaluate_and_count(check, context):
+        """The verdicts between two changes of one step are not journaled."""
+        result = evaluate_check(check, context)
+        counts[kinds[context.runtime], names_by_check[id(check)], get_check_state(result)] += 1
+        return result
 
     def plan_and_count(operations, *args):
         try:
@@ -46,11 +54,13 @@ def count_checks(counts):
 
     def run_and_count(operations, procedure, emit):
         kinds[operations._cluster.runtime] = procedure.kind
+        names_by_check.update((id(condition.check), condition.name) for condition in procedure.conditions)
         counts.update((procedure.kind, condition.name, None) for condition in procedure.conditions)
         return run(operations, procedure, emit)
 
     with (
         mock.patch.object(Checker, "record_result", record_and_count),
+        mock.patch.object(step_guard, "evaluate_check", evaluate_and_count),
         mock.patch.multiple(Operations, plan=plan_and_count, run=run_and_count),
     ):
         yield

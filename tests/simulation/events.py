@@ -20,7 +20,7 @@ from tests.sim.faults import start_node_update
 from tests.sim.files import DATA, LAYOUT, MANIFESTS, File
 from tests.sim.jobs import HostLock
 from tests.sim.machines import build_machine
-from tests.simulation import by_hand, colleagues, copies, truth
+from tests.simulation import by_hand, colleagues, copies, mishaps, truth
 from tests.simulation.member_faults import FAULTS_AS_EVENTS, give_fault
 from tests.simulation.runs import Source
 
@@ -47,10 +47,11 @@ class Scope(Enum):
 class Event:
     apply: Callable
     scope: Scope = Scope.CLUSTER
-    weight: float = 1
+    weight: float = 1  # 0 if it happens only in a scene or a sweep
     is_possible: Callable = lambda world: True  # until it is, the event is put off
     disturbs: bool = True  # it affects the members or their objects
     needs_bmc: bool = False
+    includes_off_hosts: bool = False
 
 
 def apply_event(world, name, host_number=0, seconds=0):
@@ -63,7 +64,8 @@ def apply_event(world, name, host_number=0, seconds=0):
     world.event_count += 1
     if event.disturbs:
         world.disturbed_at = cluster.now
-    hosts = [host for host in truth.list_live_hosts(cluster) if host_number in (0, host.number)]
+    candidates = cluster.hosts.values() if event.includes_off_hosts else truth.list_live_hosts(cluster)
+    hosts = [host for host in candidates if host_number in (0, host.number)]
     for arguments in [()] if event.scope is Scope.CLUSTER else zip(hosts):
         with suppress(EtcdError):
             if cure := event.apply(world, *arguments):
@@ -330,6 +332,19 @@ def _delete_all_backups(world):
         _delete_host_backups(world, host)
 
 
+def _delete_backups_during_removal(world):
+    """The next removal of a file on a host is slow, and somebody deletes the backups in that time."""
+    cluster, first = world.cluster, len(world.cluster.changes)
+
+    def delete_once():
+        if any(change[1] == "rm" for change in cluster.changes[first:]):
+            cluster.observers.remove(delete_once)
+            apply_event(world, "all-backups-deleted")
+            cluster.scheduler.wait(10)
+
+    cluster.observers.append(delete_once)
+
+
 # -- Colleagues
 
 
@@ -418,6 +433,14 @@ def _has_extra_voter(world):
 def _add_learner(world):
     if quorum := world.cluster.etcd.quorum:
         quorum.add_member(world.cluster.etcd.make_member_id(), "https://192.168.50.99:2380", learner=True)
+
+
+def _join_between_outages(world):
+    _revive_members(world)
+    mishaps.let_member_join(world)
+    world.cluster.advance(60)
+    for number in range(2, world.size + 1):
+        apply_event(world, "member-freezes", number)
 
 
 def _disable_guard(world):
@@ -531,4 +554,16 @@ EVENTS = {
     "installation-fails": _bare_metal(_on_servers("fails_installation")),
     "metal3-stops": _bare_metal(lambda world: _set_fault(world.cluster.metal, "is_operator_down", True)),
     "host-objects-deleted": _bare_metal(_delete_dead_host_objects, is_possible=_has_api, disturbs=True),
+    "backup-directory-lost": _harmless(mishaps.lose_backup_directory, weight=0),
+    "revisions-pruned": Event(mishaps.prune_revisions, Scope.ONE_HOST, 0),
+    "backups-deleted-meanwhile": _harmless(_delete_backups_during_removal, weight=0),
+    "member-keeps-restarting": Event(mishaps.keep_member_restarting, Scope.ONE_HOST, 0),
+    "member-added-again": Event(mishaps.add_member_again, Scope.ONE_HOST, 0, includes_off_hosts=True),
+    "member-rebuilt": Event(mishaps.rebuild_member, Scope.ONE_HOST, 0, _has_api),
+    "other-data-copied": Event(mishaps.copy_other_data, Scope.ANY_HOSTS, 0),
+    "member-joins": Event(mishaps.let_member_join, weight=0, is_possible=_is_cloud),
+    "member-joins-between-outages": Event(_join_between_outages, weight=0),
+    "drain-skipped": _harmless(mishaps.skip_drain, weight=0, is_possible=_can_write),
+    "failed-machine-created": Event(mishaps.create_failed_machine, weight=0, is_possible=_lacks_machine),
+    "unused-secrets-deleted": _bare_metal(mishaps.delete_unused_secrets, weight=0, is_possible=_can_write),
 }

@@ -9,6 +9,7 @@ from itertools import product
 from tests.simulation.case import Case, Moment, Occurrence, Policy, Presence
 from tests.simulation.events import EVENTS, Scope
 from tests.simulation.focus import find_focus
+from tests.simulation.scenes import SCENES
 from tests.simulation.starts import STARTS
 
 _MOMENTS = {Moment.PLANNING: 1, Moment.BEFORE: 7, Moment.QUESTION: 4, Moment.COMMAND: 4, Moment.WAIT: 4}
@@ -22,13 +23,13 @@ _PRESENCES = {
 }
 _POLICIES = {Policy.RESUME: 4, Policy.UNDO: 1, Policy.ABANDON: 1}
 _FAULT_SECONDS = (0, 0, 20, 200)
-AIMED_SHARE = 0.7  # of the cases
+AIMED_SHARE, SCENE_SHARE = 0.7, 0.1  # of the cases
 _AIMED_MOMENTS = {Moment.PLANNING: 2, Moment.DECISION: 6, Moment.CHANGE: 4}
 _AIMED_PRESENCES = {Presence.RUNNING: 5, Presence.PAUSED: 4, Presence.KILLED: 1, Presence.LEFT: 1}
 
 
 def _draw(chance, weights):
-    return chance.choices(list(weights), list(weights.values()))[0]
+    return chance.choices(list(weights), list(weights.values()) if any(weights.values()) else None)[0]
 
 
 def _list_targets(event, size):
@@ -53,7 +54,7 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
     """Return the case of a seed.
 
     It has one to four events anywhere, or one or two that bear on the procedure's decisions. With more,
-    most runs would be refused before they get there.
+    most runs would be refused before they get there. Or it plays one of the scenes.
     """
     chance = random.Random(seed)
     case = _draw_start(chance, _draw(chance, {name: STARTS[name].weight for name in starts}), seed)
@@ -62,8 +63,12 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
         case, traits=tuple(trait for trait, share in focus.traits.items() if chance.random() < share)
     )
     aimed = {name: focus.events[name] for name in _select_events(case.start, events) if name in focus.events}
-    if aimed and chance.random() < AIMED_SHARE:
+    share = chance.random() if aimed else AIMED_SHARE
+    if share < AIMED_SHARE:
         return replace(case, occurrences=_draw_aimed_occurrences(chance, case, aimed))
+    scenes = [s for s in SCENES if s.start in starts and all(o.event in events for o in s.occurrences)]
+    if scenes and share > 1 - SCENE_SHARE:
+        return draw_scene_case(seed, chance.choice(scenes))
     occurrences = []
     for _ in range(chance.randint(1, 4)):
         event = _draw(chance, {name: EVENTS[name].weight for name in _select_events(case.start, events)})
@@ -74,6 +79,13 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
         host, presence = chance.choice(_list_targets(event, case.size)), _draw(chance, _PRESENCES)
         occurrences.append(Occurrence(event, host, position, moment, presence, chance.choice(_FAULT_SECONDS)))
     return replace(case, occurrences=tuple(occurrences))
+
+
+def draw_scene_case(seed, scene):
+    case = _draw_start(random.Random(f"scene {seed}"), scene.start, seed)
+    if any(occurrence.event == "api-refused" for occurrence in scene.occurrences):
+        case = replace(case, transport="ssh")  # otherwise the locks refuse first
+    return replace(case, size=scene.size or case.size, occurrences=scene.occurrences, traits=scene.traits)
 
 
 def _draw_aimed_occurrences(chance, case, weights):

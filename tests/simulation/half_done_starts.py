@@ -4,10 +4,12 @@ from __future__ import annotations
 
 from functools import partial
 
+from etcdtui.lab.object_store import MACHINES
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from tests.sim.cluster import NODE_3
 from tests.simulation.advice import documented, half_done, judge
+from tests.simulation.case import Trait
 
 OLD_MEMBER_ID = 0xA3
 
@@ -21,6 +23,11 @@ def abandon_manual_work(platform, world):
     ):
         states |= {f"{procedure}/{name}": [*steps.values()][:count] for count, name in enumerate(steps, 1)}
     name, cluster = world.random.choice(list(states)), world.cluster
+    if Trait.FAILED_MACHINE in world.traits:
+        name = "removed-with-failed-successor"
+    elif Trait.NO_MEMBER in world.traits:
+        name = "running-without-member"
+        states[name] = [_remove_member_and_machine]
     world.log(f"start: {name}")
     documented.take_steps(states[name], cluster)
     if world.random.random() < 0.5:
@@ -29,6 +36,12 @@ def abandon_manual_work(platform, world):
     cluster.advance_until(lambda: cluster.api.is_up)
     world.has_foreign_override = cluster.is_guard_off
     return partial(_make_request, world)
+
+
+def _remove_member_and_machine(cluster):
+    """Without its finalizer, the Machine leaves its host running."""
+    cluster.store.delete(MACHINES, documented.OLD_MACHINE)
+    cluster.remove_member(NODE_3)
 
 
 def _make_request(world):

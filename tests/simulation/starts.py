@@ -42,6 +42,7 @@ from tests.simulation.member_faults import give_fault
 KIB, MIB = 1 << 10, 1 << 20
 RELEASES = ("4.16", "4.19")  # a restore stops all static pods; it stops only etcd
 _OUTAGES = ("host-off", "member-damaged", "member-crashes", "member-freezes", *["member-partitioned"] * 2)
+_COMMON_FAULTS = {Trait.POWER_CUT: "host-off", Trait.FROZEN: "member-freezes"}
 _SSH_FAULTS = ("ssh-hangs", "ssh-refused", "ssh-login-refused")
 
 
@@ -143,6 +144,8 @@ def _give_any_fault(world, host):
 
 def _fail_member(request, faults, world):
     host, fault = world.cluster.hosts[NODE_3], world.random.choice(faults)
+    if Trait.MANIFEST_MOVED in world.traits:
+        fault = "manifest"
     if Trait.ANY_FAULT in world.traits:
         _give_any_fault(world, host)
         fault = "none"
@@ -206,6 +209,8 @@ def _add_surplus_member(world):
 
 
 def _choose_member(request, world):
+    if Trait.LEADER in world.traits:
+        return partial(request, world.cluster.etcd.quorum.leader_id)
     return partial(request, world.random.choice(world.cluster.state.members).id)
 
 
@@ -227,7 +232,11 @@ def _fail_majority(world):
         learner = cluster.hosts[f"masternode{numbers.pop()}"]
         world.log(f"start: {learner.name} is a learner")
         cluster.etcd.quorum.update_member(learner.data.member_id, learner=True)
+    common_fault = next((event for trait, event in _COMMON_FAULTS.items() if trait in world.traits), None)
     for number in numbers:
+        if common_fault:
+            apply_event(world, common_fault, number)
+            continue
         apply_event(world, chance.choice(_OUTAGES), number, chance.choice((0, 600, 600)))
         if chance.random() < 0.15:
             apply_event(world, chance.choice(_SSH_FAULTS), number)
@@ -310,6 +319,9 @@ def _undo(world):
         world.log(f"start: {host.name} is back")
         host.power_on()
         world.etcdtui.wait(60)
+    if Trait.FROZEN in world.traits:
+        _fail_majority(world)
+        world.etcdtui.wait(60)
     return partial(UndoRequest, list(world.runs)[-1], abandon=True)
 
 
@@ -323,7 +335,11 @@ def _undo_half_done(world):
     run = world.plan(chance.choice(starts)(world)())
     steps = run.procedure.steps
     moving = [index for index, step in enumerate(steps) if any(change.path for change in step.changes or ())]
-    Attendant(world, run, last_index=chance.randint(moving[0], moving[-1] + 3)).attend()
+    if Trait.LEFT_DURING_JOB in world.traits:
+        Attendant(world, run, last_index=[step.key for step in steps].index("safe")).attend()
+        world.etcdtui.wait(120)
+    else:
+        Attendant(world, run, last_index=chance.randint(moving[0], moving[-1] + 3)).attend()
     return _undo(world)
 
 

@@ -1,13 +1,18 @@
 """A fixed sample of the search, and its command line."""
 
+from collections import Counter
+
 import pytest
 
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.procedures.engine.conditions import CheckState
 from etcdtui.procedures.engine.locks import RunLocks
 from tests.simulation.case import Case, Moment, parse_case
 from tests.simulation.command_line import main
-from tests.simulation.generation import draw_case, list_sweep_cases
+from tests.simulation.coverage import count_checks
+from tests.simulation.generation import draw_case, draw_scene_case, list_sweep_cases
 from tests.simulation.report import format_failure
+from tests.simulation.scenes import SCENES
 from tests.simulation.starts import STARTS
 from tests.simulation.trial import Outcome
 
@@ -134,6 +139,20 @@ def test_procedure_without_events_finishes(trials, start):
     """Refusing everything would be safe too. Some variants of a start have faults that stop the run."""
     cases = (Case(start, STARTS[start].releases[-1], STARTS[start].sizes[0], seed=seed) for seed in range(4))
     assert any(trials.run(case).outcome is Outcome.FINISHED for case in cases)
+
+
+@pytest.mark.tier("all")
+@pytest.mark.parametrize("scene", SCENES, ids=lambda scene: f"{scene.start}: {scene.condition}")
+def test_scene_makes_its_condition_refuse(trials, scene):
+    for seed in range(8):
+        with count_checks(counts := Counter()):
+            result = trials.run(draw_scene_case(seed, scene))
+        assert not result.signature, format_failure(result)
+        if any(
+            name == scene.condition and state not in (None, CheckState.HOLDS) for _, name, state in counts
+        ):
+            return
+    pytest.fail("It never refused.")
 
 
 @pytest.mark.tier("ci")
