@@ -211,12 +211,10 @@ class Attendant:
 
     def _find_subject(self, step):
         decision, name = self._run.procedure.decision, step.host
-        if self._run.is_restore:
-            name = (
-                (getattr(decision, "second_restore", None) or decision.undone_restore).recovery.host
-                if self._run.undone
-                else decision.recovery.host
-            )
+        if self._run.undone:
+            name = (decision.second_restore or decision.undone_restore).recovery.host
+        elif self._run.is_restore:
+            name = decision.recovery.host
         elif getattr(decision, "move", None):
             name = decision.move.name
         return next((host.number for host in self._world.cluster.hosts.values() if host.name == name), 1)

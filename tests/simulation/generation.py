@@ -83,8 +83,8 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
 
 def draw_scene_case(seed, scene):
     case = _draw_start(random.Random(f"scene {seed}"), scene.start, seed)
-    if any(occurrence.event == "api-refused" for occurrence in scene.occurrences):
-        case = replace(case, transport="ssh")  # otherwise the locks refuse first
+    if any(occurrence.event in ("api-refused", "member-crashes") for occurrence in scene.occurrences):
+        case = replace(case, transport="ssh")  # over an API that is down, the locks refuse first
     return replace(case, size=scene.size or case.size, occurrences=scene.occurrences, traits=scene.traits)
 
 

@@ -115,8 +115,8 @@ _RESTORE = (
         size=3,
     ),
     *(
-        _scene("recovery host ready", start, _at("stop-etcd", "fault-disk-full", SUBJECT))
-        for start in ("restore-working", "restore-quorum", "undo-finished")
+        _scene("recovery host ready", start, _at("stop-etcd", "fault-disk-full", SUBJECT), *traits)
+        for start, *traits in (("restore-working",), ("restore-quorum", Trait.FROZEN), ("undo-finished",))
     ),
     *(
         _scene("restored etcd runs", start, _at("guard-off", "member-crashes", SUBJECT))
@@ -135,7 +135,12 @@ _RESTORE = (
             ("survivor has data", _at("begin", "fault-wiped", SUBJECT)),
         )
     ),
-    _scene("hosts as left", "restore-quorum", _at("restore", "repaired-by-hand", presence="running")),
+    _scene(
+        "hosts as left",
+        "restore-quorum",
+        Trait.FROZEN,
+        _at("restore", "repaired-by-hand", presence="running"),
+    ),
     _scene("quorum", "restore-quorum", Trait.FROZEN, _at("begin", "members-return")),
     _scene("quorum", "undo-finished", Trait.FROZEN, _at("stop-etcd", "members-return")),
     _scene("hosts off", "undo-outage", _at("restore", "members-return")),
