@@ -211,9 +211,13 @@ def _treat_cluster(world):
 
 def _follow_advice(world):
     """Take the assessment's first next step. Return whether that has changed anything."""
-    step = next(iter(assess_cluster(diagnose_members(world.etcdtui.monitor)).next_steps), None)
+    steps = assess_cluster(diagnose_members(world.etcdtui.monitor)).next_steps
+    step = next(iter(steps), None)
     world.log(f"advice: {step.kind} {step.problem}: {step.message}" if step else "advice: none")
-    return _take_step(world, step)
+    if _take_step(world, step):
+        return True
+    # A refusal that rests on a stale API server says to restart that first.
+    return _take_step(world, next((later for later in steps[1:] if later.problem == Cause.API_STALE), None))
 
 
 def _take_step(world, step):

@@ -72,6 +72,8 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "repair of a restored member beside the old majority": "undo-outage,4.19,3,ssh,resume,15700,"
+    "members-return:0:restore:before:paused:0",
     "damaged backups, and a restore that was never seen": "restore-outage,4.16,3,ssh,abandon,500079,lagging,"
     "restored-by-hand,two-backups,backups-damaged:0:490:planning:running:0",
     "restore pod whose data is wiped": "restore-outage,4.16,3,ssh,resume,500104,lagging,learner,"

@@ -9,6 +9,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.open_items import format_redeployment_command
 from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.surviving_data import is_same_cluster
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.host import repair_scripts
@@ -24,11 +25,13 @@ from etcdtui.procedures.engine.procedure import (
     HostCommand,
     Step,
     StepContext,
+    pass_with_warnings,
 )
 from etcdtui.procedures.host_query import describe_unreadable_host
 from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.repair.other_problems import UnlessOtherProblem
+from etcdtui.procedures.restore.databases import get_own_database_path, list_member_ids, read_database
 from etcdtui.procedures.states import GateKind
 
 CONTAINER_START_TIMEOUT = 120.0  # seconds; long, because the host is slow to release etcd's ports
@@ -192,7 +195,7 @@ def make_manifest_steps(decision: RepairDecision) -> tuple[Step, ...]:
             f"{decision.name} to put its manifest back."
         )
         gate = replace(gate, kind=GateKind.PHRASE, phrase=decision.name, prompt=prompt)
-    return _make_command_steps(
+    (step,) = _make_command_steps(
         decision,
         "manifest",
         f"Put the manifest back on {decision.host}",
@@ -203,6 +206,31 @@ def make_manifest_steps(decision: RepairDecision) -> tuple[Step, ...]:
             "etcd's static pod manifest was copied back", planned="etcd's static pod manifest is back"
         ),
     )
+    return (replace(step, prechecks=(_check_data_is_not_restored(decision),)),)
+
+
+@precheck(Refusal.OTHER_CLUSTER)
+def _check_data_is_not_restored(context: StepContext, decision: RepairDecision) -> CheckResult:
+    """Check that etcd would not start a second cluster beside one that has a leader.
+
+    A quorum restore keeps the IDs of the cluster and the member, but no stopped member is ahead of a quorum.
+    """
+    view = context.view()
+    statuses = (endpoint.status.get_if_fresh(view.now, endpoint.max_age) for endpoint in view.endpoints)
+    revisions = [status.revision for status in statuses if status and status.leader_id]
+    if not revisions:
+        return CheckResult(True, "No member has a leader.")
+    database = read_database(context, decision.host, get_own_database_path(context, decision.host))
+    if database.position is None:
+        return pass_with_warnings("", f"The data on {decision.host} was not compared. {database.error}")
+    is_foreign = is_same_cluster(database.member_ids, list_member_ids(view)) is False
+    if is_foreign or database.position.revision > max(revisions):
+        return CheckResult(
+            False,
+            f"The data on {decision.host} is not from the running cluster, as after a restore, so its etcd "
+            f"would start a second one. Replace {decision.name} instead, which keeps that data aside.",
+        )
+    return CheckResult(True, f"The data on {decision.host} is from the running cluster.")
 
 
 def _make_confirm_gate(decision: RepairDecision, prompt: str, action: str, *facts: tuple[str, str]) -> Gate:

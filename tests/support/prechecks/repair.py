@@ -1,5 +1,7 @@
 """The faults that must block each step of a repair of masternode3."""
 
+from dataclasses import replace
+
 from etcdtui.lab.object_store import ETCDS, NODES
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from tests.sim.api import CLUSTER_VERSIONS
@@ -44,11 +46,17 @@ def start_rollout(situation):
     store.patch(ETCDS, "cluster", {"status": {"latestAvailableRevision": 8, "nodeStatuses": nodes}})
 
 
+def raise_own_revision(situation):
+    """A quorum restore on this host has done that, and has kept the IDs."""
+    data = situation.hosts[NODE_3].data
+    data.state = replace(data.state, revision=10**9)
+
+
 COMMON_FAULTS = (update_node, delete_node, swap_machine)
 FAULTS = {
     "start": (*COMMON_FAULTS, heal_member),
     "end": (*COMMON_FAULTS, heal_member, hide_second_member),
-    "manifest": (*COMMON_FAULTS, heal_member, fail_second_member, prune_revision),
+    "manifest": (*COMMON_FAULTS, heal_member, fail_second_member, prune_revision, raise_own_revision),
     "guard off": (*COMMON_FAULTS, heal_member, fail_second_member, start_rollout),
     "secrets": (*COMMON_FAULTS, heal_member, fail_second_member, start_rollout, turn_guard_on),
     "clock": COMMON_FAULTS,
