@@ -7,6 +7,7 @@ from dataclasses import replace
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.open_items import format_redeployment_command
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.surviving_data import is_same_cluster
@@ -50,7 +51,7 @@ def decide_kubelet_start(
 
 
 def make_kubelet_steps(decision: RepairDecision) -> tuple[Step, ...]:
-    return _make_command_steps(
+    (step,) = _make_command_steps(
         decision,
         "start",
         f"Start the kubelet on {decision.host}",
@@ -60,6 +61,7 @@ def make_kubelet_steps(decision: RepairDecision) -> tuple[Step, ...]:
         StepChange("the kubelet was started", planned="the kubelet is running"),
         confirmed_with_plan=True,
     )
+    return (replace(step, prechecks=(_check_data_is_not_restored(decision),)),)
 
 
 # -- a container that hangs
@@ -216,6 +218,9 @@ def _check_data_is_not_restored(context: StepContext, decision: RepairDecision) 
     A quorum restore keeps the IDs of the cluster and the member, but no stopped member is ahead of a quorum.
     """
     view = context.view()
+    row = assess_cluster(view).health.find_member(decision.member)
+    if row is not None and row.is_running:
+        return CheckResult(True, f"etcd on {decision.host} is running already.")
     statuses = (endpoint.status.get_if_fresh(view.now, endpoint.max_age) for endpoint in view.endpoints)
     revisions = [status.revision for status in statuses if status and status.leader_id]
     if not revisions:

@@ -54,7 +54,7 @@ def raise_own_revision(situation):
 
 COMMON_FAULTS = (update_node, delete_node, swap_machine)
 FAULTS = {
-    "start": (*COMMON_FAULTS, heal_member),
+    "start": (*COMMON_FAULTS, heal_member, raise_own_revision),
     "end": (*COMMON_FAULTS, heal_member, hide_second_member),
     "manifest": (*COMMON_FAULTS, heal_member, fail_second_member, prune_revision, raise_own_revision),
     "guard off": (*COMMON_FAULTS, heal_member, fail_second_member, start_rollout),
