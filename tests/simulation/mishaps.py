@@ -67,18 +67,10 @@ def copy_other_data(world, host):
 
 
 def add_member_again(world, host):
-    """A colleague runs ``etcdctl member add`` for a host whose member was removed, and then undoes it."""
+    """A colleague runs ``etcdctl member add`` for a host whose member was removed."""
     cluster = world.cluster
-    if not cluster.state or host not in by_hand.list_hosts_without_member(cluster):
-        return None
-    member_id = cluster.etcd.make_member_id()
-    cluster.etcd.quorum.add_member(member_id, host.peer_url, learner=True)
-
-    def take_back():
-        if cluster.state and any(m.id == member_id and m.learner for m in cluster.state.members):
-            cluster.etcd.quorum.remove_member(member_id)
-
-    return take_back
+    if cluster.state and host in by_hand.list_hosts_without_member(cluster):
+        cluster.etcd.quorum.add_member(cluster.etcd.make_member_id(), host.peer_url, learner=True)
 
 
 def skip_drain(world):

@@ -72,6 +72,10 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "successor that fails after it has joined": "exchange-set,4.19,3,ssh,resume,31000932,slow-learner,"
+    "successor-removed:0:547:decision:running:0",
+    "learner on a node without a Machine": "replace-half-api,4.16,3,ssh,resume,2100,no-member,"
+    "member-added-again:3:power-off:before:paused:0",
     "repair of a restored member beside the old majority": "undo-outage,4.19,3,ssh,resume,15700,"
     "members-return:0:restore:before:paused:0",
     "damaged backups, and a restore that was never seen": "restore-outage,4.16,3,ssh,abandon,500079,lagging,"

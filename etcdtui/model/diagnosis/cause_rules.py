@@ -12,6 +12,7 @@ from functools import partial
 from etcdtui.model.cluster.certificate_expiry import advise_signer_rotation
 from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
+from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.probe import ConnectionAttempt, Port
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.diagnosis import (
@@ -31,6 +32,7 @@ from etcdtui.model.diagnosis.causes import (
     RecommendedAction,
 )
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
+from etcdtui.model.diagnosis.exchange_rules import needs_machine
 from etcdtui.model.diagnosis.reversible_causes import gate_irreversible_advice
 from etcdtui.model.diagnosis.routine_rules import (
     diagnose_pending_start,
@@ -373,6 +375,15 @@ def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
     is_lagging = evidence.row.lag is not None and evidence.row.lag > MAX_LAG_ENTRIES
     if not evidence.row.is_current or not (is_learner or is_lagging):
         return None
+    node = find_member_node(evidence.view, evidence.row.member.id)
+    if is_learner and node is not None and needs_machine(evidence.view, node):
+        return Diagnosis(
+            Cause.MACHINE_MISSING,
+            f"{evidence.name} stays a learner: the operator ignores a node without a Machine",
+            step="Remove the learner, then finish its replacement",
+            command=f"etcdctl member remove {evidence.row.member.hex_id}",
+            advice=RecommendedAction.REPAIR,
+        )
     lag = "an unknown number of entries"
     if evidence.row.lag is not None:
         lag = format_count(evidence.row.lag, "entry", "entries")

@@ -25,7 +25,13 @@ from etcdtui.model.diagnosis.unread_rules import advise_waiting_for_answer, desc
 PROCEDURE_SECONDS = 3600.0  # after this long, a wait for a procedure is overdue
 LOCK_HELD_PROBLEM = "lock-held"  # the code of the finding about that procedure
 _MEMBERSHIP_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
-_MEMBERSHIP_CAUSES = (Cause.NO_MEMBER, Cause.UNSTARTED, Cause.FORMER_MEMBER, Cause.NODE_LOST)
+_MEMBERSHIP_CAUSES = (
+    Cause.NO_MEMBER,
+    Cause.UNSTARTED,
+    Cause.FORMER_MEMBER,
+    Cause.NODE_LOST,
+    Cause.MACHINE_MISSING,
+)
 
 
 def hold_back_step(view: ClusterView, health: ClusterHealth, node: ClusterNode, step: NextStep) -> NextStep:

@@ -106,7 +106,13 @@ def _correct_peer_url(cluster, host, step):
     return is_wrong
 
 
+def _remove_learner(cluster, host, step):
+    _get_quorum(cluster).remove_member(int(step.command.rpartition("member remove ")[2], 16))
+    return True
+
+
 _HOST_CURES = {
+    Cause.MACHINE_MISSING: _remove_learner,
     Cause.NODE_DOWN: _power_on,
     Cause.NOT_MOUNTED: _mount_disk,
     **dict.fromkeys((Cause.CRASH_LOOP, Cause.ETCD_BUG), _investigate_crash),
