@@ -33,6 +33,7 @@ from tests.sim.files import LAYOUT, OLD_DATA_DIRECTORY, File
 from tests.simulation import truth
 from tests.simulation.advice.documented import PLATFORMS
 from tests.simulation.attendant import Attendant
+from tests.simulation.by_hand import restart_api_servers
 from tests.simulation.case import Trait
 from tests.simulation.colleagues import can_restore_by_hand
 from tests.simulation.events import apply_event, commit_without, truncate_newest_backup
@@ -265,6 +266,8 @@ def _fail_after_manual_restore(world):
     cluster.advance(60)
     for event in ("member-crashes", "read-errors"):
         apply_event(world, event, number)
+    if world.random.random() < 0.7:
+        restart_api_servers(cluster)  # or else their caches have that revision too
 
 
 def _kill_all_members(world):
