@@ -11,10 +11,13 @@ from http import HTTPStatus
 from etcdtui.lab.metadata import Document, format_now
 
 # The stored resources, named as in the API's messages.
+ADDRESS_CLAIMS = "ipaddressclaims.ipam.cluster.x-k8s.io"
+ADDRESSES = "ipaddresses.ipam.cluster.x-k8s.io"
 BARE_METAL_HOSTS = "baremetalhosts.metal3.io"
 CONFIG_MAPS = "configmaps"  # only the etcd operator's; all others are in etcd
 CSRS = "certificatesigningrequests.certificates.k8s.io"
 ETCDS = "etcds.operator.openshift.io"
+HARDWARE_DATA = "hardwaredata.metal3.io"
 HOST_SECRETS = "secrets in openshift-machine-api"
 LEASES = "leases.coordination.k8s.io"
 MACHINES = "machines.machine.openshift.io"

@@ -74,16 +74,20 @@ class LabNode:
         return re.sub(r"[^A-Za-z0-9_]", "_", self.name)
 
     @property
+    def url_host(self) -> str:
+        return f"[{self.address}]" if ":" in self.address else self.address
+
+    @property
     def client_url(self) -> str:
-        return f"https://{self.address}:{self.client_port}"
+        return f"https://{self.url_host}:{self.client_port}"
 
     @property
     def peer_url(self) -> str:
-        return f"https://{self.address}:{self.peer_port}"
+        return f"https://{self.url_host}:{self.peer_port}"
 
     @property
     def metrics_url(self) -> str:
-        return f"https://{self.address}:{self.metrics_port}"
+        return f"https://{self.url_host}:{self.metrics_port}"
 
     @property
     def http_port(self) -> int:

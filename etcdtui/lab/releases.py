@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Collection
 from dataclasses import dataclass
+from functools import cache
 
 _BASE_CONTAINERS = ("etcdctl", "etcd", "etcd-metrics")
 _WITH_READYZ = (*_BASE_CONTAINERS, "etcd-readyz")
@@ -52,6 +53,10 @@ class LabRelease:
             sources |= {name: name for name in ("disable-etcd.sh", "quorum-restore.sh")}
         return sources
 
+    def is_at_least(self, release: str) -> bool:
+        """Return whether this is that release, such as 4.18, or a later one."""
+        return _parse_release(self.openshift_version) >= _parse_release(release)
+
     @property
     def signer_namespace(self) -> str:
         return "openshift-etcd" if "own-signer" in self.features else "openshift-config"
@@ -60,6 +65,11 @@ class LabRelease:
     def revision_bump(self) -> int:
         """The amount by which a restore raises the revision by default."""
         return 1_000_000_000 if "only" in self.features else 0
+
+
+@cache
+def _parse_release(version: str) -> tuple[int, ...]:
+    return tuple(map(int, version.split(".")[:2]))
 
 
 def _make_feature_set(*features: str) -> frozenset[str]:

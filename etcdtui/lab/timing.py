@@ -21,6 +21,7 @@ class LabDelays:
     boot: float = 2.0  # until the kubelet of a new host requests its certificates
     join: float = 1.0  # from the approval of a certificate to its effect
     install: float = 2.5  # for an installer pod on one node
+    retry: float = 1.0  # the base of the waits after an installer has failed; 10 in a real cluster
     stop: float = 0.5  # for etcd's container to exit after it has closed its ports; 30 in a real cluster
     ports: float = 1.0  # until etcd's ports are free after it exits
     settle: float = 1.0  # until a changed specification becomes a revision

@@ -262,6 +262,8 @@ class ApiReader:
         resource = _RESOURCES[plural]
         if resource == CSRS and (version == "v1") != ("csr-v1" in cluster.release.features):
             raise errors.NotFound(f"The API has no {path}.")
+        if resource == object_store.HARDWARE_DATA and not cluster.release.is_at_least("4.12"):
+            raise errors.NotFound(f"The API has no {path}.")
         return _NAMESPACED_RESOURCES.get((namespace, plural), resource), name
 
 

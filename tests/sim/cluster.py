@@ -33,6 +33,7 @@ from tests.sim.etcd import Etcd, EtcdError
 from tests.sim.files import DATA, STATIC_PODS
 from tests.sim.hosts import Host
 from tests.sim.machines import INSTALLATIONS, Machines
+from tests.sim.naming import Naming
 from tests.sim.nodes import SIGNERS, Nodes
 from tests.sim.operators import DAY, FIRST_REVISION, REAL_DELAYS, Operators
 from tests.sim.scheduler import Scheduler
@@ -41,6 +42,11 @@ STEP_SECONDS = 4.0  # on average, between two rounds of the kubelets and control
 WRITES_PER_STEP = 8
 OPENSHIFT_ID = "11111111-2222-3333-4444-555555555555"
 NODE_1, NODE_2, NODE_3 = "masternode1", "masternode2", "masternode3"
+# Further releases differ from the lab's only in the rules of their controllers.
+RELEASES = LAB_RELEASES | {
+    name: replace(LAB_RELEASES[model], name=name, openshift_version=version)
+    for name, model, version in (("4.14", "4.12", "4.14.38"), ("4.22", "newest", "4.22.1"))
+}
 
 
 class SimulatedCluster:
@@ -50,15 +56,31 @@ class SimulatedCluster:
     provisioned ("metal"), externally provisioned ("external") or unmanaged ("agent"). Without
     ``has_operator`` it is plain Kubernetes.
 
+    A control plane that has grown has a smaller ``installed_size``. With ``static_addresses``, "api" and
+    "set" are on vSphere, where a new Machine waits for ``machines.bind_address_claims``. ``names`` is a style
+    of ``Naming``.
+
     ``changes`` lists what etcdtui changed, as (host or "API", verb, arguments...).
     """
 
     def __init__(
-        self, *, release="4.16", seed=0, size=3, machines="api", has_operator=True, delays=REAL_DELAYS
+        self,
+        *,
+        release="4.16",
+        seed=0,
+        size=3,
+        machines="api",
+        has_operator=True,
+        delays=REAL_DELAYS,
+        installed_size=None,
+        ipv6=False,
+        names="plain",
+        static_addresses=False,
     ):
         self.scheduler = Scheduler(seed)
         self.process = self.scheduler.start_process()
-        self.release, self.has_operator = LAB_RELEASES[release], has_operator
+        self.release, self.has_operator = RELEASES[release], has_operator
+        self.naming, self.installed_size = Naming(names, ipv6, size), installed_size or size
         self.hosts, self.step_seconds = {}, STEP_SECONDS
         self.etcd = Etcd(self.scheduler, self.hosts, self.release)
         self.store = ObjectStore(self.scheduler, self.etcd)
@@ -71,7 +93,7 @@ class SimulatedCluster:
         # Faults. A command with the word fails with the error; one of OpenShift's scripts fails with the
         # message, or hangs while that is "hang", when it is about to print the text.
         self.command_failures, self.script_failures = {}, {}
-        self._install(size, machines)
+        self._install(size, machines, static_addresses)
         self.process.start_thread("cluster", self._run)
 
     def clone(self):
@@ -129,7 +151,7 @@ class SimulatedCluster:
 
     # -- The installation
 
-    def _install(self, size, machines):
+    def _install(self, size, machines, static_addresses):
         hosts = [self.build_host(number) for number in range(1, size + 1)]
         members = tuple(Member(0xA0 + h.number, h.name, (h.peer_url,), (h.client_url,)) for h in hosts)
         version = {
@@ -157,12 +179,15 @@ class SimulatedCluster:
             self.store.create(CLUSTER_VERSIONS, {"metadata": {"name": "version"}, **version})
             self.store.create(NETWORKS, {"metadata": {"name": "cluster"}, **network})
             topology = "SingleReplica" if size == 1 else "HighlyAvailable"
-            platform = {"api": "AWS", "set": "AWS", "none": "None"}.get(machines, "BareMetal")
+            cloud = "VSphere" if static_addresses else "AWS"
+            platform = {"api": cloud, "set": cloud, "none": "None"}.get(machines, "BareMetal")
             status = {"controlPlaneTopology": topology, "platformStatus": {"type": platform}}
             self.store.create(INFRASTRUCTURES, {"metadata": {"name": "cluster"}, "status": status})
             self.operators.write_initial_status()
             if machines != "none":
-                self.machines.create_initial_machines(INSTALLATIONS.get(machines))
+                self.machines.create_initial_machines(
+                    INSTALLATIONS.get(machines), static_addresses=static_addresses
+                )
             if machines == "set":
                 machine_set.create_machine_set(self.store, "openshift-machine-api", size)
         self._step()
@@ -187,7 +212,7 @@ class SimulatedCluster:
 
     def build_host(self, number):
         """Boot a host with empty disks. It takes the place of a former host with its name."""
-        host = Host(self.scheduler, number)
+        host = Host(self.scheduler, number, self.naming)
         if former := self.hosts.get(host.name):
             former.power_off(PowerState.DESTROYED)
         self.hosts[host.name] = host

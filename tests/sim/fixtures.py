@@ -12,9 +12,20 @@ from etcdtui.lab.timing import LabDelays
 from tests.sim.cluster import SimulatedCluster
 from tests.sim.program import Etcdtui
 
-CLUSTER_OPTIONS = ("release", "seed", "size", "machines", "has_operator", "delays")
+CLUSTER_OPTIONS = (
+    "release",
+    "seed",
+    "size",
+    "machines",
+    "has_operator",
+    "delays",
+    "installed_size",
+    "ipv6",
+    "names",
+    "static_addresses",
+)
 # For the option ``delays``, if only the end of a run matters: waiting for the operator costs the most time.
-SHORT_DELAYS = LabDelays(install=4, settle=2, sign=2, report=4, renew=26, takeover=30)
+SHORT_DELAYS = LabDelays(install=4, retry=10, settle=2, sign=2, report=4, renew=26, takeover=30)
 
 
 class Simulations:

@@ -49,17 +49,13 @@ class Pod:
     stops_at: float | None = None
 
 
-def make_address(number):
-    return f"192.168.50.{number + 9}"
-
-
 class Host:
     """A test may assign to the faults at any time."""
 
-    def __init__(self, scheduler, number):
+    def __init__(self, scheduler, number, naming):
         self._scheduler, self.number = scheduler, number
-        self.name = self.hostname = f"masternode{number}"
-        self.address = make_address(number)
+        self.name = self.hostname = naming.name_node(number)
+        self.address = naming.make_address(number)
         self.node = LabNode(self.name, Path("/nowhere"), 2379, 2380, 9978, 22, address=self.address)
         self.client_url, self.peer_url = self.node.client_url, self.node.peer_url
         self.power, self.booted_at = PowerState.ON, scheduler.now()
@@ -83,6 +79,7 @@ class Host:
         self.crash_lines = ()  # etcd exits with the first of these at every start
         self.restart_exit_code = None  # if set, each run of etcd ends with it soon after its start
         self.kubelet_waits_until = 0.0  # for the API, before it starts etcd's pod; a restart ends that
+        self.installer_failures = 0  # count of its next installers of etcd that fail
         self.start_script_error = ""  # the container exits with this line before it looks for its member
         self.disk = DiskSpace("/var", 100 * GIB, 50 * GIB)
         self.has_read_errors = False  # commands can list its members' databases, but not read them

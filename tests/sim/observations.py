@@ -52,7 +52,7 @@ def _is_cut_off(host, source):
 
 def find_host(cluster, url):
     """Return the host that has the URL's address, or None."""
-    return next((host for host in cluster.hosts.values() if f"//{host.address}:" in url), None)
+    return next((host for host in cluster.hosts.values() if f"//{host.node.url_host}:" in url), None)
 
 
 def check_port(cluster, url, source):

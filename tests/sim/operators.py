@@ -7,9 +7,9 @@ from dataclasses import dataclass
 from etcdtui.lab.hosts.certificates import CertificatePair
 from etcdtui.lab.members import LabMember
 from etcdtui.lab.object_store import ETCDS, MACHINE_SETS, NODES, PODS, SECRETS, qualify_operator_resource
-from etcdtui.lab.operators import conditions, machine_set
+from etcdtui.lab.operators import conditions
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS
-from etcdtui.lab.operators.environment import NodeState
+from etcdtui.lab.operators.environment import InstallerError, MemberListError, NodeState
 from etcdtui.lab.operators.etcd import EtcdOperator, build_operator_status
 from etcdtui.lab.operators.rollout import RolloutStatus, SimulatedRollout, parse_rollout_status
 from etcdtui.lab.operators.secrets import ALL_CERTS_SECRET, CertificateSecrets
@@ -18,9 +18,10 @@ from tests.sim.etcd import EtcdError
 from tests.sim.files import MANIFESTS
 from tests.sim.nodes import find_not_ready_time
 
-REAL_DELAYS = LabDelays(install=30, settle=9, sign=20, report=50, renew=26, takeover=170)
+REAL_DELAYS = LabDelays(install=30, retry=10, settle=9, sign=20, report=50, renew=26, takeover=170)
 FIRST_REVISION = 7
 POD_READY_SECONDS = 20.0
+INSTALLER_ERROR = "failed to copy: timed out waiting for the condition"
 DAY = 86400.0
 EXPIRED, UNTRUSTED, NAME_MISMATCH = 10, 20, 62
 
@@ -74,6 +75,7 @@ class Operators:
         self.events = []
         self.other_conditions = {}  # by cluster operator: "Progressing", or "Degraded" and not available
         self.extra_conditions = []  # of the cluster operator etcd, such as RecentBackup
+        self.cannot_list_members = False  # a fault of the etcd operator alone
         self.authority = Authority(cluster.scheduler)
         self.secrets = Secrets(self._store, self.authority)
         clock, now = cluster.scheduler.monotonic, cluster.scheduler.now
@@ -105,7 +107,7 @@ class Operators:
 
     def write_initial_status(self):
         names = list(self._cluster.hosts)
-        spec = {"observedConfig": {"controlPlane": {"replicas": len(names)}}}
+        spec = {"observedConfig": {"controlPlane": {"replicas": self._cluster.installed_size}}}
         self._store.create(ETCDS, {"metadata": {"name": "cluster"}, "spec": spec})
         self._etcd_client.poll()
         self._etcd.write_initial_status(FIRST_REVISION)
@@ -115,8 +117,6 @@ class Operators:
             self._store.create(resource, {"metadata": {"name": "cluster"}, "spec": {}, "status": status})
 
     def step(self, *, api_is_up):
-        if api_is_up and self._cluster.etcd.quorum:
-            machine_set.update_status(self._store, self._cluster.now)
         self._etcd_client.poll()
         self._etcd.step(api_is_up=api_is_up)
         for name, resource in self._others.items():
@@ -162,7 +162,8 @@ class Operators:
         by_name.get("etcd", []).extend(self.extra_conditions)
         for document in self._store.list(MACHINE_SETS):
             reported = document.get("status", {}).get("conditions", ())
-            by_name["control-plane-machine-set"] = [{"type": "Available", "status": "True"}, *reported]
+            degraded = [item for item in reported if item["type"] == "Degraded"]  # it never shows Error
+            by_name["control-plane-machine-set"] = [{"type": "Available", "status": "True"}, *degraded]
         for name, kind in self.other_conditions.items():
             true_types = (kind,) if kind == "Degraded" else (kind, "Available")
             by_name[name] = [
@@ -203,6 +204,8 @@ class EtcdClient:
         }
 
     def list_members(self):
+        if self._members and self._cluster.operators.cannot_list_members:
+            raise MemberListError
         return self._members
 
     def is_member_healthy(self, member):
@@ -285,6 +288,9 @@ class EtcdPods(OtherPods):
     def finish_installer(self, node, revision, all_nodes):
         host, operators = self._cluster.hosts[node.name], self._cluster.operators
         host.is_installer_running = False
+        if host.is_on and host.installer_failures:
+            host.installer_failures -= 1
+            raise InstallerError(INSTALLER_ERROR)
         super().finish_installer(node, revision, all_nodes)
         operators.events.append(("install", node.name, revision))
         if self._cluster.etcd.quorum:

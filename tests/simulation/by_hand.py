@@ -160,7 +160,7 @@ def configure_lost_hosts(world):
     cluster = world.cluster
     peer_urls = {member.peer_urls[0] for member in cluster.last_agreed_state.members}
     for number in (BOOTSTRAP_HOST, STRANGE_HOST):
-        host = Host(cluster.scheduler, number)
+        host = Host(cluster.scheduler, number, cluster.naming)
         if host.peer_url in peer_urls and host.name not in cluster.hosts:
             cluster.build_host(number).power_off(PowerState.DESTROYED)
     for host in cluster.hosts.values():

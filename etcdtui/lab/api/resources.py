@@ -13,6 +13,7 @@ from etcdtui.lab.api.pods import list_etcd_pods
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_store import (
     BARE_METAL_HOSTS,
+    HARDWARE_DATA,
     HOST_SECRETS,
     MACHINE_SETS,
     MACHINES,
@@ -185,6 +186,14 @@ _RESOURCES = (
         partial(list_stored_objects, BARE_METAL_HOSTS),
         _ALL_WRITES,
         subresources=frozenset({"status"}),
+    ),
+    ServedResource(
+        f"/apis/{_METAL3}/namespaces/openshift-machine-api/hardwaredata",
+        "HardwareData",
+        _METAL3,
+        partial(list_stored_objects, HARDWARE_DATA),
+        frozenset({"change"}),
+        is_served=lambda release: release.is_at_least("4.12"),
     ),
     ServedResource(
         "/api/v1/namespaces/openshift-machine-api/secrets",

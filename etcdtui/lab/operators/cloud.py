@@ -9,8 +9,9 @@ from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_changes import ChangeableStore, get_name, patch_object, read_field
 from etcdtui.lab.object_store import MACHINES, NODES
+from etcdtui.lab.operators.address_claims import claim_addresses, release_addresses
 from etcdtui.lab.operators.environment import Clock
-from etcdtui.lab.operators.hardware import Hardware, InstalledHost, change_power, find_host
+from etcdtui.lab.operators.hardware import Hardware, InstalledHost, change_power, find_host, read_node_number
 from etcdtui.lab.operators.machines import API_VERSION, fail_machine
 from etcdtui.lab.timing import LabDelays
 
@@ -34,8 +35,14 @@ class CloudProvider:
         if host is None:
             return False
         state = _INSTANCE_STATES[host.power]
+        instance_id = f"i-0{machine['metadata']['uid'][:8]}"
+        spec = {"providerID": f"aws:///lab-1/{instance_id}"}
+        if read_field(machine, "spec", "providerSpec", "value", "kind") == "VSphereMachineProviderSpec":
+            spec = {"providerID": f"vsphere://{instance_id}"}
+        node = self._store.find(NODES, host.node.name)
+        if node and not node["spec"].get("providerID") and host.power is not PowerState.DESTROYED:
+            patch_object(self._store, NODES, node, spec=spec)  # the work of the cloud's own controller
         if read_field(machine, "status", "providerStatus", "instanceState") != state:
-            instance_id = f"i-0{machine['metadata']['uid'][:8]}"
             status = {
                 "providerStatus": {"instanceId": instance_id, "instanceState": state},
                 "addresses": [
@@ -43,32 +50,34 @@ class CloudProvider:
                     {"type": "Hostname", "address": host.node.name},
                 ],
             }
-            spec = {"providerID": f"aws:///lab-1/{instance_id}"}
             patch_object(self._store, MACHINES, machine, spec=spec, status=status)
         return host.power is not PowerState.DESTROYED
 
     def create_instance(self, machine: Document) -> None:
         uid, now = machine["metadata"]["uid"], self._clock()
-        if uid in self._instances or now < self._built_at.setdefault(uid, now + self._pace.build):
+        if uid in self._instances or not claim_addresses(self._store, machine):
+            return
+        if now < self._built_at.setdefault(uid, now + self._pace.build):
             return
         try:
-            self.adopt_host(machine, self._hardware.build_host(self._choose_node_name(get_name(machine))))
+            self.adopt_host(machine, self._hardware.build_host(self.choose_node_name(get_name(machine))))
         except (EtcdTuiError, OSError) as error:
             fail_machine(self._store, machine, str(error))
         self.refresh_instance(machine)
 
     def delete_instance(self, machine: Document) -> bool:
         change_power(self._hardware, self.find_instance(machine), PowerState.DESTROYED)
+        release_addresses(self._store, machine)
         return True
 
-    def _choose_node_name(self, machine_name: str) -> str:
+    def choose_node_name(self, machine_name: str) -> str:
         """Machines are numbered from 0, and nodes from 1. If that name is in use, take a new number."""
         if match := re.search(r"\d+$", machine_name):
-            name = f"masternode{int(match[0]) + 1}"
+            name = self._hardware.name_node(int(match[0]) + 1)
             if not self._is_name_in_use(name):
                 return name
-        numbers = (int(host.node.name.removeprefix("masternode")) for host in self._hardware.list_hosts())
-        return f"masternode{max(numbers) + 1}"
+        numbers = (read_node_number(host.node.name) for host in self._hardware.list_hosts())
+        return self._hardware.name_node(max(numbers) + 1)
 
     def _is_name_in_use(self, name: str) -> bool:
         former = find_host(self._hardware, name)

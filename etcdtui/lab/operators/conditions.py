@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from urllib.parse import urlsplit
 
 from etcdtui.lab.members import LabMember
 from etcdtui.lab.metadata import Document, build_condition, format_now, format_timestamp
@@ -51,6 +52,13 @@ def report_rollout(status: RolloutStatus) -> Iterator[ConditionReport]:
     """Yield the conditions that describe the progress of a rollout."""
     reason = "AllNodesAtLatestRevision" if status.is_done else ""
     yield ConditionReport("NodeInstallerProgressing", not status.is_done, reason, status.message)
+    # library-go's installer controller in release-4.10 to 5.0: a failure counts while it is the target.
+    failure = status.find_target_failure()
+    if failure:
+        message = f"1 nodes are failing on revision {failure.revision}:\n{failure.error}"
+        yield ConditionReport("NodeInstallerDegraded", True, "InstallerPodFailed", message)
+    else:
+        yield ConditionReport("NodeInstallerDegraded", False, "", "")
     active = sum(1 for revision in status.current.values() if revision)
     yield ConditionReport(
         "StaticPodsAvailable", active > 0, "AsExpected", f"{active} nodes are active; {status.message}"
@@ -140,7 +148,8 @@ def summarize_conditions(conditions: Sequence[Document]) -> Iterator[ConditionRe
 
 
 def get_peer_address(member: LabMember) -> str:
-    """Return the host part of the member's peer URL."""
-    _scheme, _, host_and_port = member.peer_url.partition("//")
-    host, _, _port = host_and_port.rpartition(":")
-    return host
+    """Return the host of the member's peer URL. An IPv6 address has no brackets.
+
+    Source: cluster-etcd-operator, ``GetMemberNameOrHost``, release-4.5 and 5.0.
+    """
+    return urlsplit(member.peer_url).hostname or ""

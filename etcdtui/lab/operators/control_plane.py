@@ -23,7 +23,6 @@ from etcdtui.lab.object_store import (
     make_not_found_error,
     qualify_operator_resource,
 )
-from etcdtui.lab.operators import machine_set
 from etcdtui.lab.operators.etcd import EtcdOperator, build_operator_status, pretend_rollout
 from etcdtui.lab.operators.lab_pods import CompanionPods, EtcdPods
 from etcdtui.lab.operators.pruner import prune_revisions
@@ -129,7 +128,6 @@ class ControlPlaneOperators:
                         self._step_companion_operator(plural)
             with contextlib.suppress(LabApiError, OSError):
                 self._prune_revisions()
-                machine_set.update_status(self._store)
 
     def _prune_revisions(self) -> None:
         for plural, pod in {"etcds": "etcd-pod", **OTHER_OPERATOR_PODS}.items():

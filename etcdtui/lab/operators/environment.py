@@ -16,6 +16,14 @@ from etcdtui.lab.paths import LabNode
 Clock = Callable[[], float]  # monotonic seconds
 
 
+class MemberListError(Exception):
+    """The operator cannot list etcd's members, although the API works."""
+
+
+class InstallerError(Exception):
+    """An installer has exited with this message, and has not written its manifest."""
+
+
 class ObjectStore(Protocol):
     """The objects of the Kubernetes API. Methods raise LabApiError and OSError.
 
@@ -63,7 +71,10 @@ class StaticPods(Protocol):
         """Start the installer's container. Return False if that host cannot start pods right now."""
 
     def finish_installer(self, node: LabNode, revision: int, all_nodes: Sequence[LabNode]) -> None:
-        """Write the revision's files and manifest over whatever is there, and stop the installer."""
+        """Write the revision's files and manifest over whatever is there, and stop the installer.
+
+        Raises InstallerError.
+        """
 
 
 def apply_fields(objects: ObjectStore, resource: str, name: str, namespace: str, **fields: Any) -> None:

@@ -3,8 +3,7 @@
 Each of these rules is taken from the real operator in OpenShift 4.20:
 
 - Every change of the voters, nodes, certificates or ``forceRedeploymentReason`` creates a revision.
-- The quorum guard blocks only new revisions, and not during a rollout. It is reported in
-  RevisionControllerDegraded.
+- The quorum guard blocks only new revisions, and not during a rollout.
 - Certificates are issued between rollouts, and cause the next one.
 - A learner is added only after the installer has started etcd's container on its node.
 - While any control plane Machine is Running (from 4.11):
@@ -37,6 +36,7 @@ from etcdtui.lab.operators.conditions import ConditionReport
 from etcdtui.lab.operators.environment import (
     Clock,
     EtcdClient,
+    MemberListError,
     NodeState,
     ObjectStore,
     StaticPods,
@@ -78,7 +78,7 @@ class EtcdOperator:
         self._election = LeaderElection(
             objects, pace, clock, wall_clock, uses_lease="lease" in release.features
         )
-        self._rollout = SimulatedRollout(pods, pace, clock)
+        self._rollout = SimulatedRollout(pods, pace, clock, wall_clock)
         self._signer = CertificateSigner(certificate_secrets, pace, clock)
         self._scaling = MemberScaler(etcd, clock)
         self._last_sample: dict[str, ConditionReport] = {}
@@ -100,13 +100,20 @@ class EtcdOperator:
         """
         try:
             self._rollout.finish_installer()
-            members = self._etcd.list_members()
-            if not api_is_up or not members:
+            members = self._list_members()
+            if not api_is_up or members == ():
                 self._election.note_outage()
             elif self._election.renew():
-                self._reconcile(members)
+                self._reconcile(members or ())
         except (LabApiError, OSError):  # also if an object or host has just disappeared
             self._election.note_outage()
+
+    def _list_members(self) -> tuple[LabMember, ...] | None:
+        """Return nothing without quorum, and None if only the operator cannot reach etcd."""
+        try:
+            return self._etcd.list_members()
+        except MemberListError:
+            return None
 
     def _reconcile(self, members: Sequence[LabMember]) -> None:
         """Advance the rollout, update the status, issue certificates, and change the members."""
@@ -114,9 +121,11 @@ class EtcdOperator:
         nodes = self._pods.read_nodes()
         before = self._adopt_cached_revision(parse_rollout_status(resource))
         refusal = quorum_guard.explain_refusal(
-            self._release, resource["spec"], members, self._etcd.is_member_healthy
+            self._release, resource["spec"], members, self._etcd.is_member_healthy, len(nodes)
         )
         inputs = self._collect_inputs(resource["spec"], members, nodes)
+        if not members:
+            inputs["voters"] = self._guess_voters(before, nodes)
         # The quorum guard blocks new revisions only between rollouts.
         status = self._rollout.step(
             before,
@@ -128,11 +137,18 @@ class EtcdOperator:
         if status.latest != before.latest:
             self._publish_revision(status)
         guard_error = refusal if status.is_done else ""
-        guard_report = conditions.report_error("RevisionControllerDegraded", guard_error)
-        reports = [guard_report, *self._build_reports(members, nodes, status)]
+        reports = quorum_guard.report_refusal(self._release, guard_error)
+        reports += self._build_reports(members, nodes, status)
         self._write_status(status, self._delay_reports(reports), resource)
         self._signer.step([state.node for state in nodes], rollout_done=status.is_done)
-        self._scale(resource["spec"], members, nodes, status)
+        if members:
+            self._scale(resource["spec"], members, nodes, status)
+
+    def _guess_voters(self, status: RolloutStatus, nodes: Sequence[NodeState]) -> Document:
+        """syncConfigMap, release-4.20, 4.21 and 5.0: from 4.21, the Nodes stand in for the member list."""
+        if self._release.is_at_least("4.21"):
+            return {state.name: state.node.address for state in nodes}
+        return dict(status.inputs["voters"])
 
     def _scale(
         self, spec: Document, members: Sequence[LabMember], nodes: Sequence[NodeState], status: RolloutStatus
@@ -187,6 +203,9 @@ class EtcdOperator:
     def _build_reports(
         self, members: Sequence[LabMember], nodes: Sequence[NodeState], status: RolloutStatus
     ) -> list[ConditionReport]:
+        if not members:
+            error = conditions.report_error("EtcdMembersControllerDegraded", "context deadline exceeded")
+            return [error, *conditions.report_nodes(nodes, status)]
         healthy_ids = {member.id for member in members if self._etcd.is_member_healthy(member)}
         return [
             *conditions.report_members(members, healthy_ids),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from typing import Protocol
 
@@ -17,10 +18,12 @@ class InstalledHost(Protocol):
 
 
 class Hardware(Protocol):
-    """The control plane hosts, which are named masternode1, masternode2 and so on."""
+    """The control plane hosts, whose names contain masternode1, masternode2 and so on."""
 
     def list_hosts(self) -> Sequence[InstalledHost]:
         """Return the latest host of each name, in any power state."""
+
+    def name_node(self, number: int) -> str: ...
 
     def get_address(self, name: str) -> str:
         """Return the address that a host of this name has or would get."""
@@ -36,6 +39,10 @@ class Hardware(Protocol):
 
     def delete_node(self, name: str) -> None:
         """Delete a Node with its pods, if it exists."""
+
+
+def read_node_number(name: str) -> int:
+    return int(re.findall(r"masternode(\d+)", name)[0])
 
 
 def find_host(hardware: Hardware, name: str) -> InstalledHost | None:

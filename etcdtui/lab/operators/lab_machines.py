@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import re
+import secrets
 import threading
 import time
 
@@ -13,16 +14,15 @@ from etcdtui.lab.hosts.fleet import Fleet, LabHost, PowerState
 from etcdtui.lab.object_changes import patch_object
 from etcdtui.lab.object_store import (
     BARE_METAL_HOSTS,
+    HARDWARE_DATA,
     HOST_SECRETS,
     MACHINES,
     NODES,
     LabApiError,
     LabObjectStore,
 )
-from etcdtui.lab.operators import machine_set
 from etcdtui.lab.operators.hardware import InstalledHost
 from etcdtui.lab.operators.machine_api import SimulatedMachineApi
-from etcdtui.lab.operators.machines import build_machine
 from etcdtui.lab.operators.metal3.platform import Installation
 from etcdtui.lab.operators.node_joining import NodeJoiner
 from etcdtui.lab.paths import LabLayout
@@ -38,9 +38,15 @@ class LabMachines:
         self, fleet: Fleet, store: LabObjectStore, node_joiner: NodeJoiner, layout: LabLayout, pace: LabDelays
     ) -> None:
         self._store, self._node_joiner = store, node_joiner
-        self.hardware = LabHardware(fleet, store, layout)
+        self.hardware = LabHardware(fleet, store, layout, pace.notice)
         self._api = SimulatedMachineApi(
-            f"lab-{layout.identity[:5]}", store, self.hardware, layout.release, pace, time.time
+            f"lab-{layout.identity[:5]}",
+            store,
+            self.hardware,
+            layout.release,
+            pace,
+            time.time,
+            lambda: secrets.token_hex(3)[:5],
         )
         self.metal = self._api.metal
         self.platform, self.topology = "None", "HighlyAvailable"
@@ -58,7 +64,7 @@ class LabMachines:
         with self.lock:
             self.platform = "None"
             self.metal.servers.clear()
-            for resource in (MACHINES, BARE_METAL_HOSTS, HOST_SECRETS):
+            for resource in (MACHINES, BARE_METAL_HOSTS, HARDWARE_DATA, HOST_SECRETS):
                 for name in self._store.list_names(resource):
                     self._store.delete(resource, name)
             for node in self._store.list(NODES):
@@ -70,24 +76,26 @@ class LabMachines:
 
     def step(self) -> None:
         # If an object or host disappears meanwhile, the next round handles it.
-        for step in (self._api.step, self._step_machine_set, self._node_joiner.step):
+        for step in (self._api.step, self._node_joiner.step):
             with self.lock, contextlib.suppress(LabApiError, EtcdTuiError, OSError):
                 step()
-
-    def _step_machine_set(self) -> None:
-        if replacement := machine_set.plan_replacement_machine(self._store):
-            self._store.create(MACHINES, build_machine(self._api.cluster_name, *replacement))
 
 
 class LabHardware:
     """The ``Hardware`` of a lab."""
 
-    def __init__(self, fleet: Fleet, store: LabObjectStore, layout: LabLayout) -> None:
+    def __init__(
+        self, fleet: Fleet, store: LabObjectStore, layout: LabLayout, not_ready_seconds: float
+    ) -> None:
         self._fleet, self._store, self._layout = fleet, store, layout
+        self._not_ready_seconds = not_ready_seconds
         self._next_address_source: str | None = None
 
     def list_hosts(self) -> tuple[LabHost, ...]:
         return self._fleet.hosts
+
+    def name_node(self, number: int) -> str:
+        return f"masternode{number}"
 
     def get_address(self, name: str) -> str:
         return paths.LOOPBACK
@@ -119,7 +127,8 @@ class LabHardware:
             self._fleet.destroy(name)
 
     def is_node_ready(self, name: str) -> bool:
-        return self._fleet.get_host(name).serving
+        host = self._fleet.find(name)
+        return host is not None and host.serving and not host.is_unreachable_for(self._not_ready_seconds)
 
     def delete_node(self, name: str) -> None:
         with contextlib.suppress(LabApiError):

@@ -1,13 +1,14 @@
 """The simulated Machine controller. The lab runs it, and so does the simulated cluster of the tests.
 
-Each of these rules is taken from the real controller:
+Source: machine-api-operator, ``Reconcile`` in ``pkg/controller/machine/controller.go`` (release-4.5, 4.10 and
+5.0), and ``drain_controller.go`` (release-4.11 and 5.0).
 
 - A deletion waits for the preDrain hooks, drains the node, deletes the instance, deletes the Node that has
   the name in ``nodeRef``, and removes the finalizer.
 - The hooks and the drain are skipped without a ``nodeRef``, or if the Machine is excluded from draining.
 - Another cordoned control plane node delays the drain, and the status does not say so.
 - A Machine that has a provider ID but no instance is Failed, and stays so.
-- A Node is linked by the Machine's first address, unless it has the provider ID of another Machine.
+- A Machine is Running once it has a ``nodeRef``, whether or not that Node exists.
 """
 
 from __future__ import annotations
@@ -18,7 +19,6 @@ from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_changes import (
     ChangeableStore,
     get_annotations,
-    get_name,
     is_being_deleted,
     patch_object,
     read_field,
@@ -27,7 +27,6 @@ from etcdtui.lab.object_changes import (
 from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.lab.operators.environment import Clock
 from etcdtui.lab.operators.hardware import Hardware
-from etcdtui.lab.paths import LOOPBACK
 from etcdtui.lab.timing import LabDelays
 
 NAMESPACE = "openshift-machine-api"
@@ -65,7 +64,6 @@ class MachineController:
         self._store, self._hardware, self._pace, self._clock = store, hardware, pace, clock
         self._cloud, self._metal = cloud, metal
         self._drained_at: dict[str, float] = {}  # by the UID of a Machine
-        self._owners: dict[str, str] = {}  # by the name of a Node: the UID of its latest Machine
 
     def step(self) -> None:
         for machine in self._store.list(MACHINES):
@@ -77,8 +75,8 @@ class MachineController:
 
     def _reconcile(self, machine: Document, provider: MachineProvider) -> None:
         if provider.refresh_instance(machine):
-            machine = self._link_node(self._store.find(MACHINES, get_name(machine)) or machine)
-            self._set_phase(machine, "Running" if get_node_name(machine) else "Provisioned")
+            if not is_bare_metal(machine) or self._mark_node(machine):
+                self._set_phase(machine, "Running" if get_node_name(machine) else "Provisioned")
         elif machine["spec"].get("providerID"):
             fail_machine(self._store, machine, "Can't find created instance.")
         else:
@@ -89,32 +87,15 @@ class MachineController:
         if read_field(machine, "status", "phase") != phase:
             patch_object(self._store, MACHINES, machine, status={"phase": phase})
 
-    def _link_node(self, machine: Document) -> Document:
-        """Link the Machine and its Node. The reference stays after the Node is deleted."""
-        provider_id = machine["spec"].get("providerID")
-        if read_field(self._store.find(NODES, get_node_name(machine)), "spec", "providerID") == provider_id:
-            return machine
-        node = self._find_node_by_address(machine)
-        if node is None:
-            return machine
-        name, uid = get_name(node), machine["metadata"]["uid"]
-        if node["spec"].get("providerID") and self._owners.get(name) != uid:
-            return machine
-        if is_bare_metal(machine) and name in self._owners and not self._hardware.is_node_ready(name):
-            return machine  # the real controller may overlook a Node with a known name until it is Ready
-        self._owners[name] = uid
-        patch_object(self._store, NODES, node, spec={"providerID": provider_id})
-        reference = {"kind": "Node", "name": name, "uid": node["metadata"]["uid"]}
-        return patch_object(self._store, MACHINES, machine, status={"nodeRef": reference})
+    def _mark_node(self, machine: Document) -> bool:
+        """Give a bare-metal Machine's Node its provider ID. Return False if it has another one for good.
 
-    def _find_node_by_address(self, machine: Document) -> Document | None:
-        for host in self._hardware.list_hosts():
-            if list_addresses(machine, "InternalIP")[:1] != [host.node.address]:
-                continue
-            # All hosts of a lab share one address.
-            if host.node.address != LOOPBACK or host.node.name in list_addresses(machine, "Hostname"):
-                return self._store.find(NODES, host.node.name)
-        return None
+        Source: cluster-api-provider-baremetal, ``ensureNodeProviderID``, release-5.0.
+        """
+        node, provider_id = self._store.find(NODES, get_node_name(machine)), machine["spec"].get("providerID")
+        if node is not None and not node["spec"].get("providerID"):
+            node = patch_object(self._store, NODES, node, spec={"providerID": provider_id})
+        return node is None or node["spec"].get("providerID") == provider_id
 
     def _reconcile_deletion(self, machine: Document, provider: MachineProvider) -> None:
         self._set_phase(machine, "Deleting")

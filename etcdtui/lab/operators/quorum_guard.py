@@ -1,4 +1,9 @@
-"""The simulated quorum guard, which blocks new revisions while the cluster cannot tolerate a failure."""
+"""The simulated quorum guard, which blocks new revisions while the cluster cannot tolerate a failure.
+
+Source: cluster-etcd-operator, ``CheckSafeToScaleCluster`` in ``ceohelpers/bootstrap.go`` and its callers,
+release-4.10, 4.12, 4.16 to 4.20, and 5.0. On all of them it allows everything while any node is behind the
+latest revision, as a new Node is.
+"""
 
 from __future__ import annotations
 
@@ -6,10 +11,17 @@ from collections.abc import Callable, Sequence
 
 from etcdtui.lab.members import LabMember
 from etcdtui.lab.metadata import Document
+from etcdtui.lab.operators.conditions import ConditionReport, report_error
 from etcdtui.lab.releases import LabRelease
 
 OVERRIDE_KEY = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
 MIN_HEALTHY_MEMBERS = 3
+# Before 4.18, each controller that prepares a part of a revision asks the guard itself.
+_CONDITIONS_BY_CONTROLLER = {
+    "EtcdEndpointsController": "EtcdEndpointsDegraded",
+    "TargetConfigController": "TargetConfigControllerDegraded",
+    "EtcdCertSignerController": "EtcdCertSignerControllerDegraded",
+}
 
 
 def is_overridden(spec: Document) -> bool:
@@ -20,12 +32,20 @@ def is_overridden(spec: Document) -> bool:
 
 
 def explain_refusal(
-    release: LabRelease, spec: Document, members: Sequence[LabMember], is_healthy: Callable[[LabMember], bool]
+    release: LabRelease,
+    spec: Document,
+    members: Sequence[LabMember],
+    is_healthy: Callable[[LabMember], bool],
+    node_count: int,
 ) -> str:
     """Return the operator's message if the quorum guard would refuse a revision, or an empty string."""
     replicas = spec["observedConfig"]["controlPlane"]["replicas"]
     if "guard" not in release.features or is_overridden(spec) or replicas < MIN_HEALTHY_MEMBERS:
         return ""
+    if node_count < MIN_HEALTHY_MEMBERS and not release.is_at_least("4.16"):  # also read: 4.13 to 4.15
+        return f"CheckSafeToScaleCluster 3 nodes are required, but only {node_count} are available"
+    if not members:
+        return "CheckSafeToScaleCluster couldn't determine member health: context deadline exceeded"
     healthy_count = sum(map(is_healthy, members))
     if "guard-minimum" in release.features and healthy_count < MIN_HEALTHY_MEMBERS:
         return (
@@ -42,6 +62,16 @@ def explain_refusal(
         return ""
     details = " ".join(_describe_health(member, is_healthy(member)) for member in members)
     return f"{state} which is not fault tolerant: [{details}]"
+
+
+def report_refusal(release: LabRelease, refusal: str) -> list[ConditionReport]:
+    """Return the conditions in which this release shows a refusal, or that there is none."""
+    if release.is_at_least("4.18"):
+        return [report_error("RevisionControllerDegraded", refusal)]
+    return [
+        report_error(condition, refusal and f"{controller} can't evaluate whether quorum is safe: {refusal}")
+        for controller, condition in _CONDITIONS_BY_CONTROLLER.items()
+    ]
 
 
 def _describe_health(member: LabMember, healthy: bool) -> str:

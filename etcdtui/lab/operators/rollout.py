@@ -2,15 +2,37 @@
 
 from __future__ import annotations
 
+import time
 import uuid
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
-from etcdtui.lab.metadata import Document
-from etcdtui.lab.operators.environment import Clock, NodeState, StaticPods
+from etcdtui.lab.metadata import Document, format_timestamp
+from etcdtui.lab.operators.environment import Clock, InstallerError, NodeState, StaticPods
 from etcdtui.lab.paths import LabNode
 from etcdtui.lab.timing import LabDelays
+
+MAX_RETRY_FACTOR = 60  # 10 minutes in a real cluster
+
+
+@dataclass(frozen=True, slots=True)
+class InstallerFailure:
+    """The last failure of an installer on a node. It stays in the status after a retry has succeeded."""
+
+    revision: int
+    count: int
+    time: str
+    error: str
+
+    def to_fields(self) -> Document:
+        return {
+            "lastFailedRevision": self.revision,
+            "lastFailedCount": self.count,
+            "lastFailedTime": self.time,
+            "lastFailedReason": "InstallerFailed",
+            "lastFailedRevisionErrors": [self.error],
+        }
 
 
 @dataclass(frozen=True, slots=True)
@@ -23,6 +45,13 @@ class RolloutStatus:
     # The inputs of the latest revision; ``nodes`` names the nodes that it covers
     inputs: Document
     uid: str = ""  # identifies the latest revision, whose number is reused after a restore
+    failures: Mapping[str, InstallerFailure] = field(default_factory=dict)  # by node
+
+    def find_target_failure(self) -> InstallerFailure | None:
+        """Return the failure of the installation that is being attempted, if any."""
+        name, revision = self.target or ("", 0)
+        failure = self.failures.get(name)
+        return failure if failure and failure.revision == revision else None
 
     @property
     def is_done(self) -> bool:
@@ -47,6 +76,7 @@ class RolloutStatus:
             "latestAvailableRevision": self.latest,
             "nodeStatuses": [
                 {"nodeName": name, "currentRevision": revision, "targetRevision": targets.get(name, 0)}
+                | (self.failures[name].to_fields() if name in self.failures else {})
                 for name, revision in self.current.items()
             ],
             # The real operator keeps this in ConfigMaps and Secrets of the revision.
@@ -64,6 +94,16 @@ def parse_rollout_status(resource: Document) -> RolloutStatus:
         target=targets[0] if targets else None,
         inputs=status["simulatedRevision"]["inputs"],
         uid=status["simulatedRevision"]["uid"],
+        failures={
+            node["nodeName"]: InstallerFailure(
+                node["lastFailedRevision"],
+                node["lastFailedCount"],
+                node["lastFailedTime"],
+                node["lastFailedRevisionErrors"][0],
+            )
+            for node in nodes
+            if "lastFailedRevision" in node
+        },
     )
 
 
@@ -96,10 +136,15 @@ class SimulatedRollout:
     The owner calls ``step`` repeatedly, and no call blocks.
     """
 
-    def __init__(self, pods: StaticPods, pace: LabDelays, clock: Clock) -> None:
+    def __init__(
+        self, pods: StaticPods, pace: LabDelays, clock: Clock, wall_clock: Clock = time.time
+    ) -> None:
         self._pods = pods
         self._pace = pace
         self._clock = clock
+        self._wall_clock = wall_clock
+        self._failed: tuple[_Installer, str] | None = None  # with its error, until that is in the status
+        self._retry_at = 0.0
         self._changed_at: float | None = None
         self._installer: _Installer | None = None
         self._installed: set[tuple[LabNode, str]] = set()
@@ -114,6 +159,7 @@ class SimulatedRollout:
     ) -> RolloutStatus:
         """Return the next status. ``inputs`` is what a revision would be built from right now."""
         status = self._sync_node_list(status, nodes)
+        status = self._record_failure(status)
         status = self._make_revision(status, inputs, is_blocked(status))
         return self._advance_installation(status, nodes, can_install)
 
@@ -126,8 +172,26 @@ class SimulatedRollout:
         if installer is None or self._clock() - installer.started < self._pace.install:
             return
         self._installer = None
-        self._pods.finish_installer(installer.node, installer.revision, installer.all_nodes)
-        self._installed.add((installer.node, installer.revision_uid))
+        try:
+            self._pods.finish_installer(installer.node, installer.revision, installer.all_nodes)
+        except InstallerError as error:
+            self._failed = installer, f"installer: {error}"
+        else:
+            self._installed.add((installer.node, installer.revision_uid))
+
+    def _record_failure(self, status: RolloutStatus) -> RolloutStatus:
+        """newNodeStateForInstallInProgress: each failure makes the wait for the next try 1.5 times longer."""
+        failed, self._failed = self._failed, None
+        if failed is None:
+            return status
+        installer, error = failed
+        if status.target != (installer.node.name, installer.revision):
+            return status
+        previous = status.find_target_failure()
+        count = previous.count + 1 if previous else 1
+        self._retry_at = self._clock() + self._pace.retry * min(1.5**count, MAX_RETRY_FACTOR)
+        failure = InstallerFailure(installer.revision, count, format_timestamp(self._wall_clock()), error)
+        return replace(status, failures={**status.failures, installer.node.name: failure})
 
     def _sync_node_list(self, status: RolloutStatus, nodes: Sequence[NodeState]) -> RolloutStatus:
         """Add new nodes to the status at revision 0, and drop the nodes that are gone."""
@@ -138,7 +202,8 @@ class SimulatedRollout:
             target_name, _ = target
             if target_name not in current:
                 target = None
-        return replace(status, current=current, target=target)
+        failures = {name: failure for name, failure in status.failures.items() if name in current}
+        return replace(status, current=current, target=target, failures=failures)
 
     def _make_revision(self, status: RolloutStatus, inputs: Document, blocked: bool) -> RolloutStatus:
         """Create a new revision once the inputs have differed from the latest one for the settle delay."""
@@ -166,6 +231,8 @@ class SimulatedRollout:
         name, revision = status.target
         if revision != status.latest:
             return replace(status, target=(name, status.latest))
+        if status.find_target_failure() and self._clock() < self._retry_at:
+            return status
         state = next(state for state in nodes if state.name == name)
         if (state.node, status.uid) not in self._installed:
             # A revision that is older than the node has neither its name nor its certificates.

@@ -1,12 +1,12 @@
 """The simulated baremetal-operator, which takes each BareMetalHost through its states.
 
-Each of these rules is taken from the real operator. The durations and Ironic's messages are made up.
+Source: baremetal-operator, ``host_state_machine.go`` and ``baremetalhost_controller.go``, release-5.0. Where
+a rule names a function, older releases were read too. The durations and Ironic's messages are made up.
 
 - An error leaves the state as it is. Retry n waits between half and all of 2^n minutes.
 - A failed installation is deprovisioned and tried again, which resets the error count.
 - Unless cleaning is disabled, all disks are erased before provisioning and at every deprovisioning.
 - A deleted host gives up on its BMC at the fourth error, and its server may keep running.
-- A host that was detached before its deletion, or has no BMC, is deleted without touching the server.
 - Nothing happens to a host that is paused, and one that the webhook rejects keeps its finalizer.
 """
 
@@ -28,13 +28,15 @@ from etcdtui.lab.object_changes import (
     read_field,
     remove_finalizer,
 )
-from etcdtui.lab.object_store import BARE_METAL_HOSTS, HOST_SECRETS
+from etcdtui.lab.object_store import BARE_METAL_HOSTS, HARDWARE_DATA, HOST_SECRETS
 from etcdtui.lab.operators.environment import Clock
 from etcdtui.lab.operators.hardware import Hardware
+from etcdtui.lab.operators.machines import NAMESPACE
 from etcdtui.lab.operators.metal3.admission import explain_webhook_denial
 from etcdtui.lab.operators.metal3.host_secrets import (
     SECRET_FINALIZER,
     add_owner,
+    build_owner_reference,
     find_bmc_secret,
     find_network_secret,
     read_value,
@@ -81,10 +83,9 @@ class HostOperator:
         clock: Clock,
     ) -> None:
         self._store, self._hardware, self._room = store, hardware, room
-        self._pace, self._clock = pace, clock
-        minor_version = int(release.openshift_version.split(".")[1])
-        self.available_state = "available" if minor_version >= 10 else "ready"
-        self._state_before_deletion = POWERING_OFF if minor_version >= 14 else "deleting"
+        self._release, self._pace, self._clock = release, pace, clock
+        self.available_state = "available" if release.is_at_least("4.10") else "ready"
+        self._state_before_deletion = POWERING_OFF if release.is_at_least("4.14") else "deleting"
         self._inputs: dict[str, object] = {}  # by the UID of a host: a change of these ends its backoff
         self._due_at: dict[str, float] = {}  # by the same UID
 
@@ -102,6 +103,20 @@ class HostOperator:
             add_finalizer(self._store, HOST_SECRETS, secret, SECRET_FINALIZER)
             add_owner(self._store, secret, host)
 
+    def record_inspection(self, host: Document, hardware: Document) -> None:
+        """actionInspecting: from release-4.12, the result is also kept in an object of the host's name."""
+        patch_object(self._store, BARE_METAL_HOSTS, host, status={"hardware": hardware})
+        if self._release.is_at_least("4.12"):
+            name = get_name(host)
+            if self._store.find(HARDWARE_DATA, name):
+                self._store.delete(HARDWARE_DATA, name)
+            metadata = {
+                "name": name,
+                "namespace": NAMESPACE,
+                "ownerReferences": [build_owner_reference(host)],
+            }
+            self._store.create(HARDWARE_DATA, {"metadata": metadata, "spec": {"hardware": hardware}})
+
     def _is_due(self, host: Document) -> bool:
         uid, state, now = host["metadata"]["uid"], get_state(host), self._clock()
         credentials = read_field(find_bmc_secret(self._store, host), "data")
@@ -118,7 +133,7 @@ class HostOperator:
     def _advance(self, host: Document) -> None:
         """Finish the work of the host's state. Raises _HostError."""
         state = get_state(host)
-        self._accept_hardware_annotation(host)
+        self._update_hardware(host)
         if is_being_deleted(host):
             self._advance_deletion(host)
         elif not read_field(host, "spec", "bmc", "address"):
@@ -127,10 +142,13 @@ class HostOperator:
             self._enter(host, "registering", poweredOn=False)
         elif state in _STEADY_STATES and DETACHED_ANNOTATION in get_annotations(host):
             self._read_credentials(host)
-            self._enter(host, state, operationalStatus="detached")
+            self._set_state(host, state, operationalStatus="detached")  # detachHost: an error stays
         elif _needs_deprovisioning(host):
             self._set_state(host, "deprovisioning")
-        else:
+        elif state in AVAILABLE_STATES and has_image(host) and host["spec"]["online"]:
+            self._read_credentials(host)
+            self._enter(host, "provisioning")
+        elif not self._overlooks_dead_bmc(host):
             server = self._connect(host)
             work = {
                 "registering": self._register,
@@ -143,9 +161,28 @@ class HostOperator:
             is_on = server.is_on or state == "provisioning"  # a new installation is booting
             self._enter(host, next_state, poweredOn=is_on)
 
+    def _overlooks_dead_bmc(self, host: Document) -> bool:
+        """manageHostPower, release-4.20 to 5.0: the last known power state counts until it must change."""
+        state, server = get_state(host), self._room.find_by_bmc(host["spec"]["bmc"]["address"])
+        if state not in _STEADY_STATES or server is None or not server.is_bmc_dead:
+            return False
+        self._read_credentials(host)
+        if host["status"].get("operationalStatus") == "detached":
+            return False  # it must be registered again
+        return state in AVAILABLE_STATES or host["spec"]["online"] == host["status"].get("poweredOn")
+
+    def _is_deleted_untouched(self, host: Document) -> bool:
+        """checkInitiateDelete, release-4.14 to 4.16, 4.21, 4.22 and 5.0: ever more states can be detached."""
+        state = get_state(host)
+        if state in ("", "unmanaged", "registering", "deleting"):
+            return True
+        first_release = {"provisioned": "4.0", EXTERNAL: "4.16"}.get(state, "5.0")
+        is_detached = host["status"].get("operationalStatus") == "detached"
+        return is_detached and self._release.is_at_least(first_release)
+
     def _advance_deletion(self, host: Document) -> None:
         state = get_state(host)
-        if state in ("", "unmanaged", "deleting") or host["status"].get("operationalStatus") == "detached":
+        if self._is_deleted_untouched(host):
             self._release_objects(host)
         elif state in ("provisioned", "provisioning"):
             self._set_state(host, "deprovisioning")
@@ -165,17 +202,19 @@ class HostOperator:
             remove_finalizer(self._store, HOST_SECRETS, secret, SECRET_FINALIZER)
         remove_finalizer(self._store, BARE_METAL_HOSTS, host, HOST_FINALIZER)
 
-    def _accept_hardware_annotation(self, host: Document) -> None:
-        details = get_annotations(host).get(HARDWARE_ANNOTATION)
-        if details and (_skips_inspection(host) or not read_field(host, "status", "hardware")):
+    def _update_hardware(self, host: Document) -> None:
+        """updateHardwareDetails, release-4.20, 4.21 and 5.0: from 4.21, HardwareData wins in every round."""
+        annotation = get_annotations(host).get(HARDWARE_ANNOTATION)
+        if _skips_inspection(host) or not read_field(host, "status", "hardware"):
+            hardware = json.loads(annotation) if annotation else None
+            if self._release.is_at_least("4.21"):
+                inspected = self._store.find(HARDWARE_DATA, get_name(host))
+                hardware = read_field(inspected, "spec", "hardware") or hardware
+            if hardware:
+                patch_object(self._store, BARE_METAL_HOSTS, host, status={"hardware": hardware})
+        if annotation:
             metadata = {"annotations": {HARDWARE_ANNOTATION: None}}
-            patch_object(
-                self._store,
-                BARE_METAL_HOSTS,
-                host,
-                metadata=metadata,
-                status={"hardware": json.loads(details)},
-            )
+            patch_object(self._store, BARE_METAL_HOSTS, host, metadata=metadata)
 
     def _read_credentials(self, host: Document) -> tuple[str, str]:
         secret = find_bmc_secret(self._store, host)
@@ -210,8 +249,8 @@ class HostOperator:
         node_name = self._boot_agent(host, server)
         if server.fails_inspection:
             raise _HostError("Failed to inspect hardware")
-        hardware = build_hardware(node_name, self._hardware.get_address(node_name), server.mac)
-        patch_object(self._store, BARE_METAL_HOSTS, host, status={"hardware": hardware})
+        address = server.inspected_address or self._hardware.get_address(node_name)
+        self.record_inspection(host, build_hardware(node_name, address, server.mac))
         return "preparing"
 
     def _prepare(self, host: Document, server: Server) -> str:
@@ -241,7 +280,7 @@ class HostOperator:
     def _manage_power(self, host: Document, server: Server) -> str:
         state = get_state(host)
         if state in AVAILABLE_STATES:
-            return "provisioning" if has_image(host) and host["spec"]["online"] else state
+            return state
         if host["spec"]["online"]:
             self._room.switch_on(server)
         else:
@@ -260,7 +299,7 @@ class HostOperator:
         self._room.switch_off(server)
         if _get_mac(host) != server.mac or (server.needs_network_data and not network_data):
             raise _HostError("Timeout reached while waiting for the agent on the node")
-        static_name = re.search(r"masternode\d+", network_data)
+        static_name = re.search(r"[\w.-]*masternode\d+[\w.-]*", network_data)
         return static_name[0] if static_name else server.node_name
 
     def _read_network_data(self, host: Document) -> str:

@@ -20,11 +20,11 @@ interfaces:
 - name: eno1
   type: ethernet
   state: up
-  ipv4:
+  {family}:
     enabled: true
     address:
     - ip: {address}
-      prefix-length: 24
+      prefix-length: {prefix}
 """
 
 
@@ -38,7 +38,8 @@ def build_bmc_secret(server: Server) -> Document:
 
 
 def build_network_secret(server: Server, address: str) -> Document:
-    nmstate = _NETWORK_DATA.format(name=server.node_name, address=address)
+    family, prefix = ("ipv6", 64) if ":" in address else ("ipv4", 24)
+    nmstate = _NETWORK_DATA.format(name=server.node_name, address=address, family=family, prefix=prefix)
     return build_secret(f"{server.name}-network-config-secret", nmstate=nmstate)
 
 

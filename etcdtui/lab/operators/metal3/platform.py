@@ -79,7 +79,8 @@ class BareMetalPlatform:
         """Add a server that is registered, inspected and available."""
         server = self.add_server(name, node_name)
         self._store.create(HOST_SECRETS, manifests.build_bmc_secret(server))
-        self._create_host(server, manifests.build_host(server), self._operator.available_state)
+        host = self._create_host(server, manifests.build_host(server), self._operator.available_state)
+        self._operator.record_inspection(host, host["status"]["hardware"])
         return server
 
     def add_waiting_worker(self, name: str = "") -> None:

@@ -26,7 +26,8 @@ class Server:
     is_erased: bool = False  # since that installation
     needs_network_data: bool = False  # there is no DHCP for it
     # Faults
-    is_bmc_dead: bool = False
+    is_bmc_dead: bool = False  # which shows only once Metal3 needs it
+    inspected_address: str = ""  # what inspection reports instead of the address of its node
     fails_inspection: bool = False
     fails_installation: bool = False
 

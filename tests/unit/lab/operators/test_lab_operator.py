@@ -48,7 +48,7 @@ def test_rollout_message_counts_nodes_by_revision(current, latest, message):
 def test_quorum_guard_refuses_when_the_cluster_tolerates_no_failure(release, members, healthy, message):
     spec = {"observedConfig": {"controlPlane": {"replicas": 3}}}
     refusal = quorum_guard.explain_refusal(
-        LAB_RELEASES[release], spec, members, lambda member: member.id in healthy
+        LAB_RELEASES[release], spec, members, lambda member: member.id in healthy, 3
     )
     assert message in refusal if message else not refusal
 

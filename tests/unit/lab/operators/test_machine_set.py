@@ -1,5 +1,7 @@
 """When the simulated control plane machine set creates a Machine, and when it is Degraded."""
 
+import time
+
 import pytest
 
 from etcdtui.lab.object_store import MACHINE_SETS, MACHINES, NODES, LabObjectStore
@@ -15,10 +17,27 @@ def make_store(phases, **spec):
         machine = build_machine(f"prod-master-{suffix}", {"providerID": "old", "providerSpec": {}})
         if phase == "Deleting":
             machine["metadata"]["deletionTimestamp"] = "now"
-        store.create(MACHINES, {**machine, "status": {"phase": phase}})
+        status = {"phase": phase, "errorMessage": "no capacity" if phase == "Failed" else ""}
+        if phase == "Running":
+            status["nodeRef"] = {"name": f"node-{suffix}"}
+            store.create(NODES, build_node_object(f"node-{suffix}", {}))
+        store.create(MACHINES, {**machine, "status": status})
     machine_set.create_machine_set(store, "openshift-machine-api", 3)
     store.update(MACHINE_SETS, "cluster", lambda document: {**document, "spec": document["spec"] | spec})
     return store
+
+
+def run_set(store, rounds=1):
+    """Return the Machines that it has created."""
+    controller = machine_set.MachineSetController(store, lambda node: True, lambda: "token", time.time)
+    for _ in range(rounds):
+        controller.step()
+    return [machine for machine in store.list(MACHINES) if "token" in machine["metadata"]["name"]]
+
+
+def read_true_reasons(store):
+    conditions = store.find(MACHINE_SETS, "cluster")["status"]["conditions"]
+    return {item["type"]: item["reason"] for item in conditions if item["status"] == "True"}
 
 
 @pytest.mark.parametrize(
@@ -30,8 +49,8 @@ def make_store(phases, **spec):
     ],
 )
 def test_deleted_or_missing_machine_gets_a_successor_with_its_index(phases, spec):
-    name, new_spec = machine_set.plan_replacement_machine(make_store(phases, **spec))
-    assert name.startswith("prod-master-") and name.endswith("-1") and new_spec == {"providerSpec": {}}
+    (machine,) = run_set(make_store(phases, **spec))
+    assert (machine["metadata"]["name"], machine["spec"]) == ("prod-master-token-1", {"providerSpec": {}})
 
 
 @pytest.mark.parametrize(
@@ -43,7 +62,7 @@ def test_deleted_or_missing_machine_gets_a_successor_with_its_index(phases, spec
     ],
 )
 def test_nothing_is_created_without_a_deletion_while_inactive_or_during_a_rolling_update(phases, spec):
-    assert machine_set.plan_replacement_machine(make_store(phases, **spec)) is None
+    assert not run_set(make_store(phases, **spec))
 
 
 @pytest.mark.parametrize(
@@ -58,7 +77,24 @@ def test_degraded_set_reports_why_and_creates_nothing(phases, reason):
     store = make_store(phases, strategy={"type": "OnDelete"})
     if reason == "UnmanagedNodes":
         store.create(NODES, build_node_object("masternode2", {}))
-    machine_set.update_status(store)
-    (condition,) = store.find(MACHINE_SETS, "cluster")["status"]["conditions"]
-    assert (condition["type"], condition["status"], condition["reason"]) == ("Degraded", "True", reason)
-    assert machine_set.plan_replacement_machine(store) is None
+    assert not run_set(store)
+    assert read_true_reasons(store) == {"Degraded": reason}
+
+
+@pytest.mark.parametrize(("rounds", "reasons"), [(14, {}), (15, {"Error": "ContinuousErrors"})])
+def test_set_creates_nothing_while_a_machine_refers_to_a_missing_node(rounds, reasons):
+    store = make_store({"1": "Running"})
+    store.delete(NODES, "node-1")
+    assert not run_set(store, rounds)
+    assert read_true_reasons(store) == reasons
+    store.delete(MACHINES, "prod-master-1")
+    assert len(run_set(store)) == 2 and not read_true_reasons(store)
+
+
+def test_rolling_update_deletes_one_of_two_ready_machines_with_the_same_index():
+    store = make_store({"1": "Running", "copy-1": "Running", "2": "Running"})
+    run_set(store)
+    deleted = [
+        item["metadata"]["name"] for item in store.list(MACHINES) if "deletionTimestamp" in item["metadata"]
+    ]
+    assert deleted == ["prod-master-1"]
