@@ -138,13 +138,17 @@ def build(
     title = f"Move old data out of etcd's directory on {host_names}"
     steps = tuple(map(_make_move_step, decision.hosts))
     conditions = tuple(
-        Condition(
-            "same host", check_host_identity(leftovers.host, leftovers.hostname, ""), frozenset({step.key})
-        )
+        Condition("same host", _check_same_host(leftovers), frozenset({step.key}))
         for leftovers, step in zip(decision.hosts, steps, strict=True)
-        if leftovers.hostname
     )
     return Procedure(KIND, procedure_id, cluster, title, decision, steps, reasons, conditions=conditions)
+
+
+@deferred
+def _check_same_host(context: StepContext, leftovers: HostLeftovers) -> CheckResult:
+    if not leftovers.hostname:
+        return CheckResult(True, f"The plan has no host name to compare with that of {leftovers.host}.")
+    return check_host_identity(leftovers.host, leftovers.hostname, "")(context)
 
 
 def _make_move_step(leftovers: HostLeftovers) -> Step:

@@ -35,6 +35,7 @@ from tests.support.procedures.bare_metal import (
     start,
     wait_for_state,
 )
+from tests.support.procedures.unchecked import replace_unchecked
 
 CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
 
@@ -244,7 +245,7 @@ def run_without(cluster, etcdtui, *keys, server=SAME_SERVER):
     """Run the plan without these steps, and without the checks that would notice."""
     plan = plan_replacement(etcdtui, server)
     steps = tuple(replace(step, prechecks=()) for step in plan.steps if step.key not in keys)
-    return etcdtui.run(replace(plan, steps=steps, conditions=()), make_user(cluster))
+    return etcdtui.run(replace_unchecked(plan, steps=steps, conditions=()), make_user(cluster))
 
 
 @CI

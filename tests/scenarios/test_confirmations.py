@@ -15,6 +15,7 @@ from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.user import User
 from tests.support.procedures.replacements import CRASHING, GONE, OFF, list_changing_keys, planned
+from tests.support.procedures.unchecked import replace_unchecked
 from tests.support.restore.simulated import (
     back_up,
     leave_after,
@@ -78,7 +79,7 @@ def test_serving_certificate_is_asked_about_if_this_run_did_not_admit_its_node(s
     _, etcdtui = simulate(planned(OFF))
     plan = etcdtui.prepared
     steps = tuple(replace(step, key="elsewhere") if step.key == "csr client" else step for step in plan.steps)
-    etcdtui.complete(replace(plan, steps=steps), User(takes_backup=False))
+    etcdtui.complete(replace_unchecked(plan, steps=steps), User(takes_backup=False))
     assert {"csr serving", "csr late"} & set(list_confirmations(etcdtui.user))
 
 

@@ -40,6 +40,7 @@ from tests.sim.files import MANIFESTS
 from tests.sim.operators import REAL_DELAYS
 from tests.sim.user import User
 from tests.support.procedures.fakes import FakeContext
+from tests.support.procedures.unchecked import replace_unchecked
 
 ALL_NODES = [NODE_1, NODE_2, NODE_3]
 POLL_SECONDS = 15
@@ -81,7 +82,7 @@ def run_steps(etcdtui, steps, *keys):
     """Run these steps as if they were the whole restore. With ``keys``, run only those."""
     chosen = tuple(step for step in steps if not keys or step.key in keys)
     return etcdtui.run(
-        replace(etcdtui.prepared, id="restore-20260921-150000-ab12", steps=chosen, lockless=True)
+        replace_unchecked(etcdtui.prepared, id="restore-20260921-150000-ab12", steps=chosen, lockless=True)
     )
 
 

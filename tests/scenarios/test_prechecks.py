@@ -1,4 +1,4 @@
-"""A condition covers every change, and every condition and precheck has a fault that only it detects.
+"""Every condition and precheck has a fault that only it detects.
 
 The tables of faults are in ``tests/support/prechecks``. A new check needs a fault there. A new plan, or a
 step that no plan there has, needs a scenario.
@@ -13,7 +13,6 @@ import pytest
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.backup import fetch_plan, prune_plan, upload_plan
 from etcdtui.procedures.engine.conditions import evaluate_check
-from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.replace import guard_reminder
 from tests.sim.checkpoints import Situation, record_checkpoints
@@ -117,22 +116,6 @@ def test_each_condition_alone_detects_a_fault_at_some_step(simulate, kind):
         for by_fault in detected.values():
             detected_alone.update(*(refusals for refusals in by_fault.values() if len(refusals) == 1))
     assert declared and declared - detected_alone == set()
-
-
-def needs_condition(step):
-    """Local work counts as a change unless it declares that it makes none."""
-    is_changing_work = isinstance(step.action, LocalWork) and step.changes != ()
-    is_change = is_changing_work or isinstance(step.action, HostCommand | HostJob)
-    return is_change and not (step.is_protective or step.transient)
-
-
-@pytest.mark.parametrize("kind", KINDS)
-def test_every_changing_step_is_covered_by_a_condition(simulate, kind):
-    plans = [scenario.make_plan_once(simulate) for scenario in list_scenarios(simulate, kind)]
-    for plan in plans or [UNSIMULATED_PLANS[kind]]:
-        assert [
-            step.key for step in plan.steps if needs_condition(step) and not plan.list_conditions(step)
-        ] == []
 
 
 def test_scenarios_plan_every_step_that_has_prechecks_or_a_row_in_their_table(simulate):

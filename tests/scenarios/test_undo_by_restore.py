@@ -1,7 +1,6 @@
 """Once clients may have seen the restored etcd, an undo restores the old data at a higher revision."""
 
 import re
-from dataclasses import replace
 
 import pytest
 
@@ -16,6 +15,7 @@ from tests.sim.data import INSTALLATION, MemberData
 from tests.sim.sweeps import SEEDED_RELEASES
 from tests.sim.user import User
 from tests.support.bbolt_pages import PAGE_BYTES
+from tests.support.procedures.unchecked import replace_unchecked
 from tests.support.restore.simulated import (
     ALL_NODES,
     LATER_KEYS,
@@ -234,7 +234,7 @@ def test_undo_of_an_earlier_version_is_not_resumed_and_a_new_one_works(simulate,
     restore = etcdtui.prepared.plan.decision
     parameters = UndoParameters(format_name_timestamp(cluster.now), ran=True, beside=restore.beside)
     old_undo = undo_plan.build("restore-undone-1", "prod", undo_plan.UndoDecision(parameters, restore))
-    etcdtui.run(replace(old_undo, conditions=()), leave_after(step))
+    etcdtui.run(replace_unchecked(old_undo, conditions=()), leave_after(step))
     changes = list_host_changes(cluster)
     finished = etcdtui.resume(old_undo)
     assert finished.code is Refusal.STATE_CHANGED and ":undo" in finished.message

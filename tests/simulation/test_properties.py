@@ -41,6 +41,7 @@ from tests.simulation.recovery import recover
 from tests.simulation.referee import WINDOW_SECONDS
 from tests.simulation.starts import STARTS
 from tests.simulation.statements import Loss
+from tests.support.procedures.unchecked import replace_unchecked
 
 PASSED = CheckResult(True, "")
 MACHINES_PATH = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
@@ -83,7 +84,7 @@ def plan(trials):
 def run_unchecked(world, run, *steps, occurrences=()):
     """Run these steps in place of the planned ones, without conditions, and leave before the end."""
     steps = (*steps, replace(IDLE, key="last"))
-    run.procedure = replace(run.procedure, steps=steps, conditions=(), describe_changes=None)
+    run.procedure = replace_unchecked(run.procedure, steps=steps, conditions=(), describe_changes=None)
     Attendant(world, run, occurrences, last_index=len(steps) - 2).attend()
 
 

@@ -10,6 +10,7 @@ from etcdtui.procedures.engine.conditions import CheckState, evaluate_check, get
 from etcdtui.procedures.engine.history import RunHistory, StepHistory
 from etcdtui.procedures.engine.procedure import (
     OBSTACLES_FACT,
+    ApiWrites,
     Check,
     ClusterAccess,
     Failure,
@@ -23,7 +24,7 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.engine.session import CancelRequested, RunSession, Stopwatch
 from etcdtui.procedures.engine.step_outcome import NotNeeded, build_choices, raise_for_answer
-from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.text import format_duration
 
 READING_CLUSTER_MESSAGE = "Reading the state of the cluster"
@@ -109,6 +110,15 @@ class Checker:
 
     def resolve_gate(self, step: Step) -> Gate:
         """Return the step's gate for the current state. Errors from reading that state are passed on."""
+        may_ask = step.make_gate or step.gate.kind is not GateKind.NONE
+        # An interrupted run may have sent the writes already.
+        if (
+            may_ask
+            and isinstance(step.action, ApiWrites)
+            and step.already_done
+            and self.run_check(step, step.already_done, "Checking").allowed
+        ):
+            return Gate()
         if step.make_gate is None:
             return step.gate
         make_gate = step.make_gate

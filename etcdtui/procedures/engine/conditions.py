@@ -2,13 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Hashable, Sequence
+from dataclasses import dataclass
 from enum import Enum, auto
 from typing import Final
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import Check, Step, StepContext
 
 _UNKNOWN_FACT: Final = "unknown"
@@ -49,6 +51,21 @@ def evaluate_check(check: Check, context: StepContext) -> CheckResult:
         return refuse_as_unknown(str(exc))
     except EtcdTuiError as exc:
         return CheckResult(False, str(exc), {_LASTING_ERROR_FACT: True}, Refusal.STALE_DATA)
+
+
+@dataclass(frozen=True, slots=True)
+class StepSelector:
+    """Finds the steps of a plan by what they do, and to what."""
+
+    steps: Sequence[Step]
+
+    def narrow_to(self, *subjects: Hashable) -> StepSelector:
+        """Return a selector of the steps that apply to any of these subjects."""
+        return StepSelector([step for step in self.steps if not step.subjects.isdisjoint(subjects)])
+
+    def select(self, effects: Effect) -> frozenset[str]:
+        """Return the keys of the steps that have any of these effects."""
+        return frozenset(step.key for step in self.steps if step.effects & effects)
 
 
 def select_steps(

@@ -18,6 +18,7 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.answers import Mailbox
+from etcdtui.procedures.engine.api_writes import run_api_writes
 from etcdtui.procedures.engine.checks import Checker, RunContext
 from etcdtui.procedures.engine.events import Event, Finished, UserAnswer
 from etcdtui.procedures.engine.executor import Executor
@@ -30,6 +31,7 @@ from etcdtui.procedures.engine.locks import RunLocks
 from etcdtui.procedures.engine.procedure import (
     ALREADY_DONE_FACT,
     NEXT_STEPS_FACT,
+    ApiWrites,
     ClusterAccess,
     Gate,
     HostCommand,
@@ -161,7 +163,7 @@ class _StepSequence:
         self._guard = StepGuard(procedure, session, self._checker, self._locks)
         self._executor = Executor(procedure.id, session, jobs, self._checker.context)
         self._current_step: Step | None = None
-        self._work_result = CheckResult(True, "")  # result of the last LocalWork
+        self._work_result = CheckResult(True, "")  # result of the last LocalWork or ApiWrites
 
     def run(self) -> Finished:
         try:
@@ -308,7 +310,8 @@ class _StepSequence:
             return goal_result
         if command_result is not None:
             return CheckResult(True, f"The command on {step.host} succeeded.")
-        return self._work_result if isinstance(step.action, LocalWork) else self._guard.precheck_result
+        is_work = isinstance(step.action, LocalWork | ApiWrites)
+        return self._work_result if is_work else self._guard.precheck_result
 
     def _check_already_done(self, step: Step, step_history: StepHistory) -> CheckResult | None:
         """Return the step's result if its goal is already reached, and None if its action has to run.
@@ -316,7 +319,7 @@ class _StepSequence:
         If an interrupted command may have run and cannot safely be repeated, the user is asked, which raises
         a StepOutcome.
         """
-        if step_history.announced and isinstance(step.action, HostJob | LocalWork):
+        if step_history.announced and isinstance(step.action, HostJob | LocalWork | ApiWrites):
             # A job tracks its own state, and local work detects what it has already done.
             return None
         result = self._checker.check_already_done(step)
@@ -351,7 +354,8 @@ class _StepSequence:
                 return self._executor.run_command(step, timeout)
             case HostJob():
                 return self._executor.run_job(step, step_history, repeat_checks)
-            case LocalWork(run=work):
+            case LocalWork() | ApiWrites() as action:
+                work = action.run if isinstance(action, LocalWork) else partial(run_api_writes, action)
                 may_continue = partial(self._guard.do_conditions_still_hold, step)
                 self._work_result = self._executor.run_local_work(step, work, repeat_checks, may_continue)
         return None
@@ -361,7 +365,7 @@ class _StepSequence:
     def _enforce_checks(self, step: Step, step_history: StepHistory) -> None:
         """Check the locks, the conditions and the prechecks. On a refusal, raise Retry or EndRun."""
         refusal = self._guard.find_refusal(step)
-        tracks_itself = step_history.announced and isinstance(step.action, HostJob | LocalWork)
+        tracks_itself = step_history.announced and isinstance(step.action, HostJob | LocalWork | ApiWrites)
         if not tracks_itself and (result := self._checker.recheck_already_done(step)):
             raise AlreadyDone(result)
         if refusal is None:

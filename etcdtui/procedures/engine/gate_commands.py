@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from itertools import takewhile
 
-from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork, Procedure, Step
+from etcdtui.procedures.engine.procedure import ApiWrites, HostCommand, HostJob, LocalWork, Procedure, Step
 from etcdtui.procedures.states import GateKind
 
 
@@ -25,4 +25,4 @@ def list_confirmed_steps(procedure: Procedure, step: Step) -> tuple[Step, ...]:
 def _has_effect(step: Step) -> bool:
     if isinstance(step.action, LocalWork):
         return bool(step.argv or step.changes)
-    return isinstance(step.action, HostCommand | HostJob)
+    return isinstance(step.action, HostCommand | HostJob | ApiWrites)

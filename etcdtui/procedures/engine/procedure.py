@@ -6,9 +6,9 @@ so that the same steps can be rebuilt from the journal after a crash.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol
 
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
@@ -18,8 +18,10 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.unread_sources import SourceKind
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import describe_unknown
+from etcdtui.openshift.oc_command import build_oc_command
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange, filter_recorded_changes
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.history import RunHistory, StepHistory
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunHeader
 from etcdtui.procedures.kinds import get_kind
@@ -308,6 +310,38 @@ class LocalWork:
 
 
 @dataclass(frozen=True, slots=True)
+class Write:
+    """One request to the Kubernetes API."""
+
+    verb: Literal["create", "patch", "delete"]
+    path: str
+    body: Mapping[str, Any] = field(default_factory=dict, repr=False)
+
+    @property
+    def argv(self) -> tuple[str, ...]:
+        return build_oc_command(self.verb, self.path, self.body)
+
+
+def plan_deletion_by_uid(path: str, uid: str) -> Write:
+    """Return the deletion of only this object, so that a new one with the same name is kept."""
+    return Write("delete", path, {"preconditions": {"uid": uid}} if uid else {})
+
+
+@dataclass(frozen=True, slots=True)
+class ApiWrites:
+    """Changes through the API. Both functions only read, and the engine does the rest.
+
+    It sends the first write that is missing and asks again, so the step can be repeated at any point.
+    ``read_back`` then gives the step's result. A step that is ``already_done`` asks no question.
+    """
+
+    kind: ClassVar[str] = LocalWork.kind
+    list_missing: Callable[[StepContext], Iterable[Write]]
+    read_back: Check
+    argv: tuple[str, ...]
+
+
+@dataclass(frozen=True, slots=True)
 class ManualTask:
     """Something that the user does while the step's goal is polled."""
 
@@ -337,7 +371,7 @@ class Step:
     key: str
     title: str
     explanation: str
-    action: HostCommand | HostJob | LocalWork | ManualTask | None = None
+    action: HostCommand | HostJob | LocalWork | ApiWrites | ManualTask | None = None
     host: str = ""
     gate: Gate = field(default_factory=Gate)  # as shown in the plan
     # Makes the gate when the step is reached, from the state at that moment.
@@ -366,6 +400,8 @@ class Step:
     changes: tuple[StepChange, ...] | None = None
     # Derives the changes from the step's record, where that is more precise.
     derive_changes: ChangesFromHistory | None = None
+    effects: Effect = Effect.NONE  # conditions select steps by these; see ``StepSelector``
+    subjects: frozenset[Hashable] = frozenset()  # the member, host or other objects that they apply to
     undoes: str = ""  # key of an earlier step whose changes this one undoes
     # Added after a release. A run that was planned without this step resumes without it.
     added_later: bool = False
@@ -384,6 +420,13 @@ class Step:
     @property
     def transient(self) -> bool:
         return isinstance(self.action, LocalWork) and self.action.transient
+
+    @property
+    def needs_condition(self) -> bool:
+        """Whether it changes anything. Work counts as a change unless it declares that it makes none."""
+        is_changing_work = isinstance(self.action, LocalWork | ApiWrites) and self.changes != ()
+        is_change = is_changing_work or isinstance(self.action, HostCommand | HostJob) or bool(self.effects)
+        return is_change and not (self.is_protective or self.transient)
 
     @property
     def duration(self) -> float:
@@ -415,7 +458,7 @@ class Condition:
 
     name: str
     check: Check
-    steps: frozenset[str]  # keys; see ``select_steps``
+    steps: frozenset[str]  # keys; see ``StepSelector`` and ``select_steps``
     may_recover: bool = False  # a brief fault can break it, so the engine waits as it does for an outage
     # For what the user confirmed: the question to ask once it is broken. The check reads ``get_accepted``.
     reconfirm: GateFactory | None = None
@@ -451,6 +494,12 @@ class Procedure:
         # The second of two steps with the same key would count as already done.
         if len({step.key for step in self.steps}) < len(self.steps):
             raise ValueError(f"steps of {self.kind} share a key")
+        self._require_conditions()
+
+    def _require_conditions(self) -> None:
+        for step in self.steps:
+            if step.needs_condition and not self.list_conditions(step):
+                raise ValueError(f"the step “{step.key}” of {self.kind} makes a change without a condition")
 
     @property
     def needs_locks(self) -> bool:

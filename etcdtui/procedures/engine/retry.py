@@ -16,8 +16,8 @@ T = TypeVar("T")
 def retry_while_unreachable(report: Reporter, call: Callable[[], T], service_name: str = "the API") -> T:
     """Retry ``call`` while the service is unreachable, and report the outage once. Raises Cancelled.
 
-    A ``call`` that changes something must first read the current state, which waits out any outage, and then
-    call ``report.check_before_change``.
+    Plain writes to the API belong in ``ApiWrites``. Any other ``call`` that changes something must first read
+    the current state, which waits out any outage, and then call ``report.check_before_change``.
     """
     reported = False
     while True:

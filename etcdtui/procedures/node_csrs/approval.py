@@ -18,6 +18,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.openshift import csrs
 from etcdtui.openshift.csrs import CertificateRequest, CsrState
 from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
     INCOMPLETE_FACT,
     NEXT_STEPS_FACT,
@@ -126,6 +127,7 @@ class CsrApprover:
             gate=Gate(GateKind.CONFIRM, prompt="Each request is shown before it is approved."),
             make_gate=partial(self._build_gate, state),
             may_need_no_input=True,
+            effects=Effect.ADMITS_NODE,
             already_done=partial(self._check_nothing_to_approve, until),
             changes=(StepChange("the certificate requests that you approve let nodes into the cluster"),),
         )

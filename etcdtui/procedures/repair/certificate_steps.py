@@ -14,7 +14,7 @@ from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.probe import MemberProbeResult, Port
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift import operators, quorum_guard
-from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH, NAMESPACE, parse_version
+from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH, parse_version
 from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.openshift.releases import get_release_features
 from etcdtui.procedures.engine.changes import StepChange
@@ -24,7 +24,6 @@ from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
     Condition,
     Gate,
-    LocalWork,
     Step,
     StepContext,
 )
@@ -35,11 +34,11 @@ from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.replace.operator_steps import (
     check_guard_still_off,
     check_secrets_deleted,
-    delete_secrets,
     fetch_uid,
     list_remaining_secrets,
     make_disable_guard_step,
     make_enable_guard_step,
+    make_secret_deletions,
 )
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_count, join_with_and
@@ -174,7 +173,7 @@ def _make_delete_secrets_step(decision: RepairDecision, secrets: Mapping[str, st
         key="secrets",
         title=f"Delete {format_count(len(secrets), 'secret')} of {decision.name}",
         explanation="The etcd operator issues a new certificate for every secret that is missing.",
-        action=LocalWork(delete_secrets(secrets), argv=("oc", "delete", "secret", "-n", NAMESPACE, *secrets)),
+        action=make_secret_deletions(secrets),
         gate=Gate(
             GateKind.CONFIRM,
             prompt=f"Delete {join_with_and(list(secrets))}? Every member will be restarted, one at a time.",

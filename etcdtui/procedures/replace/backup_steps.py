@@ -13,6 +13,7 @@ from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.recent_backup import MAX_BACKUP_AGE_SECONDS, check_fresh_backup
 from etcdtui.procedures.engine.conditions import evaluate_check
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
     Check,
     Gate,
@@ -52,7 +53,13 @@ def make_backup_steps(procedure_id: str, cluster: str, decision: BackupDecision 
             procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup
         )
     last_step = _make_fresh_backup_step(is_possible=decision is not None)
-    return (*(replace(step, phase=BACKUP_PHASE) for step in optional_steps), last_step)
+    return (
+        *(
+            replace(step, phase=BACKUP_PHASE, effects=Effect.WRITES_BACKUP if step.changes else Effect.NONE)
+            for step in optional_steps
+        ),
+        last_step,
+    )
 
 
 def make_optional_backup_steps(
@@ -128,6 +135,11 @@ def _make_fresh_backup_step(*, is_possible: bool) -> Step:
         may_need_no_input=True,
         goal=Goal(check_fresh_backup, REMINDER_INTERVAL),
     )
+
+
+def has_required_backup(context: StepContext) -> bool:
+    """Return whether the step that requires a fresh backup has found one, and was not skipped."""
+    return context.get_step_history("backup").succeeded
 
 
 def has_backup_from_offer(context: StepContext) -> bool:

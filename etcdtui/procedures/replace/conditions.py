@@ -1,4 +1,4 @@
-"""What must hold during which steps of a replacement."""
+"""What must hold before which effects of a replacement."""
 
 from __future__ import annotations
 
@@ -7,27 +7,37 @@ from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
-from etcdtui.procedures.engine.conditions import evaluate_check, select_steps
+from etcdtui.procedures.engine.conditions import StepSelector, evaluate_check
 from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import Check, Condition, Step, StepContext
 from etcdtui.procedures.obstacle_checks import (
     check_api_read,
     make_renewable_risk_condition,
 )
 from etcdtui.procedures.replace import checks, exchange, machine_checks, node_steps, stop_etcd
+from etcdtui.procedures.replace.backup_steps import has_required_backup
 from etcdtui.procedures.replace.decision import (
     MachineReplacement,
     ReplaceDecision,
     Replacement,
     ReplacementCase,
 )
-from etcdtui.procedures.replace.operator_steps import GUARD_OFF_KEY, check_guard_still_off
+from etcdtui.procedures.replace.operator_steps import check_guard_still_off
 from etcdtui.procedures.replace.providers import get_provider
 
-_REMOVAL_KEYS = ("power off", "stop", "aside", GUARD_OFF_KEY, "remove")
+_REMOVAL = (
+    Effect.POWERS_OFF_HOST
+    | Effect.STOPS_ETCD
+    | Effect.MOVES_DATA
+    | Effect.DISABLES_GUARD
+    | Effect.REMOVES_MEMBER
+)
 # These restart the other members, or change the size of the quorum.
-_DISRUPTIVE_KEYS = ("old node", "secrets", "redeploy", "add", "promote")
-_NEW_HOST_KEYS = ("machine old", "machine new", "csr client", "csr serving", "csr late")
+_DISRUPTION = Effect.DELETES_NODE | Effect.STARTS_ROLLOUT | Effect.ADDS_MEMBER
+_HOST_SWAP = Effect.DELETES_MACHINE | Effect.CREATES_MACHINE | Effect.ADMITS_NODE
+_PROVISION = Effect.PROVIDES_HOST | Effect.DELETES_FAILED_MACHINE
+_IRREVERSIBLE = Effect.REMOVES_MEMBER | Effect.DELETES_MACHINE
 
 
 def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Condition, ...]:
@@ -35,171 +45,136 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
 
     The slow ones come first, because another member can fail while they are checked.
     """
-    decisions = replacement.members
-    changing_keys = frozenset(step.key for step in steps if step.changes or step.key.startswith("power off"))
-    irreversible_keys = frozenset(
-        decision.format_step_key(key) for decision in decisions for key in ("remove", "machine old")
-    )
+    first, all_steps = replacement.members[0], StepSelector(steps)
     conditions = [
-        Condition(
-            "same cluster", checks.check_same_cluster(decisions[0]), select_steps(steps, before="backup")
-        ),
-        *make_optional_backup_conditions(
-            irreversible_keys, lambda context: context.get_step_history("backup").succeeded
-        ),
+        Condition("same cluster", checks.check_same_cluster(first), all_steps.select(Effect.WRITES_BACKUP)),
+        *make_optional_backup_conditions(all_steps.select(_IRREVERSIBLE), has_required_backup),
     ]
-    for decision in decisions:
-        intent, risky_keys = checks.make_risk_intent(decision), _select_risky_steps(decision)
-        conditions.append(make_renewable_risk_condition(intent, replacement.accept, risky_keys))
-        conditions += get_provider(decision).make_conditions()
+    for decision in replacement.members:
+        own_steps = all_steps.narrow_to(decision.target)
+        intent, risky = checks.make_risk_intent(decision), own_steps.select(_get_risky_effects(decision))
+        conditions.append(make_renewable_risk_condition(intent, replacement.accept, risky))
+        conditions += get_provider(decision).make_conditions(own_steps)
         if decision.is_exchange:
-            conditions += _make_exchange_conditions(decision)
+            conditions += _make_exchange_conditions(decision, own_steps)
         else:
-            conditions += _make_removal_conditions(decision)
-        conditions += _make_rejoin_conditions(decision)
+            conditions += _make_removal_conditions(decision, own_steps)
+        conditions += _make_rejoin_conditions(decision, own_steps)
         if decision.platform.operator:
             check = _add_restart_advice(decision, check_api_read(intent))
-            conditions.append(Condition("risks are known", check, risky_keys))
+            conditions.append(Condition("risks are known", check, risky))
     return tuple(
-        replace(
-            condition,
-            check=checks.wait_longer_during_rollout(decisions[0], condition.check),
-            steps=condition.steps & changing_keys,
-        )
+        replace(condition, check=checks.wait_longer_during_rollout(first, condition.check))
         for condition in conditions
-        if condition.steps & changing_keys
+        if condition.steps
     )
 
 
-def _select_risky_steps(decision: ReplaceDecision) -> frozenset[str]:
+def _get_risky_effects(decision: ReplaceDecision) -> Effect:
     """Deleting a Node also lets the disruption budget drain another, although only two members may vote."""
     if decision.is_removal_only:
-        return frozenset()
-    keys = [
-        *_REMOVAL_KEYS,
-        *_DISRUPTIVE_KEYS,
-        *(f"old node {name}" for name in decision.platform.blocking_nodes),
-    ]
-    if decision.is_exchange:
-        keys += ["machine old", *(step.key for step in get_provider(decision).make_provide_steps())]
-    return decision.select_steps(*keys)
+        return Effect.NONE
+    effects = _REMOVAL | _DISRUPTION | Effect.DELETES_OTHER_NODE
+    return effects | Effect.DELETES_MACHINE | _PROVISION if decision.is_exchange else effects
 
 
-def _make_removal_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
-    def require(name: str, check: Check, *keys: str, may_recover: bool = False) -> Condition:
-        return Condition(
-            name, _add_restart_advice(decision, check), decision.select_steps(*keys), may_recover
-        )
+def _make_removal_conditions(decision: ReplaceDecision, steps: StepSelector) -> Iterator[Condition]:
+    def require(name: str, check: Check, before: Effect, *, may_recover: bool = False) -> Condition:
+        return Condition(name, _add_restart_advice(decision, check), steps.select(before), may_recover)
 
-    yield Condition(
-        "same host",
-        _add_restart_advice(decision, stop_etcd.check_same_host(decision)),
-        decision.select_steps("stop", "aside"),
-    )
+    yield require("same host", stop_etcd.check_same_host(decision), Effect.STOPS_ETCD | Effect.MOVES_DATA)
     if not decision.has_member:
-        yield Condition(
-            "host has no member", _check_not_rejoined(decision), decision.select_steps("aside", "power off")
-        )
+        before = _REMOVAL if decision.is_removal_only else Effect.MOVES_DATA | Effect.POWERS_OFF_HOST
+        yield Condition("host has no member", _check_not_rejoined(decision), steps.select(before))
         return
-    yield require("same members", _check_same_members(decision), *_REMOVAL_KEYS)
+    yield require("same members", _check_same_members(decision), _REMOVAL)
     # Before the data is moved, its host is asked directly instead.
     check_down = _check_while_listed(decision, checks.check_member_down(decision))
-    yield require("member is down", check_down, "power off", "stop", GUARD_OFF_KEY, "remove")
+    yield require("member is down", check_down, _REMOVAL & ~Effect.MOVES_DATA)
+    final_effects = Effect.DISABLES_GUARD | Effect.REMOVES_MEMBER
     if decision.stops_etcd:
-        yield require("data is moved", stop_etcd.check_data_still_moved(decision), GUARD_OFF_KEY, "remove")
+        yield require("data is moved", stop_etcd.check_data_still_moved(decision), final_effects)
     if decision.case is ReplacementCase.SURPLUS:
-        yield require("member is surplus", checks.check_still_surplus(decision), "remove")
+        yield require("member is surplus", checks.check_still_surplus(decision), Effect.REMOVES_MEMBER)
     check_quorum = _check_while_listed(decision, checks.check_removal_allowed(decision))
-    yield require("quorum is kept", check_quorum, *_REMOVAL_KEYS, may_recover=True)
+    yield require("quorum is kept", check_quorum, _REMOVAL, may_recover=True)
     if (
         decision.case is ReplacementCase.NOT_READY
         and decision.platform.node_uid
         and not decision.platform.needs_power_off
     ):
-        yield require("node is down", node_steps.check_node_still_down(decision), GUARD_OFF_KEY, "remove")
+        yield require("node is down", node_steps.check_node_still_down(decision), final_effects)
     if decision.platform.guard:
-        yield require("quorum guard is off", check_guard_still_off, "remove")
+        yield require("quorum guard is off", check_guard_still_off, Effect.REMOVES_MEMBER)
 
 
-def _make_exchange_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
-    select = decision.select_steps
-    provide_keys = [step.key for step in get_provider(decision).make_provide_steps()]
-    leaving_keys = ["power off", "remove"]
+def _make_exchange_conditions(decision: ReplaceDecision, steps: StepSelector) -> Iterator[Condition]:
+    providing, leaving = _PROVISION, Effect.POWERS_OFF_HOST | Effect.REMOVES_MEMBER
     if decision.platform.rebuild is MachineReplacement.MACHINE_SET:
-        provide_keys.append("machine old")
+        providing |= Effect.DELETES_MACHINE
     else:
-        leaving_keys.append("machine old")
+        leaving |= Effect.DELETES_MACHINE
+    removal = steps.select(Effect.REMOVES_MEMBER)
     for name, check in (
         ("member is down", checks.check_member_down(decision)),
         ("quorum is kept", checks.check_removal_allowed(decision)),
     ):
-        yield Condition(name, _check_while_listed(decision, check), select("remove"), may_recover=True)
+        yield Condition(name, _check_while_listed(decision, check), removal, may_recover=True)
     yield Condition(
-        "quorum guard is on", exchange.check_guard_on, select(*provide_keys, "power off", *_NEW_HOST_KEYS)
+        "quorum guard is on",
+        exchange.check_guard_on,
+        steps.select(providing | Effect.POWERS_OFF_HOST | _HOST_SWAP),
     )
     yield Condition(
-        "deletion is orderly", exchange.check_deletion_is_orderly(decision), select("machine old")
+        "deletion is orderly",
+        exchange.check_deletion_is_orderly(decision),
+        steps.select(Effect.DELETES_MACHINE),
     )
     yield Condition(
-        "complete without it", checks.check_complete_without_node(decision), select(*leaving_keys)
+        "complete without it", checks.check_complete_without_node(decision), steps.select(leaving)
     )
     yield Condition(
         "all are healthy",
         exchange.check_all_members_healthy(decision),
-        select(*provide_keys),
+        steps.select(providing),
         may_recover=True,
     )
 
 
-def _make_rejoin_conditions(decision: ReplaceDecision) -> Iterator[Condition]:
-    retire_keys = [step.key for step in get_provider(decision).make_retire_steps()]
+def _make_rejoin_conditions(decision: ReplaceDecision, steps: StepSelector) -> Iterator[Condition]:
+    def require(name: str, check: Check, before: Effect, *, may_recover: bool = False) -> Condition:
+        return Condition(name, check, steps.select(before), may_recover)
+
+    check_removed = checks.check_member_still_removed(decision)
     if decision.case is ReplacementCase.UNNEEDED:
-        keys = decision.select_steps("power off", "remove", "old node", *retire_keys)
-        yield Condition("complete without it", checks.check_complete_without_node(decision), keys)
+        leaving = Effect.POWERS_OFF_HOST | Effect.REMOVES_MEMBER | Effect.DELETES_NODE | Effect.RETIRES_HOST
+        yield require("complete without it", checks.check_complete_without_node(decision), leaving)
     elif decision.is_removal_only:
-        node_keys = frozenset(f"old node {name}" for name in decision.platform.blocking_nodes)
-        check_quorum = checks.check_removal_allowed(decision)
-        yield Condition(
-            "quorum is kept", _check_while_listed(decision, check_quorum), node_keys, may_recover=True
-        )
-        yield Condition(
-            "member is removed", checks.check_member_still_removed(decision), decision.select_steps("secrets")
-        )
+        check_quorum = _check_while_listed(decision, checks.check_removal_allowed(decision))
+        yield require("quorum is kept", check_quorum, Effect.DELETES_OTHER_NODE, may_recover=True)
+        yield require("member is removed", check_removed, _DISRUPTION | Effect.RETIRES_HOST)
         return
-    blocking_keys = []
     for other in decision.list_blocking_nodes():
-        blocking_keys.append(f"old node {other.name}")
-        yield Condition("node is unused", node_steps.check_node_unused(other), frozenset(blocking_keys[-1:]))
+        deletion = steps.narrow_to(other.target).select(Effect.DELETES_OTHER_NODE)
+        yield Condition("node is unused", node_steps.check_node_unused(other), deletion)
+    disturbing, after_removal = _DISRUPTION | Effect.DELETES_OTHER_NODE, _DISRUPTION | Effect.RETIRES_HOST
     # The operator adds no member while another is unhealthy, so the old one must not be removed either.
-    removal_keys = list(_REMOVAL_KEYS) if decision.platform.operator else []
+    if decision.platform.operator:
+        disturbing |= _REMOVAL
     if decision.is_exchange:
-        removal_keys.append("machine old")
-    new_host_keys = () if decision.is_exchange else _NEW_HOST_KEYS
-    yield Condition(
-        "others are healthy",
-        checks.check_others_healthy(decision),
-        decision.select_steps(*removal_keys, *blocking_keys, *_DISRUPTIVE_KEYS),
-        may_recover=True,
-    )
-    yield Condition(
-        "member is removed",
-        checks.check_member_still_removed(decision),
-        decision.select_steps(*_DISRUPTIVE_KEYS, *retire_keys, *new_host_keys),
-    )
-    yield Condition(
-        "node is unused", node_steps.check_node_unused(decision), decision.select_steps("old node")
-    )
-    yield Condition(
-        "machine is unused", machine_checks.check_deletable(decision), decision.select_steps("machine old")
-    )
-    yield Condition(
+        disturbing |= Effect.DELETES_MACHINE
+    else:
+        after_removal |= _HOST_SWAP
+    yield require("others are healthy", checks.check_others_healthy(decision), disturbing, may_recover=True)
+    yield require("member is removed", check_removed, after_removal)
+    yield require("node is unused", node_steps.check_node_unused(decision), Effect.DELETES_NODE)
+    yield require("machine is unused", machine_checks.check_deletable(decision), Effect.DELETES_MACHINE)
+    yield require(
         "failed machines are unused",
         machine_checks.check_failed_machines_unused(decision),
-        decision.select_steps("machine failed"),
+        Effect.DELETES_FAILED_MACHINE,
     )
-    yield Condition(
-        "no extra machine", machine_checks.check_machine_count(decision), decision.select_steps("machine new")
-    )
+    yield require("no extra machine", machine_checks.check_machine_count(decision), Effect.CREATES_MACHINE)
 
 
 @deferred

@@ -36,7 +36,7 @@ def _make_approver(decision: ReplaceDecision) -> CsrApprover:
         get_api_path=lambda api: _get_csr_path(decision),
         nodes_description="the new host",
         make_question=partial(_format_question, decision),
-        admitting_steps=decision.select_steps(*admitting_keys),
+        admitting_steps=[decision.format_step_key(key) for key in admitting_keys],
     )
 
 

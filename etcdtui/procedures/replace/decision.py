@@ -127,9 +127,6 @@ class ReplaceDecision:
             for name, uid in self.platform.blocking_nodes.items()
         ]
 
-    def select_steps(self, *keys: str) -> frozenset[str]:
-        return frozenset(map(self.format_step_key, keys))
-
     @property
     def name(self) -> str:
         return self.target.label if self.has_member else self.target.name or "the missing node"

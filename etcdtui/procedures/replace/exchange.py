@@ -15,6 +15,7 @@ from etcdtui.openshift.machine_api import Machine
 from etcdtui.procedures.cluster_checks import advise_new_plan, describe_api_wait
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state, refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
     OBSTACLES_FACT,
     Gate,
@@ -34,7 +35,7 @@ from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace import checks, machine_checks, machine_steps
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
-from etcdtui.procedures.replace.operator_steps import NEW_MEMBER_PHASE, confirm_unless_done, list_if_supported
+from etcdtui.procedures.replace.operator_steps import NEW_MEMBER_PHASE, list_if_supported
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
 
@@ -68,7 +69,6 @@ def make_delete_machine_step(decision: ReplaceDecision, host_summary: str) -> St
         machine_steps.make_delete_machine_step(decision),
         explanation=explanation,
         gate=gate,
-        make_gate=confirm_unless_done(machine_checks.check_deleted(decision), gate),
         skippable=False,
     )
 
@@ -99,6 +99,7 @@ def make_power_off_step(decision: ReplaceDecision) -> Step:
         title=f"Drain and power off {decision.name}",
         explanation=f"Take it out of the load balancers, too. {decision.platform.note}".strip(),
         action=ManualTask(commands),
+        effects=Effect.POWERS_OFF_HOST,
         already_done=_check_powered_off(decision),
         goal=Goal(_check_powered_off(decision), POWER_OFF_TIMEOUT),
         skippable=False,

@@ -56,6 +56,15 @@ def check_failed_machines_unused(context: StepContext, decision: ReplaceDecision
     return CheckResult(True, "No member runs on a failed machine.")
 
 
+@deferred
+def check_failed_machines_deleted(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    uids = decision.platform.failed_machines
+    for machine in _list_live_machines(context.get_api_client()):
+        if machine.uid in uids.values():
+            return CheckResult(False, f"The machine {machine.name} still exists.")
+    return CheckResult(True, f"Deleted {join_with_and(list(uids))}.")
+
+
 def add_machine_progress(context: StepContext, decision: ReplaceDecision, result: CheckResult) -> CheckResult:
     """Add the state of the new Machines to a result. Waiting does not help once all of them have failed."""
     if decision.platform.rebuild is MachineReplacement.BY_HAND:

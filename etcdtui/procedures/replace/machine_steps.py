@@ -3,26 +3,30 @@
 from __future__ import annotations
 
 import shlex
+from collections.abc import Iterator
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.machine_api import MACHINES_PATH, NAMESPACE, build_machine_path, format_yaml
 from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
+    ApiWrites,
     Gate,
     Goal,
     LocalWork,
     Reporter,
     Step,
     StepContext,
+    Write,
+    plan_deletion_by_uid,
 )
-from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.replace import machine_checks
 from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.operator_steps import (
-    confirm_unless_done,
-    delete_by_uid,
+    fetch_uid,
+    make_single_write,
 )
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
@@ -42,13 +46,6 @@ def make_delete_machine_step(decision: ReplaceDecision) -> Step:
         what_follows = "Its successor already exists."
 
     check_deleted = machine_checks.check_deleted(decision)
-
-    def delete_machine(context: StepContext, report: Reporter) -> CheckResult:
-        api = retry_while_unreachable(report, context.get_api_client)
-        if not retry_while_unreachable(report, lambda: check_deleted(context)).allowed:
-            delete_by_uid(api, build_machine_path(name), uid, report)
-        return retry_while_unreachable(report, lambda: check_deleted(context))
-
     gate = Gate(
         GateKind.PHRASE,
         name,
@@ -60,11 +57,9 @@ def make_delete_machine_step(decision: ReplaceDecision) -> Step:
         key="machine old",
         title=f"Delete the machine {name}",
         explanation=f"{decision.name} ran on it. Its host and disk are deleted with it. {what_follows}",
-        action=LocalWork(
-            delete_machine, argv=oc_command.build_oc_command("delete", build_machine_path(name))
-        ),
+        action=make_single_write(plan_deletion_by_uid(build_machine_path(name), uid), check_deleted),
+        effects=Effect.DELETES_MACHINE,
         gate=gate,
-        make_gate=confirm_unless_done(check_deleted, gate),
         already_done=check_deleted,
         cancel_note="A deletion that has started continues.",
         changes=(StepChange(f"the machine {name} is deleted, with its host and disk", "cannot be undone"),),
@@ -77,17 +72,21 @@ def make_delete_failed_machine_steps(decision: ReplaceDecision) -> tuple[Step, .
         return ()
     names = join_with_and(list(machines))
 
-    def delete_machines(context: StepContext, report: Reporter) -> CheckResult:
-        api = retry_while_unreachable(report, context.get_api_client)
+    def list_missing(context: StepContext) -> Iterator[Write]:
         for name, uid in machines.items():
-            delete_by_uid(api, build_machine_path(name), uid, report)
-        return CheckResult(True, f"Deleted {names}.")
+            if fetch_uid(context.get_api_client(), build_machine_path(name)) == uid:
+                yield plan_deletion_by_uid(build_machine_path(name), uid)
 
     step = Step(
         key="machine failed",
         title=f"Delete the failed machine {names}",
         explanation="It has no member, and keeps another machine from taking its place.",
-        action=LocalWork(delete_machines, argv=("oc", "delete", "machine", "-n", NAMESPACE, *machines)),
+        action=ApiWrites(
+            list_missing,
+            machine_checks.check_failed_machines_deleted(decision),
+            ("oc", "delete", "machine", "-n", NAMESPACE, *machines),
+        ),
+        effects=Effect.DELETES_FAILED_MACHINE,
         gate=Gate(GateKind.CONFIRM, prompt=f"Delete the failed machine {names}?", action="Delete"),
         changes=(StepChange(f"the failed machine {names} is deleted", "cannot be undone"),),
     )
@@ -141,21 +140,6 @@ def _make_create_machine_step(decision: ReplaceDecision) -> Step:
     body = decision.platform.successor
     name = str(body["metadata"]["name"])
     check_exists = machine_checks.check_replacement_exists(decision)
-
-    def create_machine(context: StepContext, report: Reporter) -> CheckResult:
-        api = retry_while_unreachable(report, lambda: context.get_api_client())
-
-        def create_if_missing() -> None:
-            if check_exists(context).allowed:
-                return
-            report.check_before_change()
-            # That can take a while, and the API would not reject a second Machine with another name.
-            if not check_exists(context).allowed:
-                api.create(MACHINES_PATH, body)
-
-        retry_while_unreachable(report, create_if_missing)
-        return retry_while_unreachable(report, lambda: check_exists(context))
-
     gate = Gate(
         GateKind.CONFIRM,
         prompt=f"Create the machine {name}?",
@@ -166,10 +150,10 @@ def _make_create_machine_step(decision: ReplaceDecision) -> Step:
         key="machine new",
         title=f"Create the machine {name}",
         explanation=f"It is a copy of {_get_template_name(decision)} with a new name.",
-        action=LocalWork(create_machine, argv=oc_command.build_oc_command("create", MACHINES_PATH, body)),
+        action=make_single_write(Write("create", MACHINES_PATH, body), check_exists),
+        effects=Effect.CREATES_MACHINE,
         phase="Create the new machine",
         gate=gate,
-        make_gate=confirm_unless_done(check_exists, gate),
         already_done=check_exists,
         cancel_note="A machine that has been requested is still created.",
         changes=(

@@ -21,16 +21,18 @@ from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.procedures.cluster_checks import advise_new_plan, describe_api_wait
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
+    ApiWrites,
     Gate,
     Goal,
     LocalWork,
-    Reporter,
     Step,
     StepContext,
+    Write,
     pass_with_warnings,
+    plan_deletion_by_uid,
 )
-from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.replace.checks import (
     check_not_rejoined,
     do_nothing,
@@ -38,8 +40,6 @@ from etcdtui.procedures.replace.checks import (
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.operator_steps import (
     FINAL_PHASE,
-    confirm_unless_done,
-    delete_by_uid,
     fetch_uid,
 )
 from etcdtui.procedures.states import GateKind
@@ -70,7 +70,12 @@ def make_blocking_node_steps(decision: ReplaceDecision) -> Iterator[Step]:
             f"{other.name} is down and has no voter, and every rollout waits for it. If its host starts "
             "again, it registers a new Node."
         )
-        yield replace(_make_node_deletion_step(other, explanation), key=f"old node {other.name}")
+        yield replace(
+            _make_node_deletion_step(other, explanation),
+            key=f"old node {other.name}",
+            effects=Effect.DELETES_OTHER_NODE,
+            subjects=frozenset({decision.target, other.target}),
+        )
 
 
 def make_late_node_deletion_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
@@ -87,21 +92,18 @@ def _make_node_deletion_step(decision: ReplaceDecision, explanation: str) -> Ste
     path = f"{NODES_PATH}/{name}"
     check_gone = _check_old_node_gone(decision)
 
-    def delete(context: StepContext, report: Reporter) -> CheckResult:
-        api = retry_while_unreachable(report, context.get_api_client)
-        uid = retry_while_unreachable(report, lambda: fetch_uid(api, path))
-        if not retry_while_unreachable(report, lambda: check_gone(context)).allowed:
-            delete_by_uid(api, path, uid, report)
-        return retry_while_unreachable(report, lambda: check_gone(context))
+    def list_missing(context: StepContext) -> Iterator[Write]:
+        uid = fetch_uid(context.get_api_client(), path)  # first, so that it is not that of a newer Node
+        if uid and not check_gone(context).allowed:
+            yield plan_deletion_by_uid(path, uid)
 
-    gate = Gate(GateKind.CONFIRM, prompt=f"Delete the old node {name} from the cluster?", action="Delete")
     return Step(
         key="old node",
         title=f"Delete the old node {name}",
         explanation=explanation,
-        action=LocalWork(delete, argv=oc_command.build_oc_command("delete", path)),
-        gate=gate,
-        make_gate=confirm_unless_done(check_gone, gate),
+        action=ApiWrites(list_missing, check_gone, oc_command.build_oc_command("delete", path)),
+        effects=Effect.DELETES_NODE,
+        gate=Gate(GateKind.CONFIRM, prompt=f"Delete the old node {name} from the cluster?", action="Delete"),
         already_done=check_gone,
         changes=(StepChange(f"the node {name} is deleted from the cluster"),),
     )

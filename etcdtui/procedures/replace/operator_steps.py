@@ -7,10 +7,10 @@ so, because nothing here is urgent.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any
 
-from etcdtui.errors import Conflict, EtcdTuiError, NotFound
+from etcdtui.errors import NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
@@ -18,17 +18,18 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.openshift import oc_command, operators, quorum_guard
 from etcdtui.openshift.api_objects import ETCD_PATH, NAMESPACE
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred, deferred_work
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
+    ApiWrites,
     Check,
     Gate,
     KubernetesApi,
-    LocalWork,
-    Reporter,
     Step,
     StepContext,
+    Write,
+    plan_deletion_by_uid,
 )
-from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_count, join_with_and, sanitize
@@ -39,33 +40,20 @@ NEW_MEMBER_PHASE = "Wait for the new member"
 FINAL_PHASE = "Turn on quorum guard, verify health"
 
 
-@deferred
-def confirm_unless_done(context: StepContext, already_done: Check, gate: Gate) -> Gate:
-    """Return the gate, or an empty one if an interrupted run has already done the step."""
-    try:
-        return Gate() if already_done(context).allowed else gate
-    except EtcdTuiError:
-        return gate
-
-
 # -- quorum guard
 
 
 def make_disable_guard_step(*, prompt: str = "Turn off the quorum guard until the new member votes?") -> Step:
     """Build the step that turns the quorum guard off, after a confirmation."""
-    body = quorum_guard.build_disable_patch()
-    gate = Gate(GateKind.CONFIRM, prompt=prompt, action="Turn off")
     return Step(
         key=GUARD_OFF_KEY,
         title="Turn off the quorum guard",
         explanation="With one healthy member fewer, the etcd operator refuses the necessary rollout. "
         "A later step turns the quorum guard on again. "
         "If this run ends before then, etcdtui reminds you at every start.",
-        action=LocalWork(
-            _set_guard_state(off=True), argv=oc_command.build_oc_command("patch", ETCD_PATH, body)
-        ),
-        gate=gate,
-        make_gate=confirm_unless_done(_check_guard_state(off=True), gate),
+        action=_make_guard_writes(quorum_guard.build_disable_patch(), off=True),
+        effects=Effect.DISABLES_GUARD,
+        gate=Gate(GateKind.CONFIRM, prompt=prompt, action="Turn off"),
         already_done=_check_guard_state(off=True),
         cancel_note="Once turned off, the quorum guard stays off "
         f"until you run {format_key(WriteKey.QUORUM_GUARD)}.",
@@ -84,14 +72,11 @@ def make_enable_guard_step(overrides: Any) -> Step:
     ``overrides`` are the other overrides that are expected, and affect only the command shown. The step keeps
     whatever other overrides it finds.
     """
-    body = quorum_guard.build_enable_patch(overrides)
     return Step(
         key=GUARD_ON_KEY,
         title="Turn on the quorum guard",
         explanation="Without it a rollout can break quorum.",
-        action=LocalWork(
-            _set_guard_state(off=False), argv=oc_command.build_oc_command("patch", ETCD_PATH, body)
-        ),
+        action=_make_guard_writes(quorum_guard.build_enable_patch(overrides), off=False),
         already_done=_check_guard_state(off=False),
         cancel_note="The quorum guard stays off, and etcdtui reminds you at every start.",
         phase=FINAL_PHASE,
@@ -118,33 +103,21 @@ def check_guard_still_off(context: StepContext) -> CheckResult:
 
 @deferred
 def _check_guard_state(context: StepContext, *, off: bool) -> CheckResult:
-    return _compare_guard_state(context.get_api_client().get(ETCD_PATH), off=off)
-
-
-def _compare_guard_state(etcd: Mapping[str, Any], *, off: bool) -> CheckResult:
-    is_off = quorum_guard.is_disabled(etcd)
+    is_off = quorum_guard.is_disabled(context.get_api_client().get(ETCD_PATH))
     return CheckResult(is_off is off, f"The quorum guard is {'off' if is_off else 'on'}.")
 
 
-@deferred_work
-def _set_guard_state(context: StepContext, report: Reporter, *, off: bool) -> CheckResult:
-    """Turn the quorum guard off or on unless it already is, then read it back."""
-
-    def patch_if_needed() -> None:
-        api = context.get_api_client()
-        etcd = api.get(ETCD_PATH)
-        if _compare_guard_state(etcd, off=off).allowed:
+def _make_guard_writes(shown_patch: Mapping[str, Any], *, off: bool) -> ApiWrites:
+    def list_missing(context: StepContext) -> Iterator[Write]:
+        etcd = context.get_api_client().get(ETCD_PATH)
+        if quorum_guard.is_disabled(etcd) is off:
             return
-        report.check_before_change()
         if off:
-            patch = quorum_guard.build_disable_patch()
+            yield Write("patch", ETCD_PATH, quorum_guard.build_disable_patch())
         else:  # an empty overrides object that is left behind would block OpenShift updates
-            patch = quorum_guard.build_enable_patch(quorum_guard.get_overrides(etcd))
-        api.patch(ETCD_PATH, patch)
+            yield Write("patch", ETCD_PATH, quorum_guard.build_enable_patch(quorum_guard.get_overrides(etcd)))
 
-    retry_while_unreachable(report, patch_if_needed)
-    patched_etcd = retry_while_unreachable(report, lambda: context.get_api_client().get(ETCD_PATH))
-    return _compare_guard_state(patched_etcd, off=off)
+    return ApiWrites(list_missing, _check_guard_state(off=off), Write("patch", ETCD_PATH, shown_patch).argv)
 
 
 # -- secrets
@@ -154,16 +127,13 @@ def make_delete_secrets_step(decision: ReplaceDecision) -> Step:
     """Build the step that deletes the secrets with the old member's certificates."""
     old_secrets = decision.platform.secrets
     description = f"the {format_count(len(old_secrets), 'secret')} of {decision.name}"
-    gate = Gate(GateKind.CONFIRM, prompt=f"Delete {description}?", action="Delete")
     return Step(
         key="secrets",
         title=f"Delete {description}",
         explanation="They hold the certificates of the old member; the operator issues new ones.",
-        action=LocalWork(
-            delete_secrets(old_secrets), argv=("oc", "delete", "secret", "-n", NAMESPACE, *old_secrets)
-        ),
-        gate=gate,
-        make_gate=confirm_unless_done(check_secrets_deleted(old_secrets), gate),
+        action=make_secret_deletions(old_secrets),
+        effects=Effect.STARTS_ROLLOUT,
+        gate=Gate(GateKind.CONFIRM, prompt=f"Delete {description}?", action="Delete"),
         already_done=check_secrets_deleted(old_secrets),
         changes=(StepChange(f"{description} are deleted; the operator issues new ones"),),
     )
@@ -185,13 +155,18 @@ def check_secrets_deleted(context: StepContext, secrets: Mapping[str, str]) -> C
     return CheckResult(True, "The old secrets are gone.")
 
 
-@deferred_work
-def delete_secrets(context: StepContext, report: Reporter, secrets: Mapping[str, str]) -> CheckResult:
-    api = retry_while_unreachable(report, lambda: context.get_api_client())
-    for name, uid in secrets.items():
-        delete_by_uid(api, operators.build_secret_path(name), uid, report)
-        report.log(f"{name}: deleted")
-    return retry_while_unreachable(report, lambda: check_secrets_deleted(secrets)(context))
+def make_secret_deletions(secrets: Mapping[str, str]) -> ApiWrites:
+    def list_missing(context: StepContext) -> Iterator[Write]:
+        for name in list_remaining_secrets(context, secrets):
+            yield plan_deletion_by_uid(operators.build_secret_path(name), secrets[name])
+
+    argv = ("oc", "delete", "secret", "-n", NAMESPACE, *secrets)
+    return ApiWrites(list_missing, check_secrets_deleted(secrets), argv)
+
+
+def make_single_write(write: Write, check_done: Check) -> ApiWrites:
+    """Return the action that sends one write, unless ``check_done`` passes."""
+    return ApiWrites(lambda context: () if check_done(context).allowed else (write,), check_done, write.argv)
 
 
 def list_if_supported(api: KubernetesApi, path: str) -> Sequence[dict[str, Any]]:
@@ -210,44 +185,19 @@ def fetch_uid(api: KubernetesApi, path: str) -> str:
     return str(meta.get("uid") or "") if isinstance(meta, dict) else ""
 
 
-def delete_by_uid(api: KubernetesApi, path: str, uid: str, report: Reporter) -> None:
-    """Delete the object only if it has this UID, so that a new one with the same name is kept."""
-
-    def try_delete() -> None:
-        if fetch_uid(api, path) != uid:
-            return
-        report.check_before_change()
-        try:
-            api.delete(path, {"preconditions": {"uid": uid}} if uid else None)
-        except (NotFound, Conflict):
-            return
-
-    retry_while_unreachable(report, try_delete)
-
-
 # -- redeployment
 
 
 def make_redeploy_step(decision: ReplaceDecision) -> Step:
     """Build the step that forces an etcd rollout, unless the operator is already adding the member."""
     reason = f"single-master-recovery-{decision.stamp}"
-    body = operators.build_redeployment_patch(reason)
-    gate = Gate(GateKind.CONFIRM, prompt="Force an etcd redeployment?", action="Redeploy")
+    write = Write("patch", ETCD_PATH, operators.build_redeployment_patch(reason))
 
     def check_requested(context: StepContext) -> CheckResult:
         current_reason = operators.get_redeployment_reason(context.get_api_client().get(ETCD_PATH))
         if current_reason == reason:
             return CheckResult(True, f"The operator was asked to redeploy etcd ({reason}).")
         return CheckResult(False, f"forceRedeploymentReason is {sanitize(current_reason, 80)!r}.")
-
-    def request_redeployment(context: StepContext, report: Reporter) -> CheckResult:
-        def patch_if_needed() -> None:
-            if not check_requested(context).allowed:
-                report.check_before_change()
-                context.get_api_client().patch(ETCD_PATH, body)
-
-        retry_while_unreachable(report, patch_if_needed)
-        return retry_while_unreachable(report, lambda: check_requested(context))
 
     def check_not_needed(context: StepContext) -> CheckResult:
         """Check whether the removal already caused a revision. Forcing another restarts every member."""
@@ -268,9 +218,9 @@ def make_redeploy_step(decision: ReplaceDecision) -> Step:
         title="Force an etcd redeployment",
         explanation="The operator then rolls out etcd to one host after another, "
         f"which starts it on {decision.name}.",
-        action=LocalWork(request_redeployment, argv=oc_command.build_oc_command("patch", ETCD_PATH, body)),
-        gate=gate,
-        make_gate=confirm_unless_done(check_requested, gate),
+        action=make_single_write(write, check_requested),
+        effects=Effect.STARTS_ROLLOUT,
+        gate=Gate(GateKind.CONFIRM, prompt="Force an etcd redeployment?", action="Redeploy"),
         already_done=check_requested,
         skip_if=check_not_needed,
         cancel_note="A redeployment that has started continues.",

@@ -5,6 +5,7 @@ from __future__ import annotations
 from abc import ABC, abstractmethod
 from collections.abc import Iterable
 
+from etcdtui.procedures.engine.conditions import StepSelector
 from etcdtui.procedures.engine.procedure import Condition, Step
 from etcdtui.procedures.replace.decision import ReplaceDecision
 
@@ -39,6 +40,6 @@ class HostProvider(ABC):
         """Give the new Node, which is Ready by now, whatever the etcd operator requires."""
         return ()
 
-    def make_conditions(self) -> Iterable[Condition]:
-        """Return what must hold during these steps. Select them with ``ReplaceDecision.select_steps``."""
+    def make_conditions(self, steps: StepSelector) -> Iterable[Condition]:
+        """Return what must hold before which effects. ``steps`` are all steps for this member."""
         return ()

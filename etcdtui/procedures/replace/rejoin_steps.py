@@ -24,6 +24,7 @@ from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
     Gate,
     Goal,
@@ -99,6 +100,7 @@ def make_manual_join_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
             title=f"Add {decision.name} as a member",
             explanation=f"It gets a new ID{learner_note}. Do not start it before it has been added.",
             action=HostCommand(decision.add.argv, explain=_make_add_error_explainer(decision)),
+            effects=Effect.ADDS_MEMBER,
             host=decision.add.host,
             gate=Gate(
                 GateKind.CONFIRM,
@@ -137,6 +139,7 @@ def make_manual_join_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
                 title=f"Promote {decision.name} to voting member",
                 explanation="A learner has no vote. It is promoted once it has caught up with the leader.",
                 action=LocalWork(_promote_learner(decision)),
+                effects=Effect.ADDS_MEMBER,
                 already_done=check_new_voter(decision),
                 goal=Goal(check_new_voter(decision), PROMOTION_TIMEOUT),
                 cancel_note="It stays a learner.",

@@ -10,6 +10,8 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
 from etcdtui.procedures.accept_steps import make_accept_risk_step
 from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.conditions import StepSelector
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext, cover_gate
 from etcdtui.procedures.replace import (
     backup_steps,
@@ -39,7 +41,13 @@ PREPARATION_PHASE = "Prepare the new hosts"
 REMOVAL_PHASE = "Remove {}"
 ADDITION_PHASE = "Add a new member for {}"
 NODE_DELETION_PHASE = "Delete the old nodes"
-_ROUTINE_STEP_KEYS = ("stop", operator_steps.GUARD_OFF_KEY, "old node", "secrets", "redeploy", "machine new")
+_ROUTINE_EFFECTS = (
+    Effect.STOPS_ETCD
+    | Effect.DISABLES_GUARD
+    | Effect.DELETES_NODE
+    | Effect.STARTS_ROLLOUT
+    | Effect.CREATES_MACHINE
+)
 
 
 def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> list[Step]:
@@ -54,7 +62,10 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
         steps += _label_steps_for_member(
             decision, get_provider(decision).make_prepare_steps(), PREPARATION_PHASE
         )
-    steps += _make_exchange_steps(first) if first.is_exchange else _make_replacement_steps(decisions)
+    if first.is_exchange:
+        steps += _label_steps_for_member(first, _make_exchange_steps(first), "")
+    else:
+        steps += _make_replacement_steps(decisions)
     for decision in decisions:
         if decision.platform.machine:
             step = machine_steps.make_machine_gone_step(decision)
@@ -74,8 +85,8 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
 
 def _cover_routine_gates(decisions: Sequence[ReplaceDecision], steps: Sequence[Step]) -> list[Step]:
     """Let the plan confirm the steps that lose nothing and only follow from the member's removal."""
-    keys = {key for decision in decisions for key in decision.select_steps(*_ROUTINE_STEP_KEYS)}
-    keys |= {decision.format_step_key("add") for decision in decisions if decision.learner}
+    selector, with_learner = StepSelector(steps), [d.target for d in decisions if d.learner]
+    keys = selector.select(_ROUTINE_EFFECTS) | selector.narrow_to(*with_learner).select(Effect.ADDS_MEMBER)
     covered = [step.key for step in steps if step.key in keys and step.gate.kind is GateKind.CONFIRM]
     if any(decision.has_member for decision in decisions):
         return [cover_gate(step) if step.key in covered else step for step in steps]
@@ -112,7 +123,7 @@ def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[St
     for decision in decisions:
         rejoining = (
             *_make_secret_steps(decision),
-            *get_provider(decision).make_retire_steps(),
+            *_add_effect(get_provider(decision).make_retire_steps(), Effect.RETIRES_HOST),
             *_make_addition_steps(decision),
         )
         yield from _label_steps_for_member(decision, rejoining, ADDITION_PHASE)
@@ -150,7 +161,7 @@ def _make_exchange_steps(decision: ReplaceDecision) -> Iterator[Step]:
         yield exchange.make_power_off_step(decision)
         yield _make_remove_member_step(decision)
         yield from node_steps.make_early_node_deletion_steps(decision)
-    retirement = tuple(provider.make_retire_steps())
+    retirement = _add_effect(provider.make_retire_steps(), Effect.RETIRES_HOST)
     yield from retirement
     # The operator issues the secrets again for as long as the Node exists.
     waiting = machine_steps.make_machine_gone_step(decision)
@@ -184,7 +195,7 @@ def _make_addition_steps(decision: ReplaceDecision) -> Iterator[Step]:
     if not decision.needs_successor:
         return
     provider = get_provider(decision)
-    yield from provider.make_provide_steps()
+    yield from _add_effect(provider.make_provide_steps(), Effect.PROVIDES_HOST)
     yield from join_steps.make_join_steps(decision)
     yield from provider.make_link_steps()
     if decision.platform.operator:
@@ -194,10 +205,15 @@ def _make_addition_steps(decision: ReplaceDecision) -> Iterator[Step]:
     yield from join_steps.make_late_approval_steps(decision)
 
 
-def _label_steps_for_member(decision: ReplaceDecision, steps: Iterable[Step], phase: str) -> tuple[Step, ...]:
-    """Give a member's steps unique keys and, if several members are replaced, its name in titles and phases.
+def _add_effect(steps: Iterable[Step], effect: Effect) -> list[Step]:
+    """Add an effect to those of the steps that have declared one of their own."""
+    return [replace(step, effects=step.effects | effect) if step.effects else step for step in steps]
 
-    ``phase`` may contain ``{}`` for its name.
+
+def _label_steps_for_member(decision: ReplaceDecision, steps: Iterable[Step], phase: str) -> tuple[Step, ...]:
+    """Make a member the subject of its steps, and give them unique keys.
+
+    If several members are replaced, titles and phases get its name, for which ``phase`` may contain ``{}``.
     """
 
     def format_title(step: Step) -> str:
@@ -211,7 +227,11 @@ def _label_steps_for_member(decision: ReplaceDecision, steps: Iterable[Step], ph
 
     return tuple(
         replace(
-            step, key=decision.format_step_key(step.key), title=format_title(step), phase=format_phase(step)
+            step,
+            key=decision.format_step_key(step.key),
+            title=format_title(step),
+            phase=format_phase(step),
+            subjects=step.subjects | {decision.target},
         )
         for step in steps
     )
@@ -264,6 +284,7 @@ def _make_remove_member_step(decision: ReplaceDecision) -> Step:
         title=f"Remove {decision.name} from the member list",
         explanation="While it is listed, it counts toward quorum, and no member can be added safely.",
         action=HostCommand(decision.remove.argv, explain=checks.make_removal_error_explainer(decision)),
+        effects=Effect.REMOVES_MEMBER,
         host=decision.remove.host,
         gate=Gate(GateKind.PHRASE, decision.confirmation_phrase, f"Remove {decision.name} from the cluster?"),
         make_gate=checks.build_name_gate(decision),

@@ -16,6 +16,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.changes import StepChange, filter_recorded_changes
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.host_query import check_host_identity, describe_unreadable_host, query_host_state
@@ -85,6 +86,7 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
             action=HostCommand(
                 build_move_command(sudo, decision.manifest_path, decision.moved_manifest_path)
             ),
+            effects=Effect.STOPS_ETCD,
             host=host,
             gate=Gate(
                 GateKind.CONFIRM,
@@ -104,6 +106,7 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
             changes=(_make_data_change(decision, decision.moved_data_path),),
             derive_changes=partial(_derive_data_changes, decision),
             action=HostCommand(_build_move_data_command(decision)),
+            effects=Effect.MOVES_DATA,
             host=host,
             prechecks=(_check_etcd_stopped(decision), _check_same_filesystem(decision)),
             already_done=_check_data_moved(decision),

@@ -38,6 +38,7 @@ from etcdtui.remote.runner import CommandResult, Runner, Stream
 from etcdtui.runtime import THREADED_RUNTIME
 from etcdtui.stores.backup_locations import BackupLocations
 from tests.support.clusters.views import NOW, make_healthy_view
+from tests.support.procedures.unchecked import UncheckedProcedure
 
 FAST_INTERVALS = Intervals(
     progress_interval=0.02,
@@ -406,7 +407,7 @@ class FakeDecision:
 
 
 def make_procedure(*steps: Step, id_: str = "test-1") -> Procedure:
-    return Procedure("test", id_, "prod", "A test", FakeDecision(), steps)
+    return UncheckedProcedure("test", id_, "prod", "A test", FakeDecision(), steps)
 
 
 CONFIRM_GATE = Gate(GateKind.CONFIRM, prompt="Do it?")

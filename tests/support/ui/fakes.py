@@ -54,6 +54,7 @@ from tests.support.clusters.api_facts import (
 )
 from tests.support.logs.fake_reader import FakeLogReader
 from tests.support.procedures.fakes import FakeDecision
+from tests.support.procedures.unchecked import UncheckedProcedure
 from tests.support.waiting import HANG_SECONDS
 
 NOW = 1_795_417_200.0  # 2026-11-23 07:00:00 UTC
@@ -494,7 +495,7 @@ def make_backup_plan(*, phrase: bool = False, **changes: object) -> Procedure:
         if phrase
         else Gate(GateKind.CONFIRM, prompt="Take the backup on masternode2 now?")
     )
-    procedure = Procedure(
+    procedure = UncheckedProcedure(
         "backup",
         "backup-20261123-070000-abcd",
         "prod",

@@ -20,8 +20,9 @@ from etcdtui.procedures.repair.member_plan import RepairRequest
 from tests.support.clusters.duplicate_names import VIEW_WITH_FORMER_MEMBER_DOWN
 from tests.support.clusters.views import make_healthy_view
 from tests.support.procedures.fakes import CONFIRM_GATE, FakeDecision, make_check_step, make_command_step
+from tests.support.procedures.unchecked import UncheckedProcedure
 
-REPAIR_PLAN = Procedure(
+REPAIR_PLAN = UncheckedProcedure(
     "repair",
     "repair-1",
     "prod",

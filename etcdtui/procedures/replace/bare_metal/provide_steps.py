@@ -20,6 +20,7 @@ from etcdtui.openshift.json_values import dicts_at, text_at
 from etcdtui.openshift.machine_api import MACHINES_PATH, NAMESPACE, parse_machine
 from etcdtui.openshift.oc_command import build_oc_command
 from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
     OBSTACLES_FACT,
     Gate,
@@ -29,21 +30,20 @@ from etcdtui.procedures.engine.procedure import (
     ManualTask,
     Step,
     StepContext,
+    Write,
 )
 from etcdtui.procedures.replace import join_steps
 from etcdtui.procedures.replace.bare_metal.checks import advise_planning_again, get_hosts
 from etcdtui.procedures.replace.bare_metal.decision import NewHost
 from etcdtui.procedures.replace.bare_metal.reading import describe_host, fetch_fleet, fetch_host, fetch_object
-from etcdtui.procedures.replace.bare_metal.writes import Write, make_wait_step, make_write_step, plan_patch
+from etcdtui.procedures.replace.bare_metal.writes import make_wait_step, make_write_step, plan_patch
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.manual_provider import ManualProvider
-from etcdtui.procedures.replace.operator_steps import confirm_unless_done
 from etcdtui.procedures.states import GateKind
 
 INSPECTION_TIMEOUT = 1800.0
 INSTALLATION_TIMEOUT = 3600.0
 LINK_TIMEOUT = 300.0
-CHANGING_KEYS = ("reserve", "register", "new machine", "link")
 
 
 @dataclass(frozen=True, slots=True)
@@ -90,6 +90,7 @@ class HostProvision:
                     build_oc_command("patch", f"{HOSTS_PATH}/{new.name}", {"spec": {"consumerRef": None}})
                 ),
             ),
+            Effect.CHANGES_NEW_SERVER,
         )
 
     def make_creation_steps(self) -> Iterator[Step]:
@@ -132,8 +133,7 @@ class HostProvision:
             facts=tuple(fact for fact in facts if fact[1]),
             action="Install",
         )
-        assert step.already_done is not None
-        return replace(step, gate=gate, make_gate=confirm_unless_done(step.already_done, gate))
+        return replace(step, gate=gate)
 
     def _make_register_step(self) -> Step:
         new, write = self.new, Write("create", HOSTS_PATH, self.new.manifest)
@@ -149,6 +149,7 @@ class HostProvision:
             find_write,
             write,
             StepChange(f"the BareMetalHost {new.name} is created"),
+            Effect.CHANGES_NEW_SERVER | Effect.REGISTERS_SERVER,
         )
 
     def _check_ready_for_machine(self, context: StepContext) -> CheckResult:
@@ -184,6 +185,7 @@ class HostProvision:
             lambda api: None if fetch_object(api, MACHINES_PATH, name) else write,
             write,
             StepChange(f"the machine {name} is created"),
+            Effect.CHANGES_NEW_SERVER | Effect.INSTALLS_SERVER,
         )
         return replace(step, prechecks=(self._check_ready_for_machine,))
 
@@ -239,6 +241,7 @@ class HostProvision:
                 "patch", f"{HOSTS_PATH}/{new.name}", manifests.build_hardware_patch({}, "NODE", ["ADDRESS"])
             ),
             StepChange(f"the host {new.name} has the node's address"),
+            Effect.CHANGES_NEW_SERVER,
             Goal(self._check_linked, LINK_TIMEOUT, alternatives=advise_planning_again()),
         )
 

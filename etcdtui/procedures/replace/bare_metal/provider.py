@@ -7,9 +7,11 @@ from dataclasses import replace
 
 from etcdtui.openshift.bare_metal.fields import get_bmc_hostname
 from etcdtui.openshift.bare_metal.manifests import list_secret_names
+from etcdtui.procedures.engine.conditions import StepSelector
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import Condition, Step
 from etcdtui.procedures.replace.bare_metal import checks, secret_steps
-from etcdtui.procedures.replace.bare_metal.provide_steps import CHANGING_KEYS, HostProvision
+from etcdtui.procedures.replace.bare_metal.provide_steps import HostProvision
 from etcdtui.procedures.replace.bare_metal.retire_steps import HostRetirement, make_machine_deletion_step
 from etcdtui.procedures.replace.checks import check_same_cluster
 from etcdtui.procedures.replace.decision import ReplaceDecision
@@ -92,39 +94,29 @@ class BareMetalProvider(HostProvider):
             steps = () if provision.new.bmc_address else provision.make_creation_steps()
             yield from _set_phase(phase, [*steps, provision.make_link_step()])
 
-    def make_conditions(self) -> Iterator[Condition]:
+    def make_conditions(self, steps: StepSelector) -> Iterator[Condition]:
         decision, new = self._decision, self._hosts.new_host
-        secret_keys = decision.select_steps(secret_steps.SAVE_KEY, "unused secrets")
-        yield Condition("same cluster", check_same_cluster(decision), secret_keys)
-        yield from (retirement.make_condition() for retirement in self._retirements)
         yield Condition(
-            "no unplanned erasure",
-            checks.check_no_unplanned_erasure(decision),
-            decision.select_steps("machine old", "remove", "old node"),
+            "same cluster", check_same_cluster(decision), steps.select(Effect.CHANGES_HOST_SECRETS)
         )
-        for key, uids in (
-            ("machine gone", self._old_machine),
-            ("attempts gone", decision.platform.failed_machines),
-        ):
+        yield from (retirement.make_condition(steps) for retirement in self._retirements)
+        releasing = steps.select(Effect.DELETES_MACHINE | Effect.REMOVES_MEMBER | Effect.DELETES_NODE)
+        yield Condition("no unplanned erasure", checks.check_no_unplanned_erasure(decision), releasing)
+        for uids in (self._old_machine, decision.platform.failed_machines):
+            deletion = steps.narrow_to(*uids).select(Effect.DELETES_EMPTY_MACHINE)
             yield Condition(
-                "machine has no host",
-                checks.check_machines_own_nothing(decision, uids),
-                decision.select_steps(key),
+                "machine has no host", checks.check_machines_own_nothing(decision, uids), deletion
             )
         if new:
-            yield Condition(
-                "new host is free",
-                checks.check_new_host_free(decision, new),
-                decision.select_steps(*CHANGING_KEYS),
-            )
-            yield Condition(
-                "no extra machine",
-                checks.check_machine_missing(decision, new),
-                decision.select_steps("register", "new machine"),
-            )
+            changes = steps.select(Effect.CHANGES_NEW_SERVER)
+            yield Condition("new host is free", checks.check_new_host_free(decision, new), changes)
+            creations = steps.select(Effect.REGISTERS_SERVER | Effect.INSTALLS_SERVER)
+            yield Condition("no extra machine", checks.check_machine_missing(decision, new), creations)
         if new and new.secrets:
-            keys = ("register",) if decision.is_exchange else ("delete host", "register")
-            yield Condition("secrets are saved", secret_steps.check_saved(new), decision.select_steps(*keys))
+            before = Effect.REGISTERS_SERVER
+            if not decision.is_exchange:
+                before |= Effect.DELETES_HOST_SECRETS
+            yield Condition("secrets are saved", secret_steps.check_saved(new), steps.select(before))
 
 
 def _set_phase(phase: str, steps: Iterable[Step]) -> list[Step]:

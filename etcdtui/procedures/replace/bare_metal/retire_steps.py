@@ -21,6 +21,8 @@ from etcdtui.openshift.bare_metal.hosts import (
 from etcdtui.openshift.json_values import dicts_at, text_at
 from etcdtui.openshift.machine_api import MACHINES_PATH, NAMESPACE, build_machine_path, parse_machine
 from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.conditions import StepSelector
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
     Condition,
     Gate,
@@ -29,6 +31,7 @@ from etcdtui.procedures.engine.procedure import (
     LocalWork,
     Step,
     StepContext,
+    Write,
     pass_with_warnings,
 )
 from etcdtui.procedures.replace.bare_metal.checks import check_old_host_unused, get_hosts
@@ -41,7 +44,6 @@ from etcdtui.procedures.replace.bare_metal.reading import (
     fetch_object,
 )
 from etcdtui.procedures.replace.bare_metal.writes import (
-    Write,
     make_wait_step,
     make_write_step,
     plan_deletion,
@@ -85,26 +87,30 @@ class HostRetirement:
         consumer = parse_machine(fetch_object(api, MACHINES_PATH, host.consumer)) if host else None
         return None if consumer and not consumer.control_plane else host
 
-    def make_condition(self) -> Condition:
-        keys = map(self._key, ("keep disks", "switch off", "detach", "delete host"))
-        check = check_old_host_unused(self.decision, self.old)
-        return Condition("old host is unused", check, self.decision.select_steps(*keys))
+    def make_condition(self, steps: StepSelector) -> Condition:
+        changes = steps.narrow_to(self.old).select(Effect.CHANGES_OLD_SERVER)
+        return Condition("old host is unused", check_old_host_unused(self.decision, self.old), changes)
 
     def make_prepare_steps(self) -> Iterator[Step]:
         """Turn cleaning off early: removing the member lets the deletion of its Machine go ahead."""
         is_healthy = self.decision.is_exchange and not self.old.is_attempt
         if self.old.is_erased_on_release and not is_healthy:
             patch = {"spec": manifests.KEEP_DISKS}
-            yield make_write_step(
+            step = make_write_step(
                 self._key("keep disks"),
                 f"Turn off disk cleaning for {self.old.name}",
                 "Otherwise Metal3 erases all its disks when the host or its machine is deleted.",
                 lambda api: plan_patch(self._fetch(api), patch),
                 Write("patch", self._path, patch),
                 StepChange(f"disk cleaning is off for the host {self.old.name}"),
+                Effect.CHANGES_OLD_SERVER,
             )
+            yield replace(step, subjects=frozenset({self.old}))
 
-    def make_steps(self) -> Iterator[Step]:
+    def make_steps(self) -> list[Step]:
+        return [replace(step, subjects=frozenset({self.old})) for step in self._list_steps()]
+
+    def _list_steps(self) -> Iterator[Step]:
         old = self.old
         if old.uid and self.is_exchanged:
             goal = Goal(self._check_drained, DELETION_TIMEOUT)
@@ -223,6 +229,7 @@ class HostRetirement:
             lambda api: plan_patch(self._fetch(api), _POWER_OFF),
             Write("patch", self._path, {"spec": _POWER_OFF["spec"]}),
             StepChange(f"the host {self.old.name} is set to offline"),
+            Effect.CHANGES_OLD_SERVER,
             Goal(
                 self._check_switched_off,
                 BMC_TIMEOUT,
@@ -265,6 +272,7 @@ class HostRetirement:
             lambda api: plan_patch(self._fetch(api), _DETACH),
             Write("patch", self._path, {"metadata": {"annotations": {DETACHED_ANNOTATION: ""}}}),
             StepChange(f"the host {self.old.name} is detached"),
+            Effect.CHANGES_OLD_SERVER,
             Goal(
                 self._check_detached,
                 BMC_TIMEOUT,
@@ -304,6 +312,7 @@ class HostRetirement:
             self._find_deletion_write,
             Write("delete", self._path),
             StepChange(f"the BareMetalHost {old.name} is deleted", "cannot be undone"),
+            Effect.CHANGES_OLD_SERVER | (Effect.NONE if old.is_attempt else Effect.DELETES_HOST_SECRETS),
             Goal(
                 self._check_gone,
                 DELETION_TIMEOUT,
@@ -351,15 +360,17 @@ def make_machine_deletion_step(decision: ReplaceDecision, key: str, uids: Mappin
 
     names = join_with_and(list(uids))
     advice = f"Read why: oc logs -n {NAMESPACE} deploy/machine-api-controllers -c machine-controller"
-    return make_write_step(
+    step = make_write_step(
         key,
         f"Delete the machine {names}",
         "Its host is gone. If it were deleted later, it would also delete a new node with the same name.",
         find_write,
         Write("delete", build_machine_path(next(iter(uids)))),
         StepChange(f"the machine {names} is deleted", "cannot be undone"),
+        Effect.DELETES_EMPTY_MACHINE,
         Goal(check_gone, DELETION_TIMEOUT, alternatives=advice),
     )
+    return replace(step, subjects=frozenset(uids))
 
 
 def _plan_unlinking(api: KubernetesApi, decision: ReplaceDecision, machine: Document) -> Write | None:

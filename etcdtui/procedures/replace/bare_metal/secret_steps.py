@@ -15,13 +15,14 @@ from etcdtui.openshift.json_values import dict_at
 from etcdtui.openshift.machine_api import NAMESPACE
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import precheck
-from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure, Step, StepContext
+from etcdtui.procedures.engine.effects import Effect
+from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure, Step, StepContext, Write
 from etcdtui.procedures.replace.bare_metal.checks import advise_planning_again
 from etcdtui.procedures.replace.bare_metal.decision import NewHost
 from etcdtui.procedures.replace.bare_metal.new_server import list_supplied_secrets
 from etcdtui.procedures.replace.bare_metal.reading import fetch_object
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice
-from etcdtui.procedures.replace.bare_metal.writes import Write, make_write_step, plan_deletion
+from etcdtui.procedures.replace.bare_metal.writes import make_write_step, plan_deletion
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.text import join_with_and
 
@@ -53,6 +54,7 @@ def make_save_step(new: NewHost, supplied: Mapping[str, SecretData]) -> Step:
             f"the secrets are saved as {join_with_and(list(new.secrets))}",
             f"oc delete secret -n {NAMESPACE} {' '.join(new.secrets)}",
         ),
+        Effect.CHANGES_HOST_SECRETS,
     )
 
 
@@ -95,4 +97,5 @@ def make_cleanup_step(uids: Mapping[str, str]) -> Step:
         find_write,
         Write("delete", f"{HOST_SECRETS_PATH}/{next(iter(uids))}"),
         StepChange("the unused copies of secrets are deleted"),
+        Effect.CHANGES_HOST_SECRETS,
     )

@@ -2,47 +2,24 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from contextlib import suppress
-from dataclasses import dataclass, field
-from typing import Any, Literal
+from collections.abc import Callable, Iterable
+from typing import Any
 
-from etcdtui.errors import Conflict, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift.bare_metal.hosts import BareMetalHost, Document
 from etcdtui.openshift.json_values import dict_at, text_at
-from etcdtui.openshift.oc_command import build_oc_command
 from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
+    ApiWrites,
     Goal,
     KubernetesApi,
     LocalWork,
-    Reporter,
     Step,
     StepContext,
+    Write,
 )
-from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.replace.checks import do_nothing
-
-MAX_WRITES_PER_STEP = 20
-
-
-@dataclass(frozen=True, slots=True)
-class Write:
-    verb: Literal["create", "patch", "delete"]
-    path: str
-    body: Document = field(default_factory=dict, repr=False)
-
-    def send(self, api: KubernetesApi) -> None:
-        with suppress(Conflict, NotFound):  # the caller reads the object again
-            match self.verb:
-                case "create":
-                    api.create(self.path, self.body, strict=True)
-                case "patch":
-                    api.patch(self.path, self.body)
-                case "delete":
-                    api.delete(self.path, self.body)
-
 
 WriteFinder = Callable[[KubernetesApi], Write | None]
 """Returns the next write of a step, or None once it is done. Raises NotAllowed."""
@@ -79,6 +56,7 @@ def make_write_step(
     find_write: WriteFinder,
     shown: Write,
     change: StepChange,
+    effects: Effect,
     goal: Goal | None = None,
 ) -> Step:
     """Build a step that writes until nothing is missing. The plan shows ``shown`` as its command."""
@@ -92,25 +70,16 @@ def make_write_step(
         written = check_written(context)
         return goal.check(context) if goal and written.allowed else written
 
-    def write_all(context: StepContext, report: Reporter) -> CheckResult:
-        api = context.get_api_client()
-        for _ in range(MAX_WRITES_PER_STEP):
-            write = find_write(api)
-            if write is None:
-                return CheckResult(True, change.message)
-            report.check_before_change()
-            write.send(api)
-        return check_written(context)
+    def list_missing(context: StepContext) -> Iterable[Write]:
+        write = find_write(context.get_api_client())
+        return (write,) if write else ()
 
-    def run(context: StepContext, report: Reporter) -> CheckResult:
-        return retry_while_unreachable(report, lambda: write_all(context, report))
-
-    action = LocalWork(run, build_oc_command(shown.verb, shown.path, shown.body))
     return Step(
         key,
         title,
         explanation,
-        action,
+        ApiWrites(list_missing, check_written, shown.argv),
+        effects=effects,
         already_done=check_done,
         goal=goal,
         changes=(change,),

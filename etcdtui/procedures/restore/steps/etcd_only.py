@@ -17,6 +17,7 @@ from etcdtui.openshift import oc_command, operators
 from etcdtui.openshift.api_objects import ETCD_PATH, OPERATORS_PATH, parse_operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.openshift.releases import DISABLE_SCRIPT_NAME
+from etcdtui.procedures.engine.api_writes import send_writes
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import (
     Gate,
@@ -44,11 +45,11 @@ from etcdtui.procedures.restore.steps.rollout import (
     choose_manual_task_prompt,
     describe_operator_problem,
     format_redeploy_command,
+    list_redeployment_writes,
     make_manual_task,
     make_members_joined_check,
     make_redeploy_change,
     make_wait_for_members_step,
-    request_redeployment,
     wrap_with_guard_steps,
 )
 from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
@@ -214,7 +215,7 @@ def _wait_for_revision(context: StepContext, report: Reporter, decision: Restore
                 f"No revision for {format_duration(ROLLOUT_STALL_SECONDS)}: "
                 "asking the operator to redeploy etcd."
             )
-            request_redeployment(decision, context, report, ETCD_PATH)
+            send_writes(context, report, list_redeployment_writes(decision, ETCD_PATH))
             stalled_since, requested = now, True
         if now - started > ROLLOUT_TIMEOUT:
             return CheckResult(False, f"{last_reason} Read the operator's log: {LOG_COMMAND}")

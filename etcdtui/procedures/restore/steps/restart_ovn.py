@@ -6,15 +6,15 @@ Its databases on the nodes are newer than the backup, and are never updated agai
 from __future__ import annotations
 
 import shlex
-from contextlib import suppress
 from functools import partial
 
-from etcdtui.errors import Conflict, EtcdTuiError, NotFound
+from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd.commands import make_etcdctl_command
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift import ovn
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.openshift.releases import OvnCleanup
+from etcdtui.procedures.engine.api_writes import send_writes
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
@@ -28,6 +28,7 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
     Work,
     cover_gate,
+    plan_deletion_by_uid,
 )
 from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
@@ -169,8 +170,7 @@ def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: froz
         return CheckResult(False, f"The API lists no {app} pod{nodes_text}.")
     old_uids = {pod.uid for pod in old_pods}
     wanted_count = min(len(old_pods), len(nodes))
-    for pod in old_pods:
-        retry_while_unreachable(report, partial(_delete_pod, context, report, pod))
+    send_writes(context, report, lambda _: (plan_deletion_by_uid(pod.path, pod.uid) for pod in old_pods))
     deadline = context.now() + POD_READY_TIMEOUT
     while True:
         ready_pods = [
@@ -183,13 +183,6 @@ def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: froz
             return CheckResult(False, f"{message} Check with “oc -n {ovn.NAMESPACE} get pods -o wide”.")
         if report.cancelled.wait(POLL_INTERVAL):
             return CheckResult(False, f"Stopped watching. {message}")
-
-
-def _delete_pod(context: StepContext, report: Reporter, pod: ovn.OvnPod) -> None:
-    """Delete the pod, unless it is already gone or has been replaced."""
-    report.check_before_change()
-    with suppress(NotFound, Conflict):
-        context.get_api_client().delete(pod.path, {"preconditions": {"uid": pod.uid}})
 
 
 def _make_ovn_workers_step(decision: RestoreDecision) -> Step:

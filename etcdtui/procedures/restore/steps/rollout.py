@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 import shlex
-from collections.abc import Mapping
+from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -19,19 +19,18 @@ from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.openshift import oc_command, operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred, deferred_work
+from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
+    ApiWrites,
     Check,
     Gate,
     Goal,
-    LocalWork,
     ManualCommand,
     ManualTask,
-    Reporter,
     Step,
     StepContext,
+    Write,
 )
-from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace.operator_steps import make_disable_guard_step, make_enable_guard_step
 from etcdtui.procedures.restore.decision import RESTORED_OVERRIDES_PLACEHOLDER, RestoreTargets
@@ -158,9 +157,10 @@ def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
         key=f"redeploy {operator_name}",
         title=f"Redeploy {operator_name}",
         explanation="Its pods on the other hosts are gone, or older than the restore.",
-        action=LocalWork(
-            _run_redeployment(decision, path),
-            argv=oc_command.build_oc_command("patch", path, displayed_patch),
+        action=ApiWrites(
+            list_redeployment_writes(decision, path),
+            _check_redeployment_requested(decision, path),
+            Write("patch", path, displayed_patch).argv,
         ),
         goal=watch_joining_pods(decision, goal) if operator_name == "etcd" else goal,
         cancel_note=OPERATOR_CONTINUES_NOTE,
@@ -175,11 +175,10 @@ def make_redeploy_change(name: str) -> StepChange:
     )
 
 
-@deferred_work
-def _run_redeployment(
-    context: StepContext, report: Reporter, decision: RestoreTargets, path: str
-) -> CheckResult:
-    request_redeployment(decision, context, report, path)
+@deferred
+def _check_redeployment_requested(context: StepContext, decision: RestoreTargets, path: str) -> CheckResult:
+    if read_revision_before_request(decision, context.get_api_client().get(path)) is None:
+        return CheckResult(False, "The operator's forceRedeploymentReason is not that of this restore.")
     return CheckResult(True, "The operator was asked to redeploy.")
 
 
@@ -192,18 +191,13 @@ def read_revision_before_request(decision: RestoreTargets, resource: Mapping[str
     return int(match[1]) if match else 0
 
 
-def request_redeployment(decision: RestoreTargets, context: StepContext, report: Reporter, path: str) -> None:
-    """Request a rollout from one operator, unless this restore has already done so."""
-
-    def request() -> None:
-        resource = context.get_api_client().get(path)
-        if read_revision_before_request(decision, resource) is None:
-            previous_revision = operators.parse_rollout(resource).latest
-            body = operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-{previous_revision}")
-            report.check_before_change()
-            context.get_api_client().patch(path, body)
-
-    retry_while_unreachable(report, request)
+@deferred
+def list_redeployment_writes(context: StepContext, decision: RestoreTargets, path: str) -> Iterator[Write]:
+    """Yield the request for a rollout of one operator, unless this restore has already made it."""
+    resource = context.get_api_client().get(path)
+    if read_revision_before_request(decision, resource) is None:
+        reason = f"recovery-{decision.stamp}-from-{operators.parse_rollout(resource).latest}"
+        yield Write("patch", path, operators.build_redeployment_patch(reason))
 
 
 def describe_operator_problem(decision: RestoreTargets, operator: OperatorFacts) -> str:

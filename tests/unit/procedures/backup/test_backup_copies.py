@@ -37,7 +37,7 @@ from etcdtui.procedures.backup.download import _estimate_time_taken, verify_loca
 from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.backup.verified_copies import describe_copy_locations
 from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
-from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Step
+from etcdtui.procedures.engine.procedure import LocalWork, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, UserChoice
 from etcdtui.remote.local import LocalRunner
@@ -71,6 +71,7 @@ from tests.support.clusters.api_facts import (
     change_facts,
 )
 from tests.support.procedures.fakes import FakeContext, FakeDecision, make_plan_without_history, run_procedure
+from tests.support.procedures.unchecked import UncheckedProcedure
 from tests.support.records import rebuild_from_record
 from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
@@ -118,7 +119,7 @@ def test_verified_backup_that_becomes_corrupt_loses_its_manifest(backed_up):
         explanation="Files can become corrupt on disk.",
         action=LocalWork(work),
     )
-    procedure = Procedure("test", "test-1", "prod", "Verify again", FakeDecision(), (step,), ())
+    procedure = UncheckedProcedure("test", "test-1", "prod", "Verify again", FakeDecision(), (step,), ())
     finished, human = run_procedure(
         procedure, Journal(backed_up.root / "other"), UserAnswer(UserChoice.STOP), context=backed_up.context
     )

@@ -30,6 +30,7 @@ from etcdtui.procedures.restore.host_state import NO_MANIFEST_CLAUSE
 from etcdtui.procedures.states import Ending, UserChoice
 from tests.support.procedures import fakes
 from tests.support.procedures.fakes import FakeContext, FakeRunner, make_command_step, make_passing_check
+from tests.support.procedures.unchecked import replace_unchecked
 from tests.support.restore import etcd_only_release, quorum_builders
 from tests.support.restore.builders import (
     NOW,
@@ -453,7 +454,9 @@ def test_failed_restore_lists_its_changes_in_the_final_message(tmp_path: Path) -
             key="aside masternode1", host="masternode2", argv=("false",), goal=Goal(make_passing_check())
         ),
     )
-    short: Procedure = replace(make_plan_for_third_node(), steps=steps, conditions=(), lockless=True)
+    short: Procedure = replace_unchecked(
+        make_plan_for_third_node(), steps=steps, conditions=(), lockless=True
+    )
     runner = FakeRunner()
     runner.on("true")
     runner.on("false", status=1, err="mv: cannot stat\n")
