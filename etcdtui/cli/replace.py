@@ -37,7 +37,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         "replace",
         parents=[shared.cluster, shared.json],
         description="Show the plan to replace a failed member, or to finish a replacement that is half done. "
-        "To run it, use :replace or :exchange in the dashboard.",
+        "To run it, use :replace, :exchange or :retire in the dashboard.",
         examples=(
             "etcdtui replace masternode3 --dry-run --steps",
             "etcdtui replace masternode3 --dry-run --exchange --manifest host.yaml",
@@ -48,9 +48,11 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         "node", metavar="NODE", nargs="?", default="", help="the node; omit it if nothing is left of the node"
     )
     add_dry_run_options(command)
-    command.add_argument(
+    goal = command.add_mutually_exclusive_group()
+    goal.add_argument(
         "--exchange", action="store_true", help="move a healthy member to a new host, which is added first"
     )
+    goal.add_argument("--retire", action="store_true", help="remove the node without a successor")
     server = command.add_mutually_exclusive_group()
     server.add_argument(
         "--manifest",
@@ -71,14 +73,20 @@ def _run_replace_command(options: argparse.Namespace) -> int:
     if not options.dry_run:
         raise ConfigError(
             "A replacement needs your decisions, so it only runs in the dashboard.",
-            f"{_advise_running(options.node, options.exchange)} To see the plan here, add --dry-run.",
+            f"{_advise_running(options.node, options)} To see the plan here, add --dry-run.",
         )
     server = read_manifest(options.manifest) if options.manifest else ServerChoice(spare=options.spare)
     with open_cluster(load_cluster_config(options)) as (cluster, operations):
         try:
             view = cluster.view()
             node = find_node(view, options.node) if options.node else _find_unnamed_node(view)
-            request = ReplaceRequest(node.member_id, node=node.name, exchange=options.exchange, server=server)
+            request = ReplaceRequest(
+                node.member_id,
+                node=node.name,
+                exchange=options.exchange,
+                server=server,
+                retire=options.retire,
+            )
             procedure = operations.plan(request)
         except NotAllowed as refusal:
             _print_replace_refusal(refusal, cluster.view(), options.json)
@@ -87,7 +95,7 @@ def _run_replace_command(options: argparse.Namespace) -> int:
         print(json.dumps(dry_run_to_json(procedure, _plan_to_json(procedure, node)), indent=2))
     else:
         print_dry_run(procedure, steps=options.steps)
-        print(f"\n{wrap_for_terminal(_advise_running(node.name, options.exchange))}")
+        print(f"\n{wrap_for_terminal(_advise_running(node.name, options))}")
     return EXIT_RISK_TO_ACCEPT if procedure.warning or procedure.decision.accept else EXIT_PLAN_READY
 
 
@@ -102,8 +110,10 @@ def _find_unnamed_node(view: ClusterView) -> ClusterNode:
     return nodes[""]
 
 
-def _advise_running(node: str, is_exchange: bool) -> str:
-    key = WriteKey.EXCHANGE if is_exchange else WriteKey.REPLACE
+def _advise_running(node: str, options: argparse.Namespace) -> str:
+    key = WriteKey.EXCHANGE if options.exchange else WriteKey.REPLACE
+    if options.retire:
+        key = WriteKey.RETIRE
     command = f"{key.command} {sanitize(node)}".strip()
     return f"To run it, start {format_cli_command()} and type {command} there."
 

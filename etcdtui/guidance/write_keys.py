@@ -19,6 +19,7 @@ class WriteKey(Enum):
     REPAIR = "F", "fix", "diagnosis"
     REPLACE = "X", ":replace", "replace"
     EXCHANGE = ":exchange", ":exchange", "replace"
+    RETIRE = ":retire", ":retire", "replace"
     MARK = "x", ":mark", "replace"
     RESTORE = "R", "restore --dry-run", "restore"
     UNDO_RESTORE = ":undo", ":undo", "restore"

@@ -89,6 +89,7 @@ def _describe_machine(machine: machine_api.Machine, nodes: Sequence[NodeFacts]) 
         _parse_lifecycle_time(machine.document),
         failed=machine.phase is machine_api.MachinePhase.FAILED,
         is_bare_metal=machine_api.is_bare_metal(machine.document),
+        created_at=machine.created_at,
     )
 
 
@@ -199,7 +200,7 @@ def parse_installed(resource: Any) -> float | None:
 
 
 def parse_replicas(etcd: Any) -> int:
-    """Return the number of control plane nodes that the etcd operator expects, or 0 if unknown."""
+    """Return the number of control plane nodes in the install-config, or 0 if unknown."""
     observed = dict_at(etcd, "spec", "observedConfig")
     return count_at(observed, "controlPlane", "replicas")
 
@@ -292,6 +293,7 @@ def _parse_node(node: Mapping[str, Any], name: str) -> NodeFacts:
         disk_pressure=has_disk_pressure(node),
         ready_changed_at=_parse_ready_time(node),
         changed_at=_parse_lifecycle_time(node),
+        created_at=parse_timestamp(meta.get("creationTimestamp")) or 0.0,
     )
 
 

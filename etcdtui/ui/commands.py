@@ -60,6 +60,10 @@ COMMANDS = (
         changes_cluster=True, example_argument=EXAMPLE_NODE,
     ),
     AppCommand(
+        "retire", "retire", "Remove a node without a successor; shows the plan first",
+        changes_cluster=True, example_argument=EXAMPLE_NODE,
+    ),
+    AppCommand(
         "lead", "lead", "Make this member the leader; shows the plan first", "L", changes_cluster=True,
         example_argument=EXAMPLE_NODE, acts_on_member=True,
     ),

@@ -178,6 +178,10 @@ class MemberActions(BaseApp):
         if node := self._resolve_listed_node(node_name):
             self._plan_with_server(partial(requests.make_replace_request, get_node_ref(node), exchange=True))
 
+    def action_retire(self, node_name: str = "") -> None:
+        if node := self._resolve_listed_node(node_name):
+            self._plan_with_server(partial(requests.make_replace_request, get_node_ref(node), retire=True))
+
     def action_replace(self, node_name: str | None = None) -> None:
         """Open the plan for the named node, or else for the first marked one, or else for the current one.
 

@@ -64,13 +64,13 @@ def make_maintenance_request(member_id: int) -> PlanRequest:
 
 
 def make_replace_request(
-    target: NodeRef, marked: tuple[int, ...] = (), *, exchange: bool = False
+    target: NodeRef, marked: tuple[int, ...] = (), *, exchange: bool = False, retire: bool = False
 ) -> ReplaceRequest:
     from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 
     if isinstance(target, str):
-        return ReplaceRequest(node=target, exchange=exchange)
-    return ReplaceRequest(target, marked, exchange=exchange)
+        return ReplaceRequest(node=target, exchange=exchange, retire=retire)
+    return ReplaceRequest(target, marked, exchange=exchange, retire=retire)
 
 
 def make_quorum_guard_request(reminder: GuardReminder) -> PlanRequest:

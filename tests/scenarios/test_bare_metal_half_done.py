@@ -167,7 +167,7 @@ def test_fourth_member_that_is_down_is_retired_without_a_successor(simulate):
     cluster.advance_until(lambda: len(cluster.voting_hosts) == 4)
     cluster.advance(900)
     inject(cluster, "off", NODE_3)
-    etcdtui.complete(plan_replacement(etcdtui, None), make_user(cluster))
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3, retire=True)), make_user(cluster))
     assert_restored(cluster, [OLD_HOST, "new"])
     assert not cluster.list_changes("API", "create")
 

@@ -29,7 +29,7 @@ class Run:
         self.source = _SOURCES.get(type(request))
         self.is_restore = self.source is not None
         self.is_steered = bool(getattr(request, "host" if self.source is Source.SURVIVOR else "backup", None))
-        self.is_exchange = isinstance(request, ReplaceRequest) and request.exchange
+        self.is_exchange = isinstance(request, ReplaceRequest) and procedure.decision.members[0].is_exchange
         self.undone = world.runs[request.run_id] if isinstance(request, UndoRequest) else None
         # When it was planned
         self.planned_at, self.had_quorum = cluster.now, cluster.state is not None

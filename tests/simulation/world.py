@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import random
-from dataclasses import asdict
+from dataclasses import asdict, replace
 from functools import partial
 
 from etcdtui.model.backups.retention import RetentionRule
@@ -102,6 +102,9 @@ class World:
             )
             self.log(f"chosen: the server {server.name}")
             return self.plan(request.with_server(required, choice), (*chosen_servers, (node, server)))
+        if "retire" in procedure.warning and self._has_successor(procedure.decision.members[0]):
+            self.log("chosen: retire it, because its successor votes")
+            return self.plan(replace(request, retire=True, server=None))
         texts = (
             procedure.summary,
             procedure.warning,
@@ -111,6 +114,11 @@ class World:
         self.log(f"planned: {procedure.title}")
         run = self.runs[procedure.id] = Run(self, request, procedure, dict(chosen_servers).values())
         return run
+
+    def _has_successor(self, decision):
+        """Unlike etcdtui, the user knows how many nodes the cluster is meant to have."""
+        voters = self.cluster.last_agreed_state.voters
+        return sum(voter.id != decision.target.id for voter in voters) >= self.size
 
     def pass_time(self, seconds):
         self.cluster.advance(min(seconds, SETTLE_SECONDS))

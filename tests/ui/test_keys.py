@@ -354,6 +354,7 @@ async def test_read_only_mode_refuses_write_commands() -> None:
         "mark masternode3": "mark a member for replacement",
         "replace": "replace a failed or missing member",
         "exchange": "move a healthy member",
+        "retire": "remove a node without a successor",
         "lead masternode2": "make this member the leader",
         "requests": "review and approve the nodes' certificate requests",
         "resume": "resume or abandon an interrupted run",

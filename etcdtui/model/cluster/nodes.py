@@ -48,6 +48,11 @@ class ClusterNode:
         """When its Node or Machine was last created or marked for deletion, or 0 if that is unknown."""
         return max((part.changed_at or 0.0 for part in (self.api_node, self.machine) if part), default=0.0)
 
+    @property
+    def created_at(self) -> float:
+        """When the older of its Node and its Machine was created, or 0 if that is unknown."""
+        return min((part.created_at for part in (self.api_node, self.machine) if part), default=0.0)
+
 
 @cache_per_view
 def join_nodes(view: ClusterView) -> tuple[ClusterNode, ...]:

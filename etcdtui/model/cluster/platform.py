@@ -208,6 +208,7 @@ class NodeFacts:
     disk_pressure: bool = False
     changed_at: float | None = None  # when its deletion began, or else when it was created
     ready_changed_at: float = field(default=0.0, compare=False)
+    created_at: float = field(default=0.0, compare=False)
 
     @property
     def is_kubelet_silent(self) -> bool:
@@ -232,6 +233,7 @@ class MachineFacts:
     changed_at: float | None = None  # as for a node
     failed: bool = False
     is_bare_metal: bool = False
+    created_at: float = field(default=0.0, compare=False)
 
     @property
     def is_usable(self) -> bool:

@@ -60,7 +60,7 @@ class EtcdOperatorFacts:
     latest_revision: int = 0
     nodes_behind: tuple[str, ...] = ()  # not yet at that revision
     installing_node: str = ""  # the node that the operator is updating
-    replicas: int = 0  # expected number of control plane nodes; 0 if the resource does not say
+    replicas: int = 0  # control plane nodes at installation; 0 if the resource does not say
 
     def find_condition(self, kind: str) -> OperatorCondition | None:
         return next((condition for condition in self.conditions if condition.type == kind), None)

@@ -6,6 +6,7 @@ Such a member is removed without a replacement.
 
 from __future__ import annotations
 
+from etcdtui.model.cluster.control_plane_size import decide_size
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME
 from etcdtui.model.cluster.view import ClusterView
@@ -21,11 +22,10 @@ def is_surplus_member(view: ClusterView, member: Member) -> bool:
     other_names = [row.member.name for row in rows if row.member.id != member.id]
     voter_names = {row.member.name for row in rows if row.is_voting}
     node_names = {node.name for node in get_seen(view.platform.nodes, ())}
-    replicas = view.last_platform.seen_etcd_operator.replicas
     if not view.api_configured:
         node_names = {host.node or host.name for host in view.hosts}
-    if replicas:
-        is_complete = len(node_names) >= replicas and len(node_names) != 2
+    if view.last_platform.seen_etcd_operator.replicas:
+        is_complete = len(node_names) >= decide_size(view).intended and len(node_names) != 2
     else:
         other_count = sum(name != BOOTSTRAP_MEMBER_NAME for name in other_names)
         is_complete = len(node_names) % 2 == 1 and len(node_names) >= other_count

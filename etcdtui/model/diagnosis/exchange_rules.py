@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+from functools import partial
+
+from etcdtui.model.cluster.control_plane_size import decide_size
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME, USUAL_NODE_COUNT, ClusterNode, join_nodes
+from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME, ClusterNode, join_nodes
 from etcdtui.model.cluster.platform_facts import VersionFacts
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
@@ -15,10 +18,8 @@ MACHINE_API_SECONDS = 120.0  # for a machine set to create a successor, or a Mac
 
 def count_extra_voters(view: ClusterView, health: ClusterHealth) -> int:
     """The result is negative while voters are missing."""
-    nodes, replicas = get_seen(view.last_platform.nodes, ()), view.last_platform.seen_etcd_operator.replicas
-    odd_node_count = len(nodes) - 1 + len(nodes) % 2
     bootstrap_count = sum(row.member.name == BOOTSTRAP_MEMBER_NAME for row in health.members)
-    return health.quorum.voters - bootstrap_count - (replicas or max(USUAL_NODE_COUNT, odd_node_count))
+    return health.quorum.voters - bootstrap_count - decide_size(view).intended
 
 
 def is_exchange_running(view: ClusterView, health: ClusterHealth) -> bool:
@@ -64,7 +65,10 @@ def diagnose_unfinished_exchange(
     if operator is None or not nodes or extra_count < 0 or find_external_manager(view):
         return None
     voters = [other for other in join_nodes(view) if other.row and other.row.is_voting]
-    if len(voters) < len(health.members) or node is not min(voters, key=_rank_for_retirement):
+    superseded = decide_size(view).superseded
+    if len(voters) < len(health.members) or node is not min(
+        voters, key=partial(_rank_for_retirement, superseded)
+    ):
         return None
     successors = [n for n in join_nodes(view) if not n.row and n.is_usable]
     if any(is_stray_node(view, other) for other in successors):
@@ -76,7 +80,7 @@ def diagnose_unfinished_exchange(
             return None
         obstacle = "its member was not removed" if extra_count else "no successor is joining"
         return Diagnosis(Cause.EXCHANGE_UNFINISHED, f"is being deleted, but {obstacle}")
-    # A control plane that has grown to an odd size is meant to stay so.
+    # Without a superseded voter, only a new node that the operator ignores makes one too many.
     host_count = len(voters) + sum(
         needs_machine(view, n) and n.changed_at > node.changed_at for n in successors
     )
@@ -92,6 +96,14 @@ def _is_in_service(node: ClusterNode) -> bool:
     return node.is_usable and node.api_node is not None and not node.api_node.cordoned
 
 
-def _rank_for_retirement(node: ClusterNode) -> tuple[bool, bool, bool, float]:
+def _rank_for_retirement(
+    superseded: ClusterNode | None, node: ClusterNode
+) -> tuple[bool, bool, bool, bool, float]:
     """Prefer the node that somebody has begun to retire, and then the oldest."""
-    return not node.is_being_deleted, _is_in_service(node), node.machine is not None, node.changed_at
+    return (
+        not node.is_being_deleted,
+        node is not superseded,
+        _is_in_service(node),
+        node.machine is not None,
+        node.changed_at,
+    )

@@ -6,12 +6,12 @@ import math
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass
 
+from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS
 from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift.machine_api import Machine, MachinePhase, is_bare_metal
 
-NEW_OBJECT_SECONDS = 24 * 3600.0
 INSTALLATION_SECONDS = 3600.0  # an installer may create a Machine this long after its Node
 
 

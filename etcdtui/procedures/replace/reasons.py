@@ -7,6 +7,8 @@ from dataclasses import replace
 
 from etcdtui.model.advice.member_removal import assess_member_removal
 from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.cluster.control_plane_size import decide_size, find_newer_voter
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.unknown import Unknown
@@ -16,8 +18,9 @@ from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.backup_steps import describe_reused_backup
 from etcdtui.procedures.replace.decision import ReplaceDecision, ReplacementCase
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence, describe_evidence
+from etcdtui.procedures.replace.inventory import count_node_members
 from etcdtui.procedures.replace.providers import get_provider
-from etcdtui.text import format_count, join_with_and
+from etcdtui.text import format_count, join_with_and, sanitize
 
 _CAUSE_SUMMARIES = {
     ReplacementCase.MACHINE_GONE: "its machine is gone",
@@ -48,6 +51,7 @@ def build_summary(
         ),
         ("Done", ", ".join(first.platform.done) if len(decisions) == 1 else ""),
         ("Quorum", _summarize_quorum(view, first)),
+        ("Size", _summarize_size(view, first)),
         *summarise_risks(risks),
         ("Host", get_provider(first).summarize()),
         ("Backup", describe_reused_backup(view) or new_backup),
@@ -55,7 +59,37 @@ def build_summary(
     return tuple((label, text) for label, text in lines if text)
 
 
+def describe_possible_successor(view: ClusterView, node: ClusterNode, decision: ReplaceDecision) -> str:
+    """Only the user knows whether a voter that has just joined is an addition, or this node's successor."""
+    newer, size = find_newer_voter(view, node), decision.platform.size
+    is_one_too_many = size % 2 == 0 or size == decide_size(view).minimum + 1
+    if newer is None or not is_one_too_many or not _could_retire(view, decision):
+        return ""
+    return (
+        f"{sanitize(newer.name)} has joined recently. If it already takes the place of {decision.name}, "
+        f"use {_format_retire_command(view, decision)} instead."
+    )
+
+
+def _summarize_size(view: ClusterView, decision: ReplaceDecision) -> str:
+    if not _could_retire(view, decision):
+        return ""
+    return f"stays at {decision.platform.size} nodes; to shrink, use {_format_retire_command(view, decision)}"
+
+
+def _could_retire(view: ClusterView, decision: ReplaceDecision) -> bool:
+    has_enough = count_node_members(decision.remaining_members) >= decide_size(view).minimum
+    return decision.platform.operator and decision.needs_successor and not decision.together and has_enough
+
+
+def _format_retire_command(view: ClusterView, decision: ReplaceDecision) -> str:
+    command = view.hints.format_cli_command("replace", decision.name, "--dry-run", "--retire")
+    return view.hints.choose_wording(f":retire {decision.name}", command)
+
+
 def _summarize_cause(view: ClusterView, decision: ReplaceDecision) -> str:
+    if decision.is_exchange and not decision.needs_successor:
+        return "it is healthy, and will be retired"
     if decision.case is ReplacementCase.MACHINE_GONE and isinstance(view.platform.nodes, Unknown):
         return "its host does not answer"  # only the API could say more
     return _CAUSE_SUMMARIES.get(decision.case, decision.case.value)
@@ -76,7 +110,7 @@ def list_reasons(
 ) -> tuple[str, ...]:
     """Explain one replacement: why the member counts as down, why it may be removed, and the method."""
     if decision.is_exchange or not decision.has_member:
-        return f"{decision.label}: {decision.case.value}.", _describe_method(decision)
+        return f"{decision.label}: {_summarize_cause(view, decision)}.", _describe_method(decision)
     evidence = describe_evidence(collect_view_evidence(view, decision.target))
     # Members earlier in the order are already removed at that point.
     view_at_removal = replace(
@@ -108,7 +142,7 @@ def explain_joint_replacement(decisions: Sequence[ReplaceDecision]) -> tuple[str
 
 def _describe_method(decision: ReplaceDecision) -> str:
     """Describe what happens to the member's host, and who adds the new member."""
-    if decision.is_removal_only:
+    if not decision.needs_successor:
         return "It is only removed, and nothing replaces it."
     platform = decision.platform
     machine_text = f"{platform.note} Its host: {get_provider(decision).summarize()}.".lstrip()

@@ -63,11 +63,16 @@ from etcdtui.procedures.replace.decision import (
 from etcdtui.procedures.replace.inventory import NodeInventory
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
 from etcdtui.procedures.replace.operator_steps import fetch_uid
-from etcdtui.procedures.replace.reasons import build_summary, explain_joint_replacement, list_reasons
+from etcdtui.procedures.replace.reasons import (
+    build_summary,
+    describe_possible_successor,
+    explain_joint_replacement,
+    list_reasons,
+)
 from etcdtui.procedures.replace.step_order import list_steps
 from etcdtui.procedures.replace.stop_etcd import find_alias
 from etcdtui.procedures.replace.survey import determine_case, fetch_secret_uids, survey_platform
-from etcdtui.procedures.replace.verdict import judge_exchange, judge_node, judge_removal
+from etcdtui.procedures.replace.verdict import judge_exchange, judge_node, judge_removal, refuse_retirement
 from etcdtui.text import join_with_and, sanitize
 
 KIND = "replace"
@@ -79,7 +84,8 @@ LATE_API_TIMEOUT = 15.0
 class ReplaceRequest:
     """Replace a member, or else the node with this name. ``marked`` are all members to replace, in order.
 
-    A node of which nothing is left has no name. A healthy member requires ``exchange``.
+    A node of which nothing is left has no name. A healthy member requires ``exchange``, or ``retire``,
+    with which the node gets no successor.
     """
 
     member_id: int | None = None
@@ -88,6 +94,7 @@ class ReplaceRequest:
     exchange: bool = False
     server: ServerChoice | None = None  # for bare metal
     further_servers: Mapping[str, ServerChoice] = field(default_factory=dict, hash=False)  # by marked node
+    retire: bool = False
     kind: ClassVar[str] = KIND
 
     def with_server(self, question: ServerRequired, server: ServerChoice) -> ReplaceRequest:
@@ -122,6 +129,9 @@ def _wait_for_late_api(context: PlanContext) -> PlanContext:
 def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_id: str) -> Procedure:
     """Queries the API, which may take a few seconds. Raises NotAllowed."""
     view, cluster, now = context.view, context.cluster, context.now
+    if request.retire:
+        row = _find_node(request, view).row
+        request = replace(request, exchange=row is not None and row.is_healthy)
     node, judgement = _require_replaceable_node(request, context)
     first = _build_decision(request, context, node, judgement)
     decisions, other_judgements = _include_other_failed_members(request, context, first)
@@ -146,6 +156,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         _combine_warnings([decision.name for decision in decisions], [judgement, *other_judgements]),
         *(decision.platform.warning for decision in decisions),
         _describe_other_unready_nodes(view, decisions),
+        describe_possible_successor(view, node, decisions[0]),
     )
     return replace(
         name_missing_probes(procedure, obstacles),
@@ -192,7 +203,9 @@ def _require_replaceable_node(
     """Return the requested node with its judgement. Raises NotAllowed."""
     view, now = context.view, context.now
     node = _find_node(request, view)
-    if node.row is None:
+    if request.retire and (refusal := refuse_retirement(view, node)):
+        judgement = refusal
+    elif node.row is None:
         judgement = judge_node(view, node.name)
     elif request.exchange:
         judgement = judge_exchange(view, node)
@@ -334,7 +347,7 @@ def _build_decision(
                 platform = replace(platform, secrets=fetch_secret_uids(cluster.get_api_client(), target.name))
     else:
         platform, inventory = survey_platform(
-            _connect_to_api(cluster), view, target, case, claimed, request.server
+            _connect_to_api(cluster), view, target, case, claimed, request.server, retire=request.retire
         )
         if inventory and not inventory.needs_successor and not inventory.is_exchange:
             case = ReplacementCase.UNNEEDED
@@ -465,10 +478,10 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
     decisions = decision.members
     steps = list_steps(procedure_id, cluster, decision)
     verb, noun = "Replace", "replacement"
-    if decisions[0].is_exchange:
-        verb, noun = "Exchange", "exchange"
-    elif decisions[0].is_removal_only:
+    if not decisions[0].needs_successor:
         verb, noun = "Remove", "removal"
+    elif decisions[0].is_exchange:
+        verb, noun = "Exchange", "exchange"
     title = f"{verb} {join_with_and([decision.name for decision in decisions])} in {cluster}"
     return Procedure(
         KIND,

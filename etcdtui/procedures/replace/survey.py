@@ -10,7 +10,7 @@ from typing import Any
 from etcdtui.errors import EtcdTuiError, Forbidden, InvalidObject, NotAllowed, NotFound
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
+from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS, decide_size
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
@@ -22,7 +22,6 @@ from etcdtui.openshift.api_objects import (
     ETCD_PATH,
     NODES_PATH,
     parse_nodes,
-    parse_replicas,
     parse_version,
 )
 from etcdtui.openshift.csrs import V1_PATH
@@ -46,9 +45,9 @@ from etcdtui.procedures.replace.decision import (
 )
 from etcdtui.procedures.replace.exchange import describe_missing_hook
 from etcdtui.procedures.replace.inventory import (
-    NEW_OBJECT_SECONDS,
     ControlPlane,
     NodeInventory,
+    count_node_members,
     take_inventory,
 )
 from etcdtui.procedures.replace.machine_provider import decide_machine
@@ -123,22 +122,26 @@ def survey_platform(
     case: ReplacementCase,
     claimed: Collection[str] = (),
     server: ServerChoice | None = None,
+    *,
+    retire: bool = False,
 ) -> tuple[PlatformDecision, NodeInventory | None]:
     """Query the API, and decide what is left to do there. Without an etcd operator there is no inventory.
 
     ``api`` is None if none is configured. ``claimed`` is as for ``take_inventory``. Raises NotAllowed if the
-    API does not answer, or would refuse a later step.
+    API does not answer, or would refuse a later step. With ``retire``, the node's place is given up.
     """
     name = target.name or "the missing node"
     try:
         etcd = _get_if_exists(api, ETCD_PATH) if api else None
         if api is None or etcd is None:
             return _decide_without_operator(case), None
-        plane = _read_control_plane(api, view, etcd, case)
+        plane = _read_control_plane(api, view, case)
+        if retire:
+            plane = _shrink_control_plane(api, plane, target)
         inventory = take_inventory(
             plane, target, is_exchange=case is ReplacementCase.EXCHANGE, claimed=claimed
         )
-        return _decide_with_operator(api, view, etcd, inventory, server), inventory
+        return _decide_with_operator(api, view, etcd, inventory, server, retire=retire), inventory
     except NotAllowed:
         raise
     except (Forbidden, InvalidObject) as exc:
@@ -164,9 +167,7 @@ def _decide_without_operator(case: ReplacementCase) -> PlatformDecision:
     return PlatformDecision(rebuild=MachineReplacement.BY_HAND)
 
 
-def _read_control_plane(
-    api: KubernetesApi, view: ClusterView, etcd: Mapping[str, Any], case: ReplacementCase
-) -> ControlPlane:
+def _read_control_plane(api: KubernetesApi, view: ClusterView, case: ReplacementCase) -> ControlPlane:
     try:
         documents = list_if_supported(api, MACHINES_PATH)
     except Forbidden:
@@ -174,13 +175,24 @@ def _read_control_plane(
             raise
         documents = ()  # a host that stays needs no access to Machines
     machines = [machine for machine in map(parse_machine, documents) if machine and machine.control_plane]
-    assessment = assess_cluster(view)
-    node_count = len(assessment.nodes)
-    # With an even number of nodes, one is the successor of another.
-    usual_size = max(USUAL_NODE_COUNT, node_count if node_count % 2 else node_count - 1)
-    size = parse_replicas(etcd) or usual_size
-    members = [row.member for row in assessment.health.members]
-    return ControlPlane(members, parse_nodes(api.get_list(NODES_PATH)), machines, size, view.now)
+    members = [row.member for row in assess_cluster(view).health.members]
+    nodes = parse_nodes(api.get_list(NODES_PATH))
+    return ControlPlane(members, nodes, machines, decide_size(view).intended, view.now)
+
+
+def _shrink_control_plane(api: KubernetesApi, plane: ControlPlane, target: Member) -> ControlPlane:
+    """Leave a place only for the other voters. Raises NotAllowed if a machine set would fill another."""
+    size = count_node_members(member for member in plane.members if member.id != target.id)
+    documents = list_if_supported(api, machine_api.MACHINE_SETS_PATH) if plane.machines else ()
+    for machine_set in filter(None, map(machine_api.parse_machine_set, documents)):
+        if machine_set.active and machine_set.replicas > size:
+            raise NotAllowed(
+                f"Cannot retire {target.label}: the control plane machine set keeps {machine_set.replicas} "
+                "machines, and would create another.",
+                "Replace or exchange it instead, or delete the set first, which makes it inactive.",
+                code=Refusal.MANAGED_ELSEWHERE,
+            )
+    return replace(plane, size=size)
 
 
 def _decide_with_operator(
@@ -189,6 +201,8 @@ def _decide_with_operator(
     etcd: Mapping[str, Any],
     inventory: NodeInventory,
     server: ServerChoice | None,
+    *,
+    retire: bool,
 ) -> PlatformDecision:
     """Decide on the quorum guard, the secrets and the host, and test the deletions in a dry run."""
     version = _get_if_exists(api, CLUSTER_VERSION_PATH)
@@ -214,7 +228,7 @@ def _decide_with_operator(
         blocking_nodes={
             node.name: _fetch_node_uid(api, node) for node in unrelated_nodes if node.is_kubelet_silent
         },
-        done=_list_done_work(inventory, is_guard_off and needs_guard_off),
+        done=_list_done_work(inventory, is_guard_off and needs_guard_off, retire=retire),
     )
     if not inventory.keeps_host:
         platform = _decide_host(api, inventory, _add_old_objects(api, view, inventory, platform), server)
@@ -240,7 +254,7 @@ def _decide_with_operator(
     return platform
 
 
-def _list_done_work(inventory: NodeInventory, is_guard_off: bool) -> tuple[str, ...]:
+def _list_done_work(inventory: NodeInventory, is_guard_off: bool, *, retire: bool) -> tuple[str, ...]:
     old, new, plane = inventory.old, inventory.new, inventory.control_plane
     is_replaced = not inventory.keeps_host
     states = {
@@ -252,7 +266,7 @@ def _list_done_work(inventory: NodeInventory, is_guard_off: bool) -> tuple[str, 
         and (not old.machine or old.machine.deleting),
         "new Machine created": is_replaced and new.machine is not None,
         f"{sanitize(new.name)} registered": is_replaced and new.node is not None,
-        "successor is voting": not inventory.needs_successor,
+        "successor is voting": not inventory.needs_successor and not retire,
     }
     return tuple(state for state, is_reached in states.items() if is_reached)
 

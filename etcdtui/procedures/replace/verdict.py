@@ -10,12 +10,13 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_removal import RemovalVerdict, assess_member_removal
 from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.control_plane_size import decide_size
 from etcdtui.model.cluster.health import (
     MemberHealth,
     MemberState,
 )
 from etcdtui.model.cluster.invariants.checks import Invariant
-from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode, find_member_node
+from etcdtui.model.cluster.nodes import ClusterNode, find_member_node
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
@@ -38,6 +39,7 @@ from etcdtui.procedures.replace.failure_evidence import (
     describe_evidence,
     is_only_lagging,
 )
+from etcdtui.procedures.replace.inventory import count_node_members
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
 from etcdtui.procedures.replace.survey import determine_case
 from etcdtui.text import sanitize
@@ -154,13 +156,29 @@ def judge_node(view: ClusterView, name: str) -> RemovalJudgement:
     return _allow(view, RemovalVerdict(True, summary, summary=summary), Action.ADD_NODE, node)
 
 
+def refuse_retirement(view: ClusterView, node: ClusterNode) -> RemovalJudgement | None:
+    """Return why the control plane cannot do without this node. Its removal is judged separately."""
+    rows, minimum = assess_cluster(view).health.members, decide_size(view).minimum
+    remaining_count = count_node_members(row.member for row in rows if row is not node.row)
+    if view.last_platform.has_etcd_operator is not True:
+        reason, code = "that requires the API and OpenShift's etcd operator", Refusal.NO_API
+        hint = "Open the cluster with a kubeconfig, or run etcdctl member remove yourself."
+    elif remaining_count < minimum:
+        reason = f"the control plane needs {minimum} voters, and has {remaining_count} without it"
+        hint, code = "Replace or exchange it instead.", Refusal.QUORUM_AT_RISK
+    else:
+        return None
+    message = f"Cannot retire {sanitize(node.name) or 'the missing node'}: {reason}."
+    return RemovalJudgement(RemovalStatus.REFUSED, message, hint=hint, code=code)
+
+
 def judge_exchange(view: ClusterView, node: ClusterNode) -> RemovalJudgement:
-    """Judge the exchange of a healthy member for one on a new host."""
+    """Judge the exchange of a healthy member for one on a new host, or its retirement."""
     if refusal := _refuse_unless_operator_can_add(view, Action.EXCHANGE, node):
         return refusal
     assessment, facts = assess_cluster(view), view.last_platform
     leaving = [other.name for other in assessment.nodes if other.row and other.is_being_deleted]
-    voters, size = assessment.health.quorum.voters, facts.seen_etcd_operator.replicas or USUAL_NODE_COUNT
+    voters, size = assessment.health.quorum.voters, decide_size(view).intended
     if leaving and node.name not in leaving:
         reason = f"the machine of {leaving[0]} is being deleted"
         hint = f"Finish that first: {_format_exchange_command(view, leaving[0])}"
@@ -168,7 +186,7 @@ def judge_exchange(view: ClusterView, node: ClusterNode) -> RemovalJudgement:
         reason, hint = "a single-node cluster cannot get a second member", "Take a backup, and reinstall it."
     elif voters < size:
         reason, hint = "another node has no member", "Replace that node first."
-    elif not (node.api_node.ready if node.api_node else voters > size):
+    elif not (node.api_node.ready if node.api_node else voters > decide_size(view).minimum):
         reason = "it has no Ready node, and every rollout would wait for that"
         hint = f"Diagnose it ({view.hints.format_diagnosis_hint('its row')})."
     else:

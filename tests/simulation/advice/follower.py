@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.lab.object_store import NODES
 from etcdtui.model.advice.restore_advice import RestoreNeed
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.monitoring.diagnoses import diagnose_members
@@ -130,7 +131,10 @@ class Follower:
             faults = judge.list_remaining_faults(self._cluster, self._world.size)
             if step is None and not faults:
                 return
-            if step is None:
+            if step is None and self._has_only_added_successor():
+                member_id = self._cluster.get_member_id(NODE_3)
+                self._run_command(NextStep(NextStepKind.EXCHANGE, "", member_id, NODE_3))
+            elif step is None:
                 self._wait(Violation(Failure.NO_STEP, faults[0]))
             elif step.kind is NextStepKind.WAIT:
                 self._wait(Violation(Failure.OVERDUE, _describe(step)))
@@ -138,6 +142,14 @@ class Follower:
                 self._cluster.advance(POLL_SECONDS)
             else:
                 self._act(step, faults)
+
+    def _has_only_added_successor(self):
+        """Nothing tells that from a cluster that has grown, so the user has to remember the exchange."""
+        cluster, node = self._cluster, self._cluster.store.find(NODES, NODE_3)
+        if len(cluster.voting_hosts) <= self._world.size or NODE_3 not in cluster.voting_hosts or not node:
+            return False
+        has_deleted_machine = len(cluster.live_machines) < len(cluster.machines.list_masters())
+        return not has_deleted_machine and not node.get("spec", {}).get("unschedulable")
 
     def plan_at_once(self):
         """Finish the third node with one plan, unless it has its successor or the plan must wait."""

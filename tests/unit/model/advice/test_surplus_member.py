@@ -114,11 +114,11 @@ def test_failed_member_of_a_three_member_cluster_is_never_surplus(view):
     assert not is_surplus_member(view, make_member(3))
 
 
-@pytest.mark.parametrize(("replicas", "expected"), [(0, False), (5, False), (3, True)])
-def test_failed_member_of_five_is_surplus_only_if_three_replicas_are_configured(replicas, expected):
+@pytest.mark.parametrize("replicas", [0, 3, 5])
+def test_two_failed_members_of_five_keep_their_places_whatever_the_install_config_says(replicas):
     view = make_healthy_view(
         members=make_member_list(*(make_member(n) for n in range(1, 6))),
         endpoints=(*(make_endpoint(n) for n in (1, 2, 3)), make_down_endpoint(4), make_down_endpoint(5)),
         api=make_api_reading(replicas=replicas),
     )
-    assert is_surplus_member(view, make_member(4)) is expected
+    assert not is_surplus_member(view, make_member(4))

@@ -108,16 +108,27 @@ def test_deleted_machine_of_a_healthy_member_needs_an_exchange_without_a_usable_
     assert list_plan_commands(view) == [":exchange masternode3"] * is_offered
 
 
-@pytest.mark.parametrize(("size", "replicas", "is_offered"), [(4, 3, True), (4, 4, False), (5, 3, False)])
-def test_cordoned_voter_is_offered_for_retirement_only_at_an_unintended_even_size(size, replicas, is_offered):
+@pytest.mark.parametrize(
+    ("size", "replicas", "is_cordoned", "newest_age", "is_offered"),
+    [
+        (4, 3, True, 3600, True),
+        (4, 3, False, 3600, False),
+        (4, 3, True, 1e6, False),
+        (4, 4, True, 3600, False),
+        (5, 3, True, 3600, False),
+    ],
+)
+def test_voter_is_offered_for_retirement_only_if_it_is_cordoned_beside_a_new_fourth_one(
+    size, replicas, is_cordoned, newest_age, is_offered
+):
     numbers = range(1, size + 1)
-    nodes = tuple(
-        NodeFacts(f"masternode{n}", make_member(n).host_address, True, cordoned=n == 2) for n in numbers
-    )
+    nodes = [NodeFacts(f"masternode{n}", make_member(n).host_address, True) for n in numbers]
+    nodes[1] = replace(nodes[1], cordoned=is_cordoned)
+    nodes[-1] = replace(nodes[-1], created_at=NOW - newest_age)
     view = make_healthy_view(
         members=Reading(MemberList(0xC1, tuple(map(make_member, numbers)), 0xA1), NOW),
         endpoints=tuple(map(make_endpoint, numbers)),
-        api=make_api_reading(nodes=nodes, replicas=replicas),
+        api=make_api_reading(nodes=tuple(nodes), replicas=replicas),
     )
     assert list_plan_commands(view) == [":exchange masternode2"] * is_offered
 

@@ -1,0 +1,92 @@
+"""Decides how many voters the control plane is meant to have, for both the assessment and the planner.
+
+The number in the install-config is only a minimum, because it stays the same when nodes are added later.
+Every node that the control plane has therefore keeps its place, unless there is evidence of an exchange.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from etcdtui.model.cluster.identity_key import cache_per_view
+from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME, USUAL_NODE_COUNT, ClusterNode, join_nodes
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import list_unknown
+
+NEW_OBJECT_SECONDS = 24 * 3600.0
+
+
+@dataclass(frozen=True, slots=True)
+class ControlPlaneSize:
+    """``superseded`` is a node whose successor already votes. It does not count toward ``intended``."""
+
+    minimum: int
+    intended: int
+    superseded: ClusterNode | None = None
+
+
+@cache_per_view
+def decide_size(view: ClusterView) -> ControlPlaneSize:
+    minimum = view.last_platform.seen_etcd_operator.replicas or USUAL_NODE_COUNT
+    nodes = [node for node in join_nodes(view) if node.name != BOOTSTRAP_MEMBER_NAME]
+    voters = [node for node in nodes if _has_voter(node)]
+    candidates = [node for node in nodes if not _has_voter(node)]
+    # A node that has lost its member keeps its place, but a new one may be another's successor.
+    former = [node for node in candidates if _has_been_node(node) and not _is_new(view, node)]
+    count = len({node.row.member.name for node in voters if node.row} | {node.name for node in former})
+    if count <= minimum:
+        return ControlPlaneSize(minimum, minimum)
+    is_one_too_many = count == minimum + 1 or count % 2 == 0
+    for node in (*former, *voters):
+        if _is_superseded(view, node, is_one_too_many):
+            return ControlPlaneSize(minimum, count - 1, node)
+    # Four nodes and a new one are five, of which one is being replaced or added.
+    is_filling = any(_is_new(view, node) and (node.is_usable or _has_been_node(node)) for node in candidates)
+    is_intact = not former and all(node.row and node.row.is_voting and node.is_usable for node in voters)
+    return ControlPlaneSize(minimum, count + (count % 2 == 0 and is_filling and is_intact))
+
+
+def find_newer_voter(view: ClusterView, node: ClusterNode) -> ClusterNode | None:
+    """Return a voter that has just joined, and so may be the node's successor or an addition."""
+    voters = (other for other in join_nodes(view) if _has_voter(other) and _is_new(view, other))
+    newer = (other for other in voters if other.created_at > node.created_at)
+    return max(newer, key=lambda other: other.created_at, default=None)
+
+
+def _is_superseded(view: ClusterView, node: ClusterNode, is_one_too_many: bool) -> bool:
+    """Return whether somebody has begun to retire the node, and another has taken its place.
+
+    A failure alone shows nothing, and neither does a new node.
+    """
+    api_node, machine, facts = node.api_node, node.machine, view.last_platform
+    if list_unknown(facts.nodes):
+        return False
+    if api_node is None and machine is None and node.row and not node.row.is_voting:
+        # Only its entry in the member list is left, which the operator would remove, too.
+        return is_one_too_many and bool(facts.nodes) and not list_unknown(facts.machines)
+    if find_newer_voter(view, node) is None:
+        return False
+    if api_node is not None and api_node.ready and node.is_being_deleted:
+        return True
+    signs = (
+        node.row is None,
+        node.is_being_deleted,
+        api_node is None or (api_node.cordoned and not api_node.update),
+        machine is not None and machine.failed and machine.is_bare_metal,  # its BareMetalHost was deleted
+    )
+    return is_one_too_many and any(signs)
+
+
+def _has_voter(node: ClusterNode) -> bool:
+    return node.row is not None and node.row.member.started and not node.row.member.learner
+
+
+def _has_been_node(node: ClusterNode) -> bool:
+    """A Machine that a newer one has displaced from its node is listed under its own name."""
+    machine = node.machine
+    was_linked = machine is not None and machine.node == node.name and not machine.provisioning
+    return node.api_node is not None or was_linked
+
+
+def _is_new(view: ClusterView, node: ClusterNode) -> bool:
+    return view.now - node.created_at < NEW_OBJECT_SECONDS
