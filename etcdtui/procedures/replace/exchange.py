@@ -136,6 +136,8 @@ def check_all_members_healthy(context: StepContext, decision: ReplaceDecision) -
     health = assess_cluster(view).health
     if blocker or (health.members and health.find_member(member_id) is None):
         return CheckResult(False, f"{decision.name} is no longer a healthy member. {advise_new_plan()}")
+    if 0 < health.quorum.voters < decision.platform.size:
+        return CheckResult(False, f"A member is missing, and must be replaced first. {advise_new_plan()}")
     return checks.check_others_healthy(decision)(context)
 
 

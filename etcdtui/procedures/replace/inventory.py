@@ -119,7 +119,8 @@ def take_inventory(
     name = target.name if is_listed else (old or new or HostObjects(target.name)).name
     failed = [machine for machine in failed if not machine.node or machine.node == name]
     if vacancies == 1 and old is not None:
-        failed += _list_lost_successors(old, lost, kept_machines)
+        live_names = {host.name for host in live}  # a Machine takes the Node of its name with it
+        failed += _list_lost_successors(old, [h for h in lost if h.name not in live_names], kept_machines)
     return NodeInventory(
         plane,
         name,
@@ -140,10 +141,17 @@ def take_inventory(
 def _list_lost_successors(
     old: HostObjects, lost: Sequence[HostObjects], kept_machines: Sequence[Machine]
 ) -> list[Machine]:
-    """Return the Machines that were made for the only free place, and whose hosts have failed since."""
-    machines = filter(None, (old.machine, *kept_machines))
-    newest = max((machine.created_at for machine in machines), default=math.inf)
-    return [host.machine for host in lost if host.machine and host.machine.created_at > newest]
+    """Return the Machines of failed hosts that hold the only free place.
+
+    They were made for it, or they are left over because the old Machine's successor has filled theirs.
+    """
+    machines = [host.machine for host in lost if host.machine and host is not old]
+    if old.machine and old.machine.deleting:
+        return machines
+    newest = max(
+        (other.created_at for other in filter(None, (old.machine, *kept_machines))), default=math.inf
+    )
+    return [machine for machine in machines if machine.created_at > newest]
 
 
 def count_node_members(members: Iterable[Member]) -> int:

@@ -47,13 +47,14 @@ def test_unready_node_is_kept_only_if_it_is_new_and_its_kubelet_reports(reason, 
     assert (bool(inventory.old.node), bool(inventory.new.node)) == (is_old, not is_old)
 
 
-@pytest.mark.parametrize(("age", "is_deleted"), [(3600, True), (1e7, False)])
-def test_lost_machine_without_a_member_is_deleted_only_if_it_was_made_for_the_free_place(age, is_deleted):
-    old, lost, target = (
-        make_machine("m-c", "c", deleting=True),
-        make_machine("m-d", "d", age=age),
-        Member(3, "c"),
-    )
+@pytest.mark.parametrize(
+    ("age", "is_leaving", "is_deleted"), [(3600, False, True), (1e7, True, True), (1e7, False, False)]
+)
+def test_lost_machine_without_a_member_is_deleted_only_if_it_holds_the_free_place(
+    age, is_leaving, is_deleted
+):
+    old, lost = make_machine("m-c", "c", deleting=is_leaving), make_machine("m-d", "d", age=age)
+    target = Member(3, "c")
     plane = make_plane([make_node("c"), make_node("d", "unreachable", age)], [old, lost], (*MEMBERS, target))
     inventory = take_inventory(plane, target, is_exchange=True)
     assert (inventory.old.machine, inventory.failed_machines) == (old, (lost,) * is_deleted)
@@ -89,7 +90,9 @@ def test_objects_of_other_members_and_the_successor_are_never_deleted():
             make_plane(nodes, machines, (*MEMBERS, target) if target.id else MEMBERS), target
         )
         deleted = list(filter(None, (inventory.old.machine, *inventory.failed_machines)))
-        assert {machine.node for machine in deleted} <= {"", inventory.name}
+        ready_names = {node.name for node in nodes if node.ready} - {inventory.name}
+        for machine in deleted:
+            assert machine.node not in ("a", "b") and not (machine.node in ready_names and machine.is_usable)
         assert inventory.name not in ("a", "b") and inventory.old.name in ("", inventory.name)
         assert inventory.new.machine is None or (
             inventory.new.machine.is_usable and inventory.new.machine not in deleted
