@@ -44,7 +44,8 @@ def test_host_without_a_machine_never_gets_a_member_where_the_operator_uses_mach
     host = cluster.build_host(3)
     cluster.advance_until(lambda: host.etcd)
     cluster.advance(900)
-    assert list_member_changes(cluster) == ([("add", NODE_3), ("promote", NODE_3)] if joins else [])
+    verbs = ("add", "promote") if cluster.release.is_at_least("4.11") else ("add",)  # as a voter at once
+    assert list_member_changes(cluster) == [(verb, NODE_3) for verb in verbs if joins]
     assert joins or host.etcd.attempt > 1
     assert cluster.operators.find_condition("ClusterMemberControllerDegraded")["status"] == "False"
 

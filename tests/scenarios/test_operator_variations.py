@@ -3,7 +3,15 @@
 import pytest
 
 from etcdtui.lab.object_changes import read_field
-from etcdtui.lab.object_store import BARE_METAL_HOSTS, CONFIG_MAPS, ETCDS, HARDWARE_DATA, MACHINES, NODES
+from etcdtui.lab.object_store import (
+    BARE_METAL_HOSTS,
+    CONFIG_MAPS,
+    ETCDS,
+    HARDWARE_DATA,
+    MACHINES,
+    NODES,
+    SECRETS,
+)
 from etcdtui.lab.operators.metal3 import manifests
 from tests.sim.cluster import NODE_1, NODE_3
 from tests.sim.fixtures import SHORT_DELAYS
@@ -52,6 +60,31 @@ def test_guard_reports_in_the_conditions_of_its_release(simulate, release, types
     cluster.advance(20)
     conditions = list_true_conditions(cluster).items()
     assert {kind for kind, text in conditions if "not fault tolerant" in text or "HAScaling" in text} == types
+
+
+@pytest.mark.parametrize(("release", "seconds"), [("4.19", 300), ("4.22", 600)])
+def test_unstarted_member_degrades_the_cluster_operator_only_after_minutes(simulate, release, seconds):
+    cluster, _ = simulate(release=release, delays=SHORT_DELAYS)
+    cluster.set_quorum_guard(off=True)
+    cluster.etcd.quorum.add_member(0xB1, cluster.naming.make_url(90, 2380), learner=True)
+
+    def list_true_types():
+        conditions = cluster.operators.describe_cluster_operators()[0]["status"]["conditions"]
+        return [item["type"] for item in conditions if item["status"] == "True"]
+
+    cluster.advance(seconds)
+    assert list_true_types() == ["Available", "Progressing"]
+    cluster.advance(30)
+    assert list_true_types() == ["Available", "Progressing", "Degraded"]
+
+
+@pytest.mark.parametrize(("release", "is_issued"), [("4.16", False), ("4.19", True)])
+def test_guard_holds_up_new_certificates_only_until_4_16(simulate, release, is_issued):
+    cluster, _ = simulate(release=release, delays=SHORT_DELAYS)
+    cluster.hosts[NODE_3].power_off()
+    cluster.store.delete(SECRETS, f"etcd-peer-{NODE_3}")
+    cluster.advance(30)
+    assert bool(cluster.store.find(SECRETS, f"etcd-peer-{NODE_3}")) is is_issued
 
 
 def test_failed_installer_is_reported_and_retried(simulate):

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from functools import partial
 
 from etcdtui.lab.hosts.certificates import CertificatePair
 from etcdtui.lab.members import LabMember
@@ -108,6 +109,8 @@ class Operators:
     def write_initial_status(self):
         names = list(self._cluster.hosts)
         spec = {"observedConfig": {"controlPlane": {"replicas": self._cluster.installed_size}}}
+        if not self._cluster.release.is_at_least("4.11"):
+            spec = {"observedConfig": {}}
         self._store.create(ETCDS, {"metadata": {"name": "cluster"}, "spec": spec})
         self._etcd_client.poll()
         self._etcd.write_initial_status(FIRST_REVISION)
@@ -153,9 +156,10 @@ class Operators:
 
     def describe_cluster_operators(self):
         by_name = {}
+        has_lasted = partial(conditions.is_past_inertia, self._cluster.release, self._cluster.now)
         for name, resource in {"etcd": ETCDS, **self._others}.items():
             if document := self._store.find(resource, "cluster"):
-                reports = conditions.summarize_conditions(document["status"]["conditions"])
+                reports = conditions.summarize_conditions(document["status"]["conditions"], has_lasted)
                 by_name[name] = [
                     {"type": r.type, "status": str(r.status), "message": r.message} for r in reports
                 ]
@@ -215,7 +219,7 @@ class EtcdClient:
         cluster, quorum = self._cluster, self._cluster.etcd.quorum
         if path.endswith("/add"):
             (peer_url,) = body["peerURLs"]
-            quorum.add_member(cluster.etcd.make_member_id(), peer_url, learner=True)
+            quorum.add_member(cluster.etcd.make_member_id(), peer_url, learner=body["isLearner"])
             host = next(host for host in cluster.hosts.values() if host.peer_url == peer_url)
             cluster.operators.events.append(("add", host.name))
         elif path.endswith("/remove"):

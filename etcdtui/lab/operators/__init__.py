@@ -1,4 +1,6 @@
 """Simulated operators for etcd, the other static pods and the Machine API.
 
-The etcd operator is modeled on the one in OpenShift 4.20. It acts in the same order, with shorter delays.
+They act in the same order as the real ones, with shorter delays. Each rule is written from the source in
+github.com/openshift, never from what etcdtui expects, and names the release branches that were read. The
+releases between those are assumed to agree.
 """

@@ -2,14 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
 from dataclasses import dataclass
+from datetime import datetime
 from urllib.parse import urlsplit
 
 from etcdtui.lab.members import LabMember
 from etcdtui.lab.metadata import Document, build_condition, format_now, format_timestamp
 from etcdtui.lab.operators.environment import NodeState
 from etcdtui.lab.operators.rollout import RolloutStatus
+from etcdtui.lab.releases import LabRelease
+
+_PATIENT_CONDITIONS = ("NodeControllerDegraded", "EtcdMembersDegraded")
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,19 +70,20 @@ def report_rollout(status: RolloutStatus) -> Iterator[ConditionReport]:
 
 
 def report_members(members: Sequence[LabMember], healthy_ids: Collection[str]) -> Iterator[ConditionReport]:
-    """Yield the conditions that describe unhealthy and unstarted etcd members."""
-    unhealthy = [
-        member.name
-        for member in members
-        if member.name and not member.learner and member.id not in healthy_ids
-    ]
-    unstarted = [f"NAME-PENDING-{get_peer_address(member)}" for member in members if not member.name]
+    """Yield the conditions that describe the members. One that has not started is unhealthy too.
+
+    Source: cluster-etcd-operator, ``reportEtcdMembers`` and ``etcdcli/health.go``, release-4.5 and 5.0.
+    """
+    unhealthy = [member for member in members if member.id not in healthy_ids]
+    unstarted = [member for member in members if not member.name]
+    healthy_count = len(members) - len(unhealthy)
     message = f"{len(members)} members are available"
-    if unhealthy or unstarted:
-        message = f"{len(members) - len(unhealthy) - len(unstarted)} of {len(members)} members are available"
-        message += "".join(f", {name} is unhealthy" for name in unhealthy)
-        message += "".join(f", {name} has not started" for name in unstarted)
-    yield ConditionReport("EtcdMembersAvailable", True, "EtcdQuorate", message)
+    if unhealthy:
+        message = ", ".join((f"{healthy_count} of {message}", *map(_describe_unhealthy_member, unhealthy)))
+    is_quorate = 2 * healthy_count > len(members)
+    yield ConditionReport(
+        "EtcdMembersAvailable", is_quorate, "EtcdQuorate" if is_quorate else "NoQuorum", message
+    )
     if unhealthy:
         yield ConditionReport("EtcdMembersDegraded", True, "UnhealthyMembers", message)
     else:
@@ -92,8 +97,17 @@ def report_members(members: Sequence[LabMember], healthy_ids: Collection[str]) -
     yield report_error("EtcdMembersControllerDegraded", "")
 
 
+def _describe_unhealthy_member(member: LabMember) -> str:
+    if member.name:
+        return f"{member.name} is unhealthy"
+    return f"NAME-PENDING-{get_peer_address(member)} has not started"
+
+
 def report_nodes(nodes: Sequence[NodeState], status: RolloutStatus) -> Iterator[ConditionReport]:
-    """Yield the conditions that describe crashing or missing etcd pods, and nodes that are not Ready."""
+    """Yield the conditions that describe crashing or missing etcd pods, and nodes that are not Ready.
+
+    These were observed on the real operator of 4.20.
+    """
     crashes = [
         f'pod/etcd-{state.name} container "{container}" is waiting: {reason}: back-off restarting failed '
         f"container={container} pod=etcd-{state.name}_openshift-etcd"
@@ -126,8 +140,27 @@ def report_nodes(nodes: Sequence[NodeState], status: RolloutStatus) -> Iterator[
         yield ConditionReport("NodeControllerDegraded", False, "AsExpected", "All master nodes are ready")
 
 
-def summarize_conditions(conditions: Sequence[Document]) -> Iterator[ConditionReport]:
-    """Derive the three conditions of the etcd ClusterOperator from those of the operator's own resource."""
+def is_past_inertia(release: LabRelease, now: float, condition: Document) -> bool:
+    """Return whether a Degraded condition has been true for long enough to degrade the ClusterOperator.
+
+    Source: cluster-etcd-operator, ``WithDegradedInertia`` in ``starter.go``, release-4.9 to 4.14, 4.16 to
+    4.19, 4.21, 4.22 and 5.0. Release-4.5 has the default of library-go, which is taken to be 2 minutes.
+    """
+    minutes = 2
+    if release.is_at_least("4.21"):
+        minutes = 10
+    elif release.is_at_least("4.9") and condition["type"] in _PATIENT_CONDITIONS:
+        minutes = 5
+    return now - datetime.fromisoformat(condition["lastTransitionTime"]).timestamp() > 60 * minutes
+
+
+def summarize_conditions(
+    conditions: Sequence[Document], has_lasted: Callable[[Document], bool] = lambda condition: True
+) -> Iterator[ConditionReport]:
+    """Derive the three conditions of a ClusterOperator from those of the operator's own resource.
+
+    Source: library-go, ``UnionCondition``, in cluster-etcd-operator's release-5.0.
+    """
     by_type = {existing["type"]: existing for existing in conditions}
 
     def quote(condition_type: str) -> str:
@@ -139,12 +172,15 @@ def summarize_conditions(conditions: Sequence[Document]) -> Iterator[ConditionRe
         condition_type for condition_type, existing in by_type.items() if existing["status"] == "True"
     ]
     degraded = [condition_type for condition_type in true_types if condition_type.endswith("Degraded")]
-    progressing = "NodeInstallerProgressing"
-    yield ConditionReport("Available", True, "AsExpected", quote("EtcdMembersAvailable"))
-    yield ConditionReport("Progressing", progressing in true_types, "AsExpected", quote(progressing))
-    # If nothing is degraded, the message is that of EtcdMembersDegraded.
-    quoted_types = degraded or ["EtcdMembersDegraded"]
-    yield ConditionReport("Degraded", bool(degraded), "AsExpected", "\n".join(map(quote, quoted_types)))
+    progressing = [condition_type for condition_type in true_types if condition_type.endswith("Progressing")]
+    is_available = "EtcdMembersAvailable" in true_types or "EtcdMembersAvailable" not in by_type
+    yield ConditionReport("Available", is_available, "AsExpected", quote("EtcdMembersAvailable"))
+    message = "\n".join(map(quote, progressing or ["NodeInstallerProgressing"]))
+    yield ConditionReport("Progressing", bool(progressing), "AsExpected", message)
+    # The message names a fault at once, even while the status is still false.
+    is_degraded = any(has_lasted(by_type[condition_type]) for condition_type in degraded)
+    message = "\n".join(map(quote, degraded or ["EtcdMembersDegraded"]))
+    yield ConditionReport("Degraded", is_degraded, "AsExpected", message)
 
 
 def get_peer_address(member: LabMember) -> str:

@@ -1,19 +1,9 @@
 """The simulated etcd operator. The lab runs it, and so do the tests with real Kubernetes.
 
-Each of these rules is taken from the real operator in OpenShift 4.20:
+Each module that it uses names the source of its rules. These were observed on the real operator of 4.20:
 
 - Every change of the voters, nodes, certificates or ``forceRedeploymentReason`` creates a revision.
-- The quorum guard blocks only new revisions, and not during a rollout.
-- Certificates are issued between rollouts, and cause the next one.
 - A learner is added only after the installer has started etcd's container on its node.
-- While any control plane Machine is Running (from 4.11):
-  - A new member needs a Machine with its address, which has the operator's hook and is not being deleted.
-  - The hook holds a deleted Machine until no member has its address.
-  - The member of a deleted Machine is removed if it is a learner or unhealthy, or else once all voters are
-    healthy and one is surplus. So is an unhealthy voter with neither Machine nor Node.
-  - No member is removed during a rollout, even one that is stuck on that member's node.
-- The installer picks the node in the worst state first. If that node is down, it waits until the Node is
-  deleted.
 - A node is updated once its installer has ended and its pod is ready with the target's label. That can be a
   restore pod, which has the label of the last installation on its host and is still ready at that moment.
 - The latest revision follows the ``revision-status`` ConfigMaps in the API server's cache. A revision whose
@@ -24,8 +14,9 @@ Each of these rules is taken from the real operator in OpenShift 4.20:
 
 from __future__ import annotations
 
+import base64
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import replace
 
 from etcdtui.lab.members import LabMember
@@ -79,8 +70,8 @@ class EtcdOperator:
             objects, pace, clock, wall_clock, uses_lease="lease" in release.features
         )
         self._rollout = SimulatedRollout(pods, pace, clock, wall_clock)
-        self._signer = CertificateSigner(certificate_secrets, pace, clock)
-        self._scaling = MemberScaler(etcd, clock)
+        self._signer = CertificateSigner(certificate_secrets, release, pace, clock)
+        self._scaling = MemberScaler(etcd, release, clock)
         self._last_sample: dict[str, ConditionReport] = {}
         self._next_sample_at = 0.0
 
@@ -91,7 +82,8 @@ class EtcdOperator:
         inputs = self._collect_inputs(self._read_resource()["spec"], members, nodes)
         status = RolloutStatus(revision, {state.name: revision for state in nodes}, None, inputs)
         self._publish_revision(status)
-        self._write_status(status, self._build_reports(members, nodes, status))
+        healthy_ids = self._list_healthy_ids(members, nodes)
+        self._write_status(status, self._build_reports(members, healthy_ids, nodes, status))
 
     def step(self, *, api_is_up: bool = True) -> None:
         """Run one round of the operator.
@@ -120,12 +112,13 @@ class EtcdOperator:
         resource = self._read_resource()
         nodes = self._pods.read_nodes()
         before = self._adopt_cached_revision(parse_rollout_status(resource))
+        healthy_ids = self._list_healthy_ids(members, nodes)
         refusal = quorum_guard.explain_refusal(
-            self._release, resource["spec"], members, self._etcd.is_member_healthy, len(nodes)
+            self._release, resource["spec"], members, lambda member: member.id in healthy_ids, len(nodes)
         )
         inputs = self._collect_inputs(resource["spec"], members, nodes)
-        if not members:
-            inputs["voters"] = self._guess_voters(before, nodes)
+        if not members and not self._release.is_at_least("4.21"):
+            inputs["voters"] = before.inputs["voters"]
         # The quorum guard blocks new revisions only between rollouts.
         status = self._rollout.step(
             before,
@@ -138,29 +131,46 @@ class EtcdOperator:
             self._publish_revision(status)
         guard_error = refusal if status.is_done else ""
         reports = quorum_guard.report_refusal(self._release, guard_error)
-        reports += self._build_reports(members, nodes, status)
+        reports += self._build_reports(members, healthy_ids, nodes, status)
         self._write_status(status, self._delay_reports(reports), resource)
-        self._signer.step([state.node for state in nodes], rollout_done=status.is_done)
+        self._signer.step(
+            [state.node for state in nodes], rollout_done=status.is_done, is_guard_blocking=bool(guard_error)
+        )
         if members:
-            self._scale(resource["spec"], members, nodes, status)
+            self._scale(resource["spec"], members, healthy_ids, nodes, status)
 
-    def _guess_voters(self, status: RolloutStatus, nodes: Sequence[NodeState]) -> Document:
-        """syncConfigMap, release-4.20, 4.21 and 5.0: from 4.21, the Nodes stand in for the member list."""
-        if self._release.is_at_least("4.21"):
-            return {state.name: state.node.address for state in nodes}
-        return dict(status.inputs["voters"])
+    def _list_healthy_ids(self, members: Sequence[LabMember], nodes: Sequence[NodeState]) -> set[str]:
+        """checkSingleMemberHealth, release-5.0: a learner only has to answer, so it counts while it runs."""
+        running_urls = {
+            state.node.peer_url
+            for state in nodes
+            if state.pod_revision is not None
+            and "etcd" not in dict(state.waiting_containers)
+            and not state.not_ready_since
+        }
+        return {
+            member.id
+            for member in members
+            if self._etcd.is_member_healthy(member)
+            or (member.learner and member.name and member.peer_url in running_urls)
+        }
 
     def _scale(
-        self, spec: Document, members: Sequence[LabMember], nodes: Sequence[NodeState], status: RolloutStatus
+        self,
+        spec: Document,
+        members: Sequence[LabMember],
+        healthy_ids: Collection[str],
+        nodes: Sequence[NodeState],
+        status: RolloutStatus,
     ) -> None:
         uses_machines = "machine-hooks" in self._release.features
         machines = MemberMachines(list_master_machines(self._objects) if uses_machines else (), nodes)
         if machines.is_functional:
             reconcile_hooks(self._objects, machines, members)
-            if status.is_done:
+            if status.is_done:  # even a rollout that is stuck on the member's own node holds up its removal
                 replicas = spec["observedConfig"]["controlPlane"]["replicas"]
-                self._scaling.scale_down(members, machines, replicas, status.inputs["voters"])
-        self._scaling.scale_up(members, machines)
+                self._scaling.scale_down(members, healthy_ids, machines, replicas, status.inputs["voters"])
+        self._scaling.scale_up(members, healthy_ids, machines)
 
     def _adopt_cached_revision(self, status: RolloutStatus) -> RolloutStatus:
         names = (*self._objects.list_names(CONFIG_MAPS), *self._list_stale_configmaps())
@@ -184,13 +194,20 @@ class EtcdOperator:
         certified_nodes, certificates = self._certificate_secrets.summarize_all_certs()
         return {
             "reason": spec.get("forceRedeploymentReason", ""),
-            "voters": {
-                member.id: conditions.get_peer_address(member) for member in members if not member.learner
-            },
+            "voters": self._list_endpoints(members, nodes),
             "addresses": [state.node.peer_url for state in nodes],
             "nodes": certified_nodes,
             "certificates": certificates,
         }
+
+    def _list_endpoints(self, members: Sequence[LabMember], nodes: Sequence[NodeState]) -> dict[str, str]:
+        """syncConfigMap of the endpoints controller, release-4.5, 4.10, 4.12, 4.20, 4.21 and 5.0."""
+        if not self._release.is_at_least("4.9"):
+            addresses = (state.node.address for state in nodes)
+            return {base64.b64encode(address.encode()).decode().rstrip("="): address for address in addresses}
+        if not members:  # from 4.21; the older ones keep what they had
+            return {state.name: state.node.address for state in nodes}
+        return {member.id: conditions.get_peer_address(member) for member in members if not member.learner}
 
     def _publish_revision(self, status: RolloutStatus) -> None:
         """Write the ConfigMaps of the latest revision."""
@@ -201,12 +218,15 @@ class EtcdOperator:
             apply_fields(self._objects, CONFIG_MAPS, f"{name}-{status.latest}", NAMESPACE, data=data)
 
     def _build_reports(
-        self, members: Sequence[LabMember], nodes: Sequence[NodeState], status: RolloutStatus
+        self,
+        members: Sequence[LabMember],
+        healthy_ids: Collection[str],
+        nodes: Sequence[NodeState],
+        status: RolloutStatus,
     ) -> list[ConditionReport]:
         if not members:
             error = conditions.report_error("EtcdMembersControllerDegraded", "context deadline exceeded")
             return [error, *conditions.report_nodes(nodes, status)]
-        healthy_ids = {member.id for member in members if self._etcd.is_member_healthy(member)}
         return [
             *conditions.report_members(members, healthy_ids),
             *conditions.report_nodes(nodes, status),

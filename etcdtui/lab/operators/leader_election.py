@@ -1,4 +1,7 @@
-"""The operator's Lease. An API outage makes the operator exit, and its successor must wait for the Lease."""
+"""The operator's Lease. An API outage makes the operator exit, and its successor must wait for the Lease.
+
+Source: library-go, ``LeaderElectionDefaulting``, as in cluster-etcd-operator's release-5.0.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""The simulated machine approver, which approves the certificate requests that a Machine vouches for."""
+"""The simulated machine approver, which approves the certificate requests that a Machine vouches for.
+
+Source: cluster-machine-approver, ``csr_check.go``: ``authorizeNodeClientCSR`` in release-4.5 and 5.0, and
+``authorizeServingCertWithMachine`` in release-5.0. Renewals are not simulated.
+"""
 
 from __future__ import annotations
 
@@ -15,6 +19,7 @@ from etcdtui.lab.operators.csrs import CLIENT_SIGNER
 from etcdtui.lab.operators.machines import get_node_name, list_addresses
 
 MAX_MACHINE_AGE_SECONDS = 2 * 3600
+MAX_CLOCK_SKEW_SECONDS = 10
 
 
 def approve_requests(store: ChangeableStore) -> None:
@@ -36,7 +41,8 @@ def _is_vouched_for(store: ChangeableStore, csr: Document) -> bool:
         machine = next((other for other in machines if node in list_addresses(other, "InternalDNS")), None)
         if machine is None or get_node_name(machine) or store.find(NODES, node):
             return False
-        return 0 <= _read_creation_time(csr) - _read_creation_time(machine) <= MAX_MACHINE_AGE_SECONDS
+        age = _read_creation_time(csr) - _read_creation_time(machine)
+        return -MAX_CLOCK_SKEW_SECONDS <= age <= MAX_MACHINE_AGE_SECONDS
     names = request.extensions.get_extension_for_class(x509.SubjectAlternativeName).value
     requested = {str(name.value) for name in names}
     return any(

@@ -6,7 +6,7 @@ Source: machine-api-operator, ``Reconcile`` in ``pkg/controller/machine/controll
 - A deletion waits for the preDrain hooks, drains the node, deletes the instance, deletes the Node that has
   the name in ``nodeRef``, and removes the finalizer.
 - The hooks and the drain are skipped without a ``nodeRef``, or if the Machine is excluded from draining.
-- Another cordoned control plane node delays the drain, and the status does not say so.
+- From release-4.12, another cordoned control plane node delays the drain.
 - A Machine that has a provider ID but no instance is Failed, and stays so.
 - A Machine is Running once it has a ``nodeRef``, whether or not that Node exists.
 """

@@ -1,4 +1,8 @@
-"""How the simulated etcd operator matches members with Machines, and holds those with its deletion hook."""
+"""How the simulated etcd operator matches members with Machines, and holds those with its deletion hook.
+
+Source: cluster-etcd-operator, ``machinedeletionhooks.go`` and ``clustermembercontroller.go`` (release-4.12
+and 5.0), and ``IsFunctional`` in ``ceohelpers/machine_api.go`` (release-4.11 and 5.0).
+"""
 
 from __future__ import annotations
 

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 
 from etcdtui.lab.members import LabMember
 from etcdtui.lab.metadata import Document
+from etcdtui.lab.object_changes import read_field
 from etcdtui.lab.operators.conditions import ConditionReport, report_error
 from etcdtui.lab.releases import LabRelease
 
@@ -39,7 +40,7 @@ def explain_refusal(
     node_count: int,
 ) -> str:
     """Return the operator's message if the quorum guard would refuse a revision, or an empty string."""
-    replicas = spec["observedConfig"]["controlPlane"]["replicas"]
+    replicas = read_field(spec, "observedConfig", "controlPlane", "replicas") or MIN_HEALTHY_MEMBERS
     if "guard" not in release.features or is_overridden(spec) or replicas < MIN_HEALTHY_MEMBERS:
         return ""
     if node_count < MIN_HEALTHY_MEMBERS and not release.is_at_least("4.16"):  # also read: 4.13 to 4.15

@@ -1,4 +1,8 @@
-"""The simulated etcd-rev container. It records etcd's raft index, so that a restore can go beyond it."""
+"""The simulated etcd-rev container. It records etcd's raft index, so that a restore can go beyond it.
+
+Source: cluster-etcd-operator, ``trySaveRevision``, release-5.0. The real one also asks members that have no
+quorum.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Rolls out one operator's static pods. A change creates a revision, which is installed node by node."""
+"""Rolls out one operator's static pods. A change creates a revision, which is installed node by node.
+
+Source: library-go, ``installer_controller.go``, as in cluster-etcd-operator's release-4.5 and 5.0. Failures
+follow the latter.
+"""
 
 from __future__ import annotations
 
@@ -108,14 +112,22 @@ def parse_rollout_status(resource: Document) -> RolloutStatus:
 
 
 def choose_next_node(status: RolloutStatus, nodes: Sequence[NodeState]) -> NodeState | None:
-    """Return the outdated node in the worst state. It may be down, in which case the rollout waits for it."""
+    """nodeToStartRevisionWith: the outdated node in the worst state.
 
-    def rank(state: NodeState) -> tuple[bool, bool, bool, int]:
-        # False sorts first, so the order is: no pod, not ready, unexpected revision, oldest revision.
-        current_revision = status.current[state.name]
-        has_pod = state.pod_revision is not None
-        runs_current_revision = state.pod_revision == current_revision
-        return has_pod, state.pod_ready, runs_current_revision, current_revision
+    It may be down, in which case the rollout waits until its Node is deleted.
+    """
+
+    def rank(state: NodeState) -> tuple[int, int]:
+        current_revision, failure = status.current[state.name], status.failures.get(state.name)
+        if failure and failure.revision > max(status.current.values()):
+            return 0, 0
+        if state.pod_revision is None:
+            return 1, 0
+        if not state.pod_ready:
+            return 2, state.pod_revision
+        if state.pod_revision != current_revision:
+            return 3, state.pod_revision
+        return 4, current_revision
 
     outdated = [state for state in nodes if status.current[state.name] != status.latest]
     return min(outdated, key=rank, default=None)

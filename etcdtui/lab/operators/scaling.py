@@ -2,6 +2,9 @@
 
 It adds waiting members as learners, promotes them when they have caught up, and removes those whose Machine
 is deleted.
+
+Source: cluster-etcd-operator, ``clustermembercontroller.go`` (release-4.5, 4.10, 4.12 and 5.0) and
+``clustermemberremovalcontroller.go`` (release-4.12 and 5.0).
 """
 
 from __future__ import annotations
@@ -11,6 +14,7 @@ from collections.abc import Collection, Sequence
 from etcdtui.lab.members import LabMember
 from etcdtui.lab.operators.environment import Clock, EtcdClient
 from etcdtui.lab.operators.member_machines import MemberMachines
+from etcdtui.lab.releases import LabRelease
 
 RETRY_SECONDS = 1.0
 _BOOTSTRAP_MEMBER = "etcd-bootstrap"  # which belongs to the installation
@@ -22,14 +26,21 @@ class MemberScaler:
     ``error`` holds the operator's message while scaling is blocked, and is empty otherwise.
     """
 
-    def __init__(self, etcd: EtcdClient, clock: Clock) -> None:
-        self._etcd, self._clock = etcd, clock
+    def __init__(self, etcd: EtcdClient, release: LabRelease, clock: Clock) -> None:
+        self._etcd, self._release, self._clock = etcd, release, clock
         self._next_attempt = 0.0
         self.error = ""
 
-    def scale_up(self, members: Sequence[LabMember], machines: MemberMachines) -> None:
+    def scale_up(
+        self, members: Sequence[LabMember], healthy_ids: Collection[str], machines: MemberMachines
+    ) -> None:
         """Add or promote at most one member. None is added before the installer has started its pod."""
         if self._clock() < self._next_attempt:
+            return
+        if any(member.id not in healthy_ids for member in members):
+            # reconcileMembers: this holds up a promotion too. Only release-4.9 to 4.13 say so.
+            is_reported = self._release.is_at_least("4.9") and not self._release.is_at_least("4.14")
+            self.error = "unhealthy members found during reconciling members" if is_reported else ""
             return
         learner = next((member for member in members if member.learner), None)
         known_urls = {member.peer_url for member in members}
@@ -37,21 +48,21 @@ class MemberScaler:
         # The real operator only logs that a node has no Machine.
         waiting = [url for url in waiting_urls if url not in known_urls and machines.can_join(url)]
         if learner is not None:
-            # A member that has not started has no name and is not promoted.
-            can_promote = learner.name and machines.can_join(learner.peer_url)
-            self.error = self._promote(members, learner) if can_promote else ""
+            self.error = self._promote(members, learner) if machines.can_join(learner.peer_url) else ""
         elif not waiting:
             self.error = ""
-        elif not all(map(self._etcd.is_member_healthy, members)):
-            self.error = "unhealthy members found during reconcile"
         else:
+            # Before 4.11 a member votes at once. The outage that this causes beside a single member is not
+            # simulated: that one is joined by a learner.
+            is_learner = self._release.is_at_least("4.11") or len(members) == 1
             self.error = self._send_member_request(
-                members, "add", {"peerURLs": [waiting[0]], "isLearner": True}
+                members, "add", {"peerURLs": [waiting[0]], "isLearner": is_learner}
             )
 
     def scale_down(
         self,
         members: Sequence[LabMember],
+        healthy_ids: Collection[str],
         machines: MemberMachines,
         replicas: int,
         endpoint_ids: Collection[str],
@@ -64,24 +75,37 @@ class MemberScaler:
             member
             for member in candidates
             if member.id in endpoint_ids
-            and not self._etcd.is_member_healthy(member)
+            and member.id not in healthy_ids
             and not machines.find_node(member.peer_url)
             and not machines.list_by_address(member.peer_url, member.name)
         ]
         learners = [member for member in candidates if member.learner and machines.is_leaving(member)]
-        if removable := orphans or learners or self._list_removable_voters(candidates, machines, replicas):
+        if (
+            removable := orphans
+            or learners
+            or self._list_removable_voters(candidates, healthy_ids, machines, replicas)
+        ):
             others = [member for member in members if member is not removable[0]]
             self._send_member_request(others, "remove", {"ID": str(int(removable[0].id, 16))})
 
     def _list_removable_voters(
-        self, members: Sequence[LabMember], machines: MemberMachines, replicas: int
+        self,
+        members: Sequence[LabMember],
+        healthy_ids: Collection[str],
+        machines: MemberMachines,
+        replicas: int,
     ) -> list[LabMember]:
-        """An unhealthy voter needs no successor, and keeps the healthy ones from being removed."""
+        """attemptToScaleDown: an unhealthy voter needs no successor. An unhealthy member keeps the others."""
         voters = [member for member in members if not member.learner]
-        unhealthy = [voter for voter in voters if not self._etcd.is_member_healthy(voter)]
-        if len(voters) < replicas or (len(voters) == replicas and not unhealthy):
+        unhealthy = [member for member in members if member.id not in healthy_ids]
+        healthy_count = sum(voter.id in healthy_ids for voter in voters)
+        if len(voters) < replicas or 2 * healthy_count <= replicas:
             return []
-        return [voter for voter in unhealthy or voters if machines.is_leaving(voter)]
+        if not unhealthy and len(voters) == replicas:
+            return []
+        return [
+            member for member in unhealthy or voters if not member.learner and machines.is_leaving(member)
+        ]
 
     def _promote(self, members: Sequence[LabMember], learner: LabMember) -> str:
         """Try to promote a learner. Return an error message, or an empty string."""

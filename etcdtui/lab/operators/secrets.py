@@ -12,6 +12,7 @@ from etcdtui.lab.hosts.certificates import CertificateAuthority, CertificatePair
 from etcdtui.lab.object_store import SECRETS
 from etcdtui.lab.operators.environment import Clock, ObjectStore, apply_fields
 from etcdtui.lab.paths import CERTIFICATE_KINDS, LabNode
+from etcdtui.lab.releases import LabRelease
 from etcdtui.lab.timing import LabDelays
 
 NAMESPACE = "openshift-etcd"
@@ -94,22 +95,32 @@ class CertificateSecrets:
 
 
 class CertificateSigner:
-    """Issues missing certificates. During a rollout it does so only if a node was added or removed."""
+    """Issues missing certificates.
 
-    def __init__(self, certificate_secrets: CertificateSecrets, pace: LabDelays, clock: Clock) -> None:
+    Source: cluster-etcd-operator, ``sync`` in ``etcdcertsignercontroller.go``, release-4.12, 4.16, 4.17 and
+    5.0. Until 4.16 only the quorum guard holds it up. From 4.17 a rollout does, unless a node is new.
+    """
+
+    def __init__(
+        self, certificate_secrets: CertificateSecrets, release: LabRelease, pace: LabDelays, clock: Clock
+    ) -> None:
         self._certificate_secrets = certificate_secrets
+        self._waits_for_rollouts = release.is_at_least("4.17")
         self._pace = pace
         self._clock = clock
         self._due_at: float | None = None
 
-    def step(self, nodes: Sequence[LabNode], *, rollout_done: bool) -> None:
+    def step(self, nodes: Sequence[LabNode], *, rollout_done: bool, is_guard_blocking: bool) -> None:
         """Issue the missing Secrets, one per signing delay.
 
         After the last one, update ``etcd-all-certs``, which causes a new revision.
         """
         certified_nodes, _ = self._certificate_secrets.summarize_all_certs()
         nodes_changed = certified_nodes != sorted(node.name for node in nodes)
-        if not nodes_changed and not rollout_done:
+        if self._waits_for_rollouts:
+            if not rollout_done and all(node.name in certified_nodes for node in nodes):
+                return
+        elif is_guard_blocking:
             return
         missing = self._certificate_secrets.list_missing(nodes)
         if self._due_at is None:

@@ -1,6 +1,7 @@
 """What the API does to a BareMetalHost, a Machine or a secret before it stores it, also in a dry run.
 
 Like the real checks, these miss absent secrets, duplicate MAC addresses and a faulty ``providerSpec``.
+They were observed on the real CRDs and webhooks of 4.22.
 """
 
 from __future__ import annotations

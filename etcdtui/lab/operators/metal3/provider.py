@@ -1,6 +1,7 @@
 """The simulated bare-metal provider of the Machine controller, which gives each Machine a BareMetalHost.
 
-Each of these rules is taken from the real provider:
+Source: cluster-api-provider-baremetal, ``actuator.go``, release-5.0. ``Exists`` and ``Delete`` are the same
+in release-4.12. In release-4.5 any host counts as provisioned, which is not simulated.
 
 - The Machine's annotation binds it to a host, whatever its selector says and whoever has that host.
 - Otherwise it takes the host that is reserved for it, or a random available one that its selector matches.
@@ -126,7 +127,8 @@ def _is_consumer(machine: Document, host: Document) -> bool:
 def _is_free(host: Document) -> bool:
     if get_state(host) not in AVAILABLE_STATES or is_being_deleted(host):
         return False
-    return not host["spec"].get("consumerRef") and not host["status"].get("errorMessage")
+    is_taken = host["spec"].get("consumerRef") or host["spec"].get("externallyProvisioned")
+    return not is_taken and not host["status"].get("errorMessage")
 
 
 def _is_selected(host: Document, machine: Document) -> bool:
