@@ -72,6 +72,7 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "learner whose installer has run already": "replace-half-metal,4.16,3,ssh,resume,734426859,slow-learner",
     "voter that is removed at an exchange's question": "exchange-set,4.19,3,ssh,abandon,734425888,"
     "voter-removed:0:885:decision:paused:0",
     "successor that fails after it has joined": "exchange-set,4.19,3,ssh,resume,31000932,slow-learner,"

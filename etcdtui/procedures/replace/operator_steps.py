@@ -15,6 +15,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift import oc_command, operators, quorum_guard
 from etcdtui.openshift.api_objects import ETCD_PATH, NAMESPACE
 from etcdtui.procedures.engine.changes import StepChange
@@ -30,7 +31,7 @@ from etcdtui.procedures.engine.procedure import (
     Write,
     plan_deletion_by_uid,
 )
-from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.decision import MANIFEST, ReplaceDecision
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_count, join_with_and, sanitize
 
@@ -188,6 +189,16 @@ def fetch_uid(api: KubernetesApi, path: str) -> str:
 # -- redeployment
 
 
+def _may_lack_manifest(context: StepContext, decision: ReplaceDecision) -> bool:
+    """Return whether the host may stay without a manifest. A voter's removal always makes a new revision."""
+    if decision.has_member:
+        return decision.target.learner
+    view = context.view()
+    host = view.find_host(decision.name)
+    facts = get_seen(view.observe_host_files(host), None) if host else None
+    return facts is None or MANIFEST not in facts.manifests
+
+
 def make_redeploy_step(decision: ReplaceDecision) -> Step:
     """Build the step that forces an etcd rollout, unless the operator is already adding the member."""
     reason = f"single-master-recovery-{decision.stamp}"
@@ -202,9 +213,11 @@ def make_redeploy_step(decision: ReplaceDecision) -> Step:
     def check_not_needed(context: StepContext) -> CheckResult:
         """Check whether the removal already caused a revision. Forcing another restarts every member."""
         rollout = operators.parse_rollout(context.get_api_client().get(ETCD_PATH))
-        if any(
-            node.name == decision.target.name and node.current != rollout.latest for node in rollout.nodes
-        ):
+        node = next((node for node in rollout.nodes if node.name == decision.target.name), None)
+        is_behind = node is not None and node.current != rollout.latest
+        # The installer of a revision runs only once, and its manifest may have been moved since.
+        may_have_run = node is not None and node.target == rollout.latest
+        if is_behind and not (may_have_run and _may_lack_manifest(context, decision)):
             return CheckResult(True, f"the operator is already installing etcd on {decision.name}.")
         member_list, target = context.view().members.value, decision.target
         if member_list and any(
