@@ -78,7 +78,8 @@ def mark_foreign(databases: Iterable[Survivor], member_ids: Collection[int]) -> 
 def accept_unseen_restore(own: Sequence[Survivor], moved: Iterable[Survivor]) -> tuple[Survivor, ...]:
     """Count the data of a restore as this cluster's, although the member list is still from before it.
 
-    That is so if no host has the listed cluster's data in place, and a restored host has moved it aside.
+    That is so if no host that was read has the listed cluster's data in place, and a restored host has moved
+    it aside. The other hosts stay unread in the list, so every loss names them.
     """
     read = [entry for entry in own if entry.position is not None]
     former_hosts = {entry.host for entry in moved if entry.is_usable}
