@@ -46,7 +46,9 @@ def _is_repaired(world, run):
 
 
 def _is_defragmented(world, run):
-    members = (host.data for host in world.cluster.hosts.values() if host.data)
+    state = world.cluster.last_agreed_state
+    databases = (host.data for host in world.cluster.hosts.values() if host.data)
+    members = (data for data in databases if state.find_member(data.member_id))
     return all(data.file_bytes <= 2 * data.state.live_bytes for data in members)
 
 
