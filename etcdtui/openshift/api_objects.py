@@ -89,6 +89,7 @@ def _describe_machine(machine: machine_api.Machine, nodes: Sequence[NodeFacts]) 
         _parse_lifecycle_time(machine.document),
         failed=machine.phase is machine_api.MachinePhase.FAILED,
         is_bare_metal=machine_api.is_bare_metal(machine.document),
+        provider_id=text_at(machine.document, "spec", "providerID"),
         created_at=machine.created_at,
     )
 

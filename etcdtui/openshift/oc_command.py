@@ -20,6 +20,7 @@ _KIND_BY_PLURAL = {
     "baremetalhosts": "bmh",
     "certificatesigningrequests": "csr",
     "etcds": "etcd",
+    "hardwaredata": "hardwaredata",
     "kubeapiservers": "kubeapiserver",
     "kubecontrollermanagers": "kubecontrollermanager",
     "kubeschedulers": "kubescheduler",

@@ -126,6 +126,7 @@ BARE_METAL_PERMISSIONS = (
     *_expand_verbs(
         "get list create patch delete", "baremetalhosts", "metal3.io", namespace=machine_api.NAMESPACE
     ),
+    *_expand_verbs("get patch", "hardwaredata", "metal3.io", namespace=machine_api.NAMESPACE),
     *_expand_verbs("get list create delete", "secrets", namespace=machine_api.NAMESPACE),
     Permission("patch", "machines", "machine.openshift.io", machine_api.NAMESPACE, "status"),
     Permission("get", "clusteroperators", _CONFIG_GROUP, name="baremetal"),

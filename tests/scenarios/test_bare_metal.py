@@ -72,12 +72,13 @@ def test_running_server_with_a_dead_bmc_is_detached_and_no_output_has_credential
     cluster, etcdtui = start(simulate, prepare=stop_kubelet_and_etcd)
     old, new = cluster.metal.servers[OLD_HOST], cluster.metal.add_server("new", NODE_3)
     kill_bmc(cluster)
+    cluster.patch_object(BARE_METAL_HOSTS, OLD_HOST, {"spec": {"online": False}})  # this reveals the error
     cluster.advance(60)
     cluster.store.patch(BARE_METAL_HOSTS, OLD_HOST, {"status": {"errorMessage": f"rejected {old.password}"}})
     plan = plan_replacement(etcdtui, describe_server(new))
     etcdtui.complete(plan, make_user(cluster))
     assert_restored(cluster, ["new"])
-    assert list_phrases(etcdtui.user) == [NODE_3, f"{OLD_HOST} is off", f"install {OLD_HOST}"]
+    assert list_phrases(etcdtui.user) == [NODE_3, f"{NODE_3} is off", f"install {OLD_HOST}"]
     assert [step.gate.phrase for step in plan.steps if step.gate.phrase] == list_phrases(etcdtui.user)
     files = [path.read_bytes() for path in etcdtui.directory.rglob("*") if path.is_file()]
     outputs = repr((plan, describe_server(new), etcdtui.user.events, files, caplog.text))
@@ -122,7 +123,7 @@ def test_server_without_a_bmc_is_installed_by_the_user_and_linked(simulate, numb
     cluster, etcdtui = start(simulate, "agent")
     etcdtui.complete(plan_replacement(etcdtui, None), make_user(cluster, number))
     assert_restored(cluster)
-    assert list_phrases(etcdtui.user)[:2] == [NODE_3, f"{OLD_HOST} is off"]
+    assert list_phrases(etcdtui.user)[:2] == [NODE_3, f"{NODE_3} is off"]
 
 
 @ALL

@@ -87,7 +87,7 @@ def test_outdated_power_state_does_not_replace_the_confirmation(simulate):
     cluster.store.patch(BARE_METAL_HOSTS, OLD_HOST, {"status": {"poweredOn": False}})
     plan = plan_replacement(etcdtui, describe_server(cluster.metal.add_server("new", NODE_3)))
     etcdtui.complete(plan, make_user(cluster))
-    assert f"{OLD_HOST} is off" in bare_metal.list_phrases(etcdtui.user)
+    assert f"{NODE_3} is off" in bare_metal.list_phrases(etcdtui.user)
     assert_restored(cluster, ["new"])
 
 

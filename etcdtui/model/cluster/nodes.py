@@ -9,6 +9,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.platform import MachineFacts, NodeFacts
+from etcdtui.model.cluster.shared_hosts import find_shared_hosts
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.unknown import get_seen
@@ -110,6 +111,9 @@ def _list_nodes_without_started_member(view: ClusterView, rows: Sequence[MemberH
     voters = [row.member for row in rows if row.is_voting]
     renamed_addresses = {voter.host_address for voter in voters if facts.find_node(voter.name) is None}
     api_names = [n.name for n in api_nodes if n.name in member_names or n.address not in renamed_addresses]
+    # A further Machine on a node's host is not another node, and must not be deleted as a leftover.
+    sharing = [machine for host in find_shared_hosts(machines) if host.node for machine in host.machines]
+    machines = tuple(m for m in machines if m not in sharing or (m.node and m is facts.find_machine(m.node)))
     machine_names = [machine.node or machine.name for machine in machines]
     if all(voter.name in machine_names for voter in voters):  # otherwise any Machine may be a voter's
         api_names += machine_names

@@ -233,6 +233,7 @@ class MachineFacts:
     changed_at: float | None = None  # as for a node
     failed: bool = False
     is_bare_metal: bool = False
+    provider_id: str = ""
     created_at: float = field(default=0.0, compare=False)
 
     @property

@@ -68,6 +68,7 @@ class FindingCode(StrEnum):
     NODE_NOT_READY = "node-not-ready", 3
     NODE_DISK_PRESSURE = "node-disk-pressure", 3
     NODE_LEAVING = "node-leaving", 5
+    HOST_SHARED = "host-shared", 4
     POD_MISSING = "pod-missing", 3
     POD_WAITING = "pod-waiting", 3
     CSRS_PENDING = "csrs-pending", 2

@@ -16,6 +16,7 @@ from etcdtui.model.cluster.platform import (
     OperatorFacts,
     OperatorMemberReport,
 )
+from etcdtui.model.cluster.shared_hosts import find_shared_hosts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause
 from etcdtui.model.findings.codes import FindingCode
@@ -281,6 +282,26 @@ def _advise_ssh_fallback(view: ClusterView) -> str:
     )
 
 
+def check_shared_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report Machines that look like leftovers, although a member runs on their host."""
+    voter_names = {row.member.name for row in health.members if row.is_voting}
+    for host in find_shared_hosts(get_seen(view.platform.machines, ())):
+        if host.node in voter_names:
+            names = text.join_with_and([text.sanitize(machine.name) for machine in host.machines])
+            yield Finding(
+                FindingCode.HOST_SHARED,
+                f"shared-{host.node}",
+                Severity.WARNING,
+                f"The machines {names} share the server of {text.sanitize(host.node)} "
+                f"(BareMetalHost {text.sanitize(host.name)}).",
+                "Deleting one takes the node down, and can erase all its disks. The etcd operator's hook "
+                "does not prevent that.",
+                f"Do not delete a Machine of {text.sanitize(host.node)}. "
+                f"See {view.hints.format_help_command('bare-metal')}",
+                host.node,
+            )
+
+
 def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report pending kubelet certificate requests. A rebuilt node cannot join until they are approved."""
     if csr_nodes := get_seen(view.platform.csr_nodes, ()):
@@ -296,4 +317,10 @@ def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iter
         )
 
 
-RULES: tuple[Rule, ...] = (check_api, check_operators, check_nodes, check_certificate_requests)
+RULES: tuple[Rule, ...] = (
+    check_api,
+    check_operators,
+    check_nodes,
+    check_shared_hosts,
+    check_certificate_requests,
+)

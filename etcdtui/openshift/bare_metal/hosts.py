@@ -9,11 +9,12 @@ from typing import Any
 
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift.bare_metal.fields import format_root_device, remove_url_credentials
-from etcdtui.openshift.json_values import dict_at, dicts_at, text_at, value_at
+from etcdtui.openshift.json_values import dict_at, dicts_at, parse_timestamp, text_at, value_at
 from etcdtui.openshift.machine_api import NAMESPACE, Machine
 from etcdtui.text import sanitize
 
 HOSTS_PATH = f"/apis/metal3.io/v1alpha1/namespaces/{NAMESPACE}/baremetalhosts"
+HARDWARE_DATA_PATH = f"/apis/metal3.io/v1alpha1/namespaces/{NAMESPACE}/hardwaredata"
 HOST_SECRETS_PATH = f"/api/v1/namespaces/{NAMESPACE}/secrets"
 HOST_ANNOTATION = "metal3.io/BareMetalHost"
 DETACHED_ANNOTATION = "baremetalhost.metal3.io/detached"
@@ -58,6 +59,10 @@ class BareMetalHost:
     @property
     def hardware(self) -> Document:
         return dict_at(self.document, "status", "hardware")
+
+    @property
+    def created_at(self) -> float:
+        return parse_timestamp(text_at(self.document, "metadata", "creationTimestamp")) or 0.0
 
     @property
     def root_device(self) -> str:
@@ -128,6 +133,15 @@ class BareMetalHost:
         is_provisioned = self.state in ("provisioning", "provisioned", "deprovisioning")
         return is_cleaned and is_provisioned and not self.is_detached
 
+    @property
+    def is_shutting_down(self) -> bool:
+        """Whether Metal3 is switching it off as part of its release or deletion, so far without an error."""
+        is_leaving = self.state in ("deprovisioning", "powering off before delete")
+        return is_leaving and not (self.error_type or self.is_suspended or self.spec.get("disablePowerOff"))
+
+    def has_identity_of(self, node: str, address: str) -> bool:
+        return self.is_named_after(node) or address in self.ip_addresses
+
     def is_named_after(self, node: str) -> bool:
         hostname = text_at(self.hardware, "hostname")
         name = self.name if hostname.partition(".")[0] in ("", "localhost") else hostname
@@ -192,9 +206,7 @@ class Fleet:
         if host := self.find_by_provider_id(self.nodes.get(name, {})):
             return host
         named = [host for host in self.hosts if host.is_installed and host.is_named_after(name)]
-        return max(
-            named, key=lambda host: text_at(host.document, "metadata", "creationTimestamp"), default=None
-        )
+        return max(named, key=lambda host: host.created_at, default=None)
 
     def list_hosts_of_member(self, member: Member) -> list[BareMetalHost]:
         """List the hosts that the member may be running on, by the strongest evidence there is."""
@@ -204,6 +216,12 @@ class Fleet:
         used = [host for host in self.hosts if not host.is_blank]
         named = [host for host in used if host in linked or host.is_named_after(member.name)]
         return named or [host for host in used if member.host_address in host.ip_addresses]
+
+    def find_host_taken_by_worker(self, node: str, address: str) -> BareMetalHost | None:
+        """Find a worker's host that has the name or address of a former control plane node."""
+        workers = {machine.name for machine in self.machines if not machine.control_plane}
+        inspected = (host for host in self.hosts if host.consumer in workers and host.hardware)
+        return next((host for host in inspected if host.has_identity_of(node, address)), None)
 
     def describe_user(self, host: BareMetalHost, ignored_uids: Collection[str] = ()) -> str:
         """Name a Node, Machine or member that uses the host, or return ""."""

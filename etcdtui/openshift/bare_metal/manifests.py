@@ -119,9 +119,21 @@ def read_saved_host(secret: Document) -> Document:
     return {}
 
 
+def add_node_addresses(hardware: Document, node: str, addresses: Sequence[str]) -> dict[str, Any]:
+    """Return the hardware details with a Node's name, and with its addresses first."""
+    known_nics = [nic for nic in dicts_at(hardware, "nics") if nic.get("ip") not in addresses]
+    return {**hardware, "hostname": node, "nics": [*({"ip": ip} for ip in addresses), *known_nics]}
+
+
 def build_hardware_patch(hardware: Document, node: str, addresses: Sequence[str]) -> dict[str, Any]:
     """Return the patch from which Metal3 passes a Node's addresses on to the host's Machine."""
-    known_nics = [nic for nic in dicts_at(hardware, "nics") if nic.get("ip") not in addresses]
-    hardware = {**hardware, "hostname": node, "nics": [*({"ip": ip} for ip in addresses), *known_nics]}
-    annotations = {"inspect.metal3.io": "disabled", "inspect.metal3.io/hardwaredetails": json.dumps(hardware)}
-    return {"metadata": {"annotations": annotations}}
+    details = json.dumps(add_node_addresses(hardware, node, addresses))
+    return {
+        "metadata": {
+            "annotations": {"inspect.metal3.io": "disabled", "inspect.metal3.io/hardwaredetails": details}
+        }
+    }
+
+
+def build_node_reference_patch(node: str, uid: str) -> dict[str, Any]:
+    return {"status": {"nodeRef": {"kind": "Node", "name": node, "uid": uid}}}

@@ -22,6 +22,7 @@ class StepHistory:
     state: StepState | None = None
     message: str = ""  # for people; code reads the facts instead
     facts: Mapping[str, Any] = field(default_factory=dict)
+    reached_at: float = field(default=0.0, compare=False)  # the time of its first entry
     attempt: int = 1
     announced: bool = False
     job_started: bool = False
@@ -98,6 +99,7 @@ class RunHistory:
         if not entry.step:
             return
         step_history = self.get_step(entry.step)
+        step_history.reached_at = step_history.reached_at or entry.at
         match entry.kind:
             case "state":
                 with suppress(ValueError):

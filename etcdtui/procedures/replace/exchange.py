@@ -35,6 +35,7 @@ from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace import checks, machine_checks, machine_steps
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
+from etcdtui.procedures.replace.host_names import describe_kept_hosts, describe_old_host
 from etcdtui.procedures.replace.operator_steps import NEW_MEMBER_PHASE, list_if_supported
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
@@ -94,10 +95,14 @@ def make_power_off_step(decision: ReplaceDecision) -> Step:
         ManualCommand(f"oc adm drain {decision.name} --ignore-daemonsets --delete-emptydir-data --force"),
         ManualCommand("sudo systemctl poweroff", decision.host),
     )
+    kept_hosts = describe_kept_hosts(
+        decision, also="the new host" if decision.is_exchange and decision.needs_successor else ""
+    )
     return Step(
         key="power off",
         title=f"Drain and power off {decision.name}",
-        explanation=f"Take it out of the load balancers, too. {decision.platform.note}".strip(),
+        explanation=f"Power off {describe_old_host(decision)}, and take it out of the load balancers. "
+        f"Keep {kept_hosts} running. {decision.platform.note}".strip(),
         action=ManualTask(commands),
         effects=Effect.POWERS_OFF_HOST,
         already_done=_check_powered_off(decision),

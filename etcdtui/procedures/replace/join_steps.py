@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.deferred import deferred
@@ -99,7 +99,7 @@ def _make_wait_step(key: str, title: str, explanation: str, verify: Check) -> St
 @deferred
 def _check_csr_pending_or_node_ready(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that a certificate request is pending or that the node is Ready."""
-    ready = check_new_node(decision, context.view())
+    ready = _check_new_node(decision, context)
     if ready.allowed or not decision.platform.operator:
         return ready
     pending = csr_steps.make_pending_request_check(decision)(context)
@@ -110,7 +110,7 @@ def _check_csr_pending_or_node_ready(context: StepContext, decision: ReplaceDeci
 def _check_node_ready(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that the new node is Ready, and that no NotReady node with the old name holds up the rollout."""
     view = context.view()
-    state = check_new_node(decision, view)
+    state = _check_new_node(decision, context)
     nodes = view.platform.nodes
     if not state.allowed or isinstance(nodes, Unknown) or decision.platform.node_uid is None:
         return state
@@ -120,8 +120,9 @@ def _check_node_ready(context: StepContext, decision: ReplaceDecision) -> CheckR
     return CheckResult(False, f"{state.reason} {obstacle}") if obstacle else state
 
 
-def check_new_node(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
+def _check_new_node(decision: ReplaceDecision, context: StepContext) -> CheckResult:
     """Check that there is a Ready control plane node that does not belong to a remaining member."""
+    view = context.view()
     if not decision.platform.operator:
         host = next((candidate for candidate in view.hosts if candidate.name == decision.host), None)
         if host is not None and host.link.problem is None and host.link.read_at is not None:
@@ -141,7 +142,7 @@ def check_new_node(decision: ReplaceDecision, view: ClusterView) -> CheckResult:
         # Prefer a node with another name, because one with the old name may be the old node.
         unready = min(unready_nodes, key=lambda node: node.name == decision.target.name)
         reason = f" ({sanitize(unready.reason, 80)})" if unready.reason else ""
-        advice = _advise_on_unready_node(decision, unready.name)
+        advice = _advise_on_unready_node(decision, context, unready)
         return CheckResult(False, f"The node {unready.name} is not Ready yet{reason}.{advice}")
     if _may_reuse_name(decision) or decision.platform.existing_host:
         return CheckResult(
@@ -156,10 +157,19 @@ def _may_reuse_name(decision: ReplaceDecision) -> bool:
     return decision.platform.rebuild is MachineReplacement.BY_HAND or decision.platform.bare_metal is not None
 
 
-def _advise_on_unready_node(decision: ReplaceDecision, name: str) -> str:
-    if not _may_reuse_name(decision) or name != decision.target.name:
+def _advise_on_unready_node(decision: ReplaceDecision, context: StepContext, node: NodeFacts) -> str:
+    """A new Node with the old name is not Ready at first either, and must be kept."""
+    if not _may_reuse_name(decision) or node.name != decision.target.name:
+        return ""
+    if not node.is_kubelet_silent and not _is_older_than_installation(decision, context, node):
         return ""
     return (
         " A node object that is older than its rebuilt host never becomes Ready. In that case delete it, "
-        f"then restart the host's kubelet: oc delete node {name}"
+        f"then restart the host's kubelet: oc delete node {node.name}"
     )
+
+
+def _is_older_than_installation(decision: ReplaceDecision, context: StepContext, node: NodeFacts) -> bool:
+    if decision.platform.existing_host:  # it was installed before this run
+        return False
+    return (node.changed_at or 0.0) < context.get_step_history(decision.format_step_key("host")).reached_at

@@ -7,6 +7,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.openshift import machine_api
+from etcdtui.openshift.json_values import text_at
 from etcdtui.openshift.machine_api import Machine, MachinePhase, describe_machine_set_fault
 from etcdtui.procedures.cluster_checks import advise_new_plan
 from etcdtui.procedures.engine.deferred import deferred, precheck
@@ -71,6 +72,10 @@ def add_machine_progress(context: StepContext, decision: ReplaceDecision, result
         return result
     api = context.get_api_client()
     machines = [machine for machine in _list_live_machines(api) if not machine.node]
+    # Somebody else may have provided the successor, if the planned one is not among them.
+    planned_name = text_at(decision.platform.successor, "metadata", "name") or decision.platform.existing_host
+    if decision.platform.bare_metal or any(machine.name == planned_name for machine in machines):
+        machines = [machine for machine in machines if machine.name == planned_name]
     messages = [result.reason, *(machine.description for machine in machines)]
     if decision.platform.rebuild is MachineReplacement.MACHINE_SET:
         messages.append(describe_machine_set_fault(list_if_supported(api, machine_api.MACHINE_SETS_PATH)))

@@ -8,6 +8,7 @@ from dataclasses import replace
 from etcdtui.procedures.engine.procedure import ManualCommand, ManualTask, Step
 from etcdtui.procedures.replace import join_steps
 from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.host_names import describe_kept_hosts, describe_old_host
 from etcdtui.procedures.replace.provider import HostProvider
 
 
@@ -50,7 +51,10 @@ def _describe_manual_rebuild(decision: ReplaceDecision) -> str:
             f"Install a new host in place of {node}, the same way as the old one. Give it the same name "
             f"and address, and leave {decision.layout.resolve(decision.layout.data)} empty."
         )
-    advice = "Power the old host off first: it must not start again with its old disk."
+    advice = (
+        f"First power off the old {describe_old_host(decision)}: it must not start again with its old disk. "
+        f"Keep {describe_kept_hosts(decision)} running."
+    )
     if decision.is_exchange:
         advice = (
             f"Give it a new name and address, add it to DNS and the load balancers, and leave {node} running."

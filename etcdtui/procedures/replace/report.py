@@ -9,6 +9,7 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.move_aside import describe_mounted_data
 from etcdtui.procedures.operator.goals import build_open_item_facts
@@ -37,7 +38,7 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
             return CheckResult(
                 True,
                 f"{old_labels[0]} was removed. {_describe_cluster_health(context)}",
-                build_open_item_facts(context.view()),
+                build_open_item_facts(context.view(), *_list_shared_host_warnings(context)),
             )
         new_members = [row.member for row in list_new_members(decisions[0], context.view())]
         new_labels = [f"{member.label} ({member.hex_id})" for member in new_members]
@@ -48,6 +49,7 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
             f"{join_with_and(new_labels) or 'no member yet'}. {_describe_cluster_health(context)}",
             build_open_item_facts(
                 context.view(),
+                *_list_shared_host_warnings(context),
                 *(
                     f"If clusters.toml lists the hosts, add {member.label} and remove the host that it "
                     "replaced. A restore needs that."
@@ -91,6 +93,13 @@ def _format_report_lines(decisions: Sequence[ReplaceDecision], context: StepCont
     for row in list_new_members(decisions[0], context.view()):
         yield f"- new: {row.member.label}, ID {row.member.hex_id}, {join_with_and(row.member.peer_urls)}"
     yield f"- {_describe_cluster_health(context)}"
+    yield from (f"- {warning}" for warning in _list_shared_host_warnings(context))
+
+
+def _list_shared_host_warnings(context: StepContext) -> list[str]:
+    """After a replacement, such Machines look as if it had left them over."""
+    findings = assess_cluster(context.view()).findings
+    return [f"{item.summary} {item.next_step}" for item in findings if item.code is FindingCode.HOST_SHARED]
 
 
 def _describe_cluster_health(context: StepContext) -> str:

@@ -77,7 +77,9 @@ def wait_for_state(cluster, state, name=OLD_HOST):
 
 def assert_restored(cluster, touched=(OLD_HOST,), erased=(), host_count=3):
     assert cluster.voting_hosts == sorted(cluster.nodes.control_plane) and len(cluster.state.members) == 3
-    assert len([name for name in list_names(cluster, MACHINES) if "worker" not in name]) == 3
+    statuses = [m["status"] for m in cluster.store.list(MACHINES) if "worker" not in m["metadata"]["name"]]
+    assert [status["phase"] for status in statuses] == ["Running"] * 3
+    assert sorted(status["nodeRef"]["name"] for status in statuses) == cluster.voting_hosts
     assert not cluster.is_guard_off and not cluster.lock_holders
     assert {event.server for event in cluster.metal.events} <= set(touched)
     assert cluster.metal.list_servers("erased") == list(erased)

@@ -155,7 +155,7 @@ def test_old_help_topic_prints_only_the_section_that_replaced_it(topic, capsys):
 
 
 def test_every_help_topic_that_the_program_suggests_exists():
-    hint_pattern = re.compile(r"(?:etcdtui |:)help ([a-z]+)|format_help_command\(['\"](\w+)")
+    hint_pattern = re.compile(r"(?:etcdtui |:)help ([a-z-]+)|format_help_command\(['\"]([\w-]+)")
     topics = {key.page for key in WriteKey}
     for path in (*PACKAGE_DIRECTORY.rglob("*.py"), *DOCUMENT_FILES):
         topics |= {match[1] or match[2] for match in hint_pattern.finditer(path.read_text(encoding="utf-8"))}

@@ -13,6 +13,7 @@ from etcdtui.openshift.api_objects import parse_nodes
 from etcdtui.openshift.bare_metal.hosts import Fleet, parse_host
 from etcdtui.openshift.bare_metal.manifests import KEEP_DISKS
 from etcdtui.openshift.json_values import text_at
+from etcdtui.openshift.machine_api import NAMESPACE
 from etcdtui.openshift.oc_command import build_oc_command
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import StepContext
@@ -22,6 +23,8 @@ from etcdtui.procedures.replace.bare_metal.new_server import describe_duplicate
 from etcdtui.procedures.replace.bare_metal.reading import fetch_fleet
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.text import join_with_and
+
+MACHINE_LOG_COMMAND = f"oc logs -n {NAMESPACE} deploy/machine-api-controllers -c machine-controller"
 
 
 def get_hosts(decision: ReplaceDecision) -> BareMetalDecision:

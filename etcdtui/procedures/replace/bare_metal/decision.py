@@ -44,3 +44,7 @@ class BareMetalDecision:
     old_uids: tuple[str, ...] = ()  # of the Machines and Nodes that go with the old hosts
     kept_machines: tuple[str, ...] = ()
     unused_secrets: Mapping[str, str] = field(default_factory=dict)  # UIDs of an abandoned run's copies
+    # For people
+    member_hosts: Mapping[str, str] = field(default_factory=dict)  # of the members that stay, by node
+    taken_host: str = ""  # the old one, if ``worker`` has taken it
+    worker: str = ""

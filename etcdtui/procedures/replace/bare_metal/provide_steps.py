@@ -3,21 +3,30 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
 
-from etcdtui.errors import NotAllowed
+from etcdtui.errors import Forbidden, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift.api_objects import parse_nodes
 from etcdtui.openshift.bare_metal import fields, manifests
 from etcdtui.openshift.bare_metal.hosts import (
+    HARDWARE_DATA_PATH,
     HOSTS_PATH,
     BareMetalHost,
+    Document,
     Fleet,
 )
-from etcdtui.openshift.json_values import dicts_at, text_at
-from etcdtui.openshift.machine_api import MACHINES_PATH, NAMESPACE, parse_machine
+from etcdtui.openshift.json_values import dict_at, dicts_at, text_at
+from etcdtui.openshift.machine_api import (
+    MACHINES_PATH,
+    NAMESPACE,
+    MachinePhase,
+    build_machine_path,
+    parse_machine,
+)
 from etcdtui.openshift.oc_command import build_oc_command
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.effects import Effect
@@ -33,13 +42,19 @@ from etcdtui.procedures.engine.procedure import (
     Write,
 )
 from etcdtui.procedures.replace import join_steps
-from etcdtui.procedures.replace.bare_metal.checks import advise_planning_again, get_hosts
+from etcdtui.procedures.replace.bare_metal.checks import MACHINE_LOG_COMMAND, advise_planning_again, get_hosts
 from etcdtui.procedures.replace.bare_metal.decision import NewHost
 from etcdtui.procedures.replace.bare_metal.reading import describe_host, fetch_fleet, fetch_host, fetch_object
-from etcdtui.procedures.replace.bare_metal.writes import make_wait_step, make_write_step, plan_patch
+from etcdtui.procedures.replace.bare_metal.writes import (
+    make_wait_step,
+    make_write_step,
+    plan_object_patch,
+    plan_patch,
+)
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.manual_provider import ManualProvider
 from etcdtui.procedures.states import GateKind
+from etcdtui.text import join_with_and, sanitize
 
 INSPECTION_TIMEOUT = 1800.0
 INSTALLATION_TIMEOUT = 3600.0
@@ -52,6 +67,11 @@ class HostProvision:
 
     decision: ReplaceDecision
     new: NewHost
+
+    @property
+    def _server_name(self) -> str:
+        bmc = f", BMC {fields.get_bmc_hostname(self.new.bmc_address)}" if self.new.bmc_address else ""
+        return f"the new server for {self.decision.name} (BareMetalHost {self.new.name}{bmc})"
 
     def _fetch(self, api: KubernetesApi) -> BareMetalHost | None:
         return fetch_host(api, self.new.name, self.new.uid)
@@ -98,7 +118,10 @@ class HostProvision:
             return
         if self.new.manifest:
             yield self._add_gate(self._make_register_step())
-        advice = "Repair the server or its secret. To change other values, abandon this run and plan again."
+        advice = (
+            f"Repair {self._server_name} or its secret. "
+            "To change other values, abandon this run and plan again."
+        )
         yield make_wait_step(
             "available",
             f"Wait until {self.new.name} is {'available' if self.new.bmc_address else 'registered'}",
@@ -129,7 +152,8 @@ class HostProvision:
         gate = Gate(
             GateKind.PHRASE,
             f"install {new.name}",
-            f"Install the server {new.name}? It is restarted, and its root disk is overwritten.",
+            f"Install the BareMetalHost {new.name} in place of {self.decision.name}? "
+            "It is restarted, and its root disk is overwritten.",
             facts=tuple(fact for fact in facts if fact[1]),
             action="Install",
         )
@@ -218,7 +242,7 @@ class HostProvision:
             joining = check_joining(context)
             return replace(joining, reason=f"{describe_host(api, host)} {joining.reason}")
 
-        advice = "Check the server's console."
+        advice = f"Check the console of {self._server_name}."
         if self.new.manifest:
             advice = f"To start over, abandon this run, then: oc delete bmh -n {NAMESPACE} {self.new.name}"
         return replace(
@@ -229,8 +253,15 @@ class HostProvision:
 
     # -- the Node
 
-    def make_link_step(self) -> Step:
+    def make_link_steps(self) -> tuple[Step, ...]:
+        return self._make_address_step(), self._make_node_reference_step()
+
+    def _make_address_step(self) -> Step:
         new = self.new
+        advice = (
+            "Check that Metal3 is running, and put the node's address first in spec.hardware.nics: "
+            f"oc edit hardwaredata -n {NAMESPACE} {new.name}"
+        )
         return make_write_step(
             "link",
             f"Link the node to {new.machine}",
@@ -242,8 +273,28 @@ class HostProvision:
             ),
             StepChange(f"the host {new.name} has the node's address"),
             Effect.CHANGES_NEW_SERVER,
-            Goal(self._check_linked, LINK_TIMEOUT, alternatives=advise_planning_again()),
+            Goal(self._check_has_address, LINK_TIMEOUT, alternatives=advice),
         )
+
+    def _make_node_reference_step(self) -> Step:
+        """The node-link controller overlooks a Node that is as ready as its deleted namesake last was."""
+        machine = self.new.machine
+        step = make_write_step(
+            "node ref",
+            f"Wait until {machine} is Running",
+            "If it has no reference to its node, that is set. Without one, the etcd operator's hook would "
+            "not protect the member.",
+            self._find_node_reference_write,
+            Write(
+                "patch",
+                f"{build_machine_path(machine)}/status",
+                manifests.build_node_reference_patch("NODE", "UID"),
+            ),
+            StepChange(f"the machine {machine} refers to its node"),
+            Effect.CHANGES_NEW_SERVER,
+            Goal(self._check_running, LINK_TIMEOUT, alternatives=f"Read why: {MACHINE_LOG_COMMAND}"),
+        )
+        return replace(step, skippable=True, added_on_resume=True)
 
     def _find_node(self, fleet: Fleet) -> tuple[str, list[str]]:
         """Return the name and the addresses of the new Node. Raises NotAllowed."""
@@ -274,18 +325,60 @@ class HostProvision:
     def _find_link_write(self, api: KubernetesApi) -> Write | None:
         fleet = fetch_fleet(api)
         host, (node, addresses) = fleet.find_host(self.new.name), self._find_node(fleet)
-        if host is None or any(nic.get("ip") in addresses[:1] for nic in dicts_at(host.hardware, "nics")):
+        if host is None or _has_address(host.hardware, addresses):
             return None
+        # From OpenShift 4.21, the result of the inspection overrides the annotation.
+        with suppress(Forbidden):  # before that, the annotation is enough
+            inspection = fetch_object(api, HARDWARE_DATA_PATH, host.name)
+            hardware = dict_at(inspection, "spec", "hardware")
+            if inspection and not _has_address(hardware, addresses):
+                patch = {"spec": {"hardware": manifests.add_node_addresses(hardware, node, addresses)}}
+                return plan_object_patch(f"{HARDWARE_DATA_PATH}/{host.name}", inspection, patch)
         return plan_patch(host, manifests.build_hardware_patch(host.hardware, node, addresses))
 
-    def _check_linked(self, context: StepContext) -> CheckResult:
+    def _check_has_address(self, context: StepContext) -> CheckResult:
         fleet = fetch_fleet(context.get_api_client())
         machine, (node, addresses) = fleet.find_machine(self.new.machine), self._find_node(fleet)
         if machine is None or not machine.is_usable:
-            return _report_obstacle("machine", f"The machine {self.new.machine} has failed or was deleted.")
+            return self._report_lost_machine()
         if addresses and addresses[0] in machine.addresses:
             return CheckResult(True, f"The machine {machine.name} has the address of {node}.")
-        return CheckResult(False, f"The machine {machine.name} does not have the address of {node} yet.")
+        return CheckResult(
+            False,
+            f"The node {node} has {_describe_addresses(addresses[:1])}, but the machine {machine.name} has "
+            f"{_describe_addresses(machine.addresses)}.",
+        )
+
+    def _find_node_reference_write(self, api: KubernetesApi) -> Write | None:
+        fleet = fetch_fleet(api)
+        machine, (node, addresses) = fleet.find_machine(self.new.machine), self._find_node(fleet)
+        if machine is None or not machine.is_usable or machine.node:
+            return None
+        # Deleting the Machine deletes that Node, so it must be the one on its host.
+        if not addresses or addresses[0] not in machine.addresses:
+            return None
+        patch = manifests.build_node_reference_patch(node, text_at(fleet.nodes[node], "metadata", "uid"))
+        return plan_object_patch(f"{build_machine_path(machine.name)}/status", machine.document, patch)
+
+    def _check_running(self, context: StepContext) -> CheckResult:
+        machine = parse_machine(fetch_object(context.get_api_client(), MACHINES_PATH, self.new.machine))
+        if machine is None or not machine.is_usable:
+            return self._report_lost_machine()
+        if machine.node and machine.phase is MachinePhase.RUNNING:
+            return CheckResult(True, machine.description)
+        return CheckResult(False, f"The machine {machine.name} is not Running yet.")
+
+    def _report_lost_machine(self) -> CheckResult:
+        return _report_obstacle("machine", f"The machine {self.new.machine} has failed or was deleted.")
+
+
+def _has_address(hardware: Document, addresses: Sequence[str]) -> bool:
+    """The etcd operator goes by a Node's first address."""
+    return any(nic.get("ip") in addresses[:1] for nic in dicts_at(hardware, "nics"))
+
+
+def _describe_addresses(addresses: Sequence[str]) -> str:
+    return sanitize(join_with_and(addresses), 200) or "no address"
 
 
 def _report_state(api: KubernetesApi, host: BareMetalHost) -> CheckResult:

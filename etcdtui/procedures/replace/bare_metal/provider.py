@@ -15,6 +15,7 @@ from etcdtui.procedures.replace.bare_metal.provide_steps import HostProvision
 from etcdtui.procedures.replace.bare_metal.retire_steps import HostRetirement, make_machine_deletion_step
 from etcdtui.procedures.replace.checks import check_same_cluster
 from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.host_names import name_old_server
 from etcdtui.procedures.replace.provider import HostProvider
 
 
@@ -33,14 +34,17 @@ class BareMetalProvider(HostProvider):
         new, clauses = self._hosts.new_host, []
         for retirement in self._retirements:
             old = retirement.old
+            name = name_old_server(self._decision, old)
             if retirement.is_exchanged and old.is_erased_on_release:
-                clauses.append(f"ALL DISKS of the old {old.name} are erased")
+                clauses.append(f"ALL DISKS of {name} are erased")
             elif old.may_run and not old.is_switchable and not old.is_reused:
-                clauses.append("you switch the old server off")
+                clauses.append(f"you switch off {name}")
             elif old.uid and not old.is_reused:
-                clauses.append(f"the old {old.name} is retired")
+                clauses.append(f"{name} is retired")
             if retirement.is_exchanged and old.becomes_available:
                 clauses.append("a waiting worker may take it")
+        if self._hosts.taken_host:
+            clauses.append(f"leave {self._hosts.taken_host} on, which {self._hosts.worker} has taken")
         if new and self._decision.platform.existing_host:
             clauses.append(f"{self._decision.platform.existing_host} takes over")
         elif new and new.bmc_address:
@@ -92,7 +96,7 @@ class BareMetalProvider(HostProvider):
         if provision := self._provision:
             phase = "Let the new host join" if provision.new.bmc_address else "Give the new node a machine"
             steps = () if provision.new.bmc_address else provision.make_creation_steps()
-            yield from _set_phase(phase, [*steps, provision.make_link_step()])
+            yield from _set_phase(phase, [*steps, *provision.make_link_steps()])
 
     def make_conditions(self, steps: StepSelector) -> Iterator[Condition]:
         decision, new = self._decision, self._hosts.new_host

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
@@ -34,12 +34,13 @@ from etcdtui.procedures.engine.procedure import (
     Write,
     pass_with_warnings,
 )
-from etcdtui.procedures.replace.bare_metal.checks import check_old_host_unused, get_hosts
+from etcdtui.procedures.replace.bare_metal.checks import MACHINE_LOG_COMMAND, check_old_host_unused, get_hosts
 from etcdtui.procedures.replace.bare_metal.decision import OldHost
 from etcdtui.procedures.replace.bare_metal.reading import (
     describe_error,
     describe_host,
     fetch_bmc_secret,
+    fetch_fleet,
     fetch_host,
     fetch_object,
 )
@@ -51,15 +52,25 @@ from etcdtui.procedures.replace.bare_metal.writes import (
 )
 from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.host_names import describe_kept_hosts, describe_old_host, name_old_server
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
 
 BMC_TIMEOUT = 420.0  # Metal3 tries a soft power-off first
 DELETION_TIMEOUT = 1800.0
+# Metal3 gives up on a BMC only after four errors, which take minutes. A host that vanishes sooner is off.
+MAX_SHUTDOWN_GAP_SECONDS = 60.0
 _OFF_FACT = "is_off"
 _UNPAUSE = {"metadata": {"annotations": {PAUSED_ANNOTATION: None}}}
 _POWER_OFF = {**_UNPAUSE, "spec": {"online": False}}
 _DETACH = {"metadata": {"annotations": {PAUSED_ANNOTATION: None, DETACHED_ANNOTATION: ""}}}
+
+
+@dataclass(slots=True)
+class _Shutdown:
+    """When this process last saw Metal3 switching the host off, unless it has seen anything else since."""
+
+    seen_at: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,6 +79,7 @@ class HostRetirement:
 
     decision: ReplaceDecision
     old: OldHost
+    _shutdown: _Shutdown = field(default_factory=_Shutdown, compare=False)
 
     @property
     def is_exchanged(self) -> bool:
@@ -77,6 +89,10 @@ class HostRetirement:
     @property
     def _path(self) -> str:
         return f"{HOSTS_PATH}/{self.old.name}"
+
+    @property
+    def _name(self) -> str:
+        return name_old_server(self.decision, self.old)
 
     def _key(self, name: str) -> str:
         return f"{name} {self.old.name}" if self.old.is_attempt else name
@@ -124,7 +140,7 @@ class HostRetirement:
         if old.may_run and not old.is_reused and (old.bmc_address or not old.uid):
             yield Step(
                 self._key("server off"),
-                "Confirm that the old server is off",
+                f"Confirm that {self._name} is off",
                 "Its BareMetalHost can vanish while it keeps running with the node's name and address.",
                 LocalWork(do_nothing),
                 gate=Gate() if old.uid and (old.was_on or not old.is_switchable) else self._build_off_gate(),
@@ -153,22 +169,31 @@ class HostRetirement:
         return Gate(
             GateKind.PHRASE,
             old.name,
-            f"Switch off the server {old.name} and delete its BareMetalHost?",
+            f"Switch off {self._name} and delete that BareMetalHost?",
             facts=(("BMC", old.bmc_address), ("Disks", "not erased by this step")),
             action="Delete",
             accepts={f"delete {old.uid}": True},
         )
 
     def _build_off_gate(self, *facts: tuple[str, str]) -> Gate:
-        old = self.old
-        if old.bmc_address:  # a successor may already be running under the same name
-            facts = (("Server", old.bmc_address), *facts)
-        subject = old.name if old.uid else f"of {self.decision.name}"
+        old, decision = self.old, self.decision
+        # A successor may already be running under the same name.
+        bmc_facts = (("BMC", old.bmc_address),) if old.bmc_address else ()
+        node = decision.target.name or old.name
+        has_successor = decision.platform.existing_host or (decision.is_exchange and not old.is_attempt)
+        also = "the new server" if has_successor else ""
+        if decision.is_exchange and old.is_attempt:  # the node itself is still a member
+            also = describe_old_host(decision)
         return Gate(
             GateKind.PHRASE,
-            f"{old.name} is off",
-            f"Make sure that the old server {subject} is switched off. etcdtui cannot verify that.",
-            facts=(*facts, ("Risk", "With its old disk, it would take the node's name and address.")),
+            f"successor of {node} is off" if old.is_attempt else f"{node} is off",
+            f"Make sure that the old server of {self._name} is switched off. etcdtui cannot verify that.",
+            facts=(
+                *bmc_facts,
+                ("Keep on", describe_kept_hosts(decision, also=also)),  # a small screen cuts the rest
+                *facts,
+                ("Risk", "With its old disk, it would take the node's name and address."),
+            ),
             action="Confirm",
             accepts={f"delete {old.uid}": True, f"off {old.name}": True},
         )
@@ -192,22 +217,28 @@ class HostRetirement:
             api = context.get_api_client()
             if host := self._fetch(api):
                 if host.error_type:
-                    facts.append(("BMC", describe_error(api, host)))
+                    facts.append(("Error", describe_error(api, host)))
                 facts.append(("Then", "Its BareMetalHost and machine are deleted."))
         if not self._check_silent(context).allowed:
-            facts.append(("Warning", f"{self.decision.host} is still answering."))
+            facts.insert(0, ("Warning", f"{self.decision.host} is still answering."))
         return self._build_off_gate(*facts)
 
     def _check_known_off(self, context: StepContext) -> CheckResult:
         old = self.old
         if context.get_fact(self.decision.format_step_key(self._key("switch off")), _OFF_FACT):
             return CheckResult(True, "its BMC reported that the server is off.")
+        if context.get_fact(self.decision.format_step_key(self._key("delete host")), _OFF_FACT):
+            return CheckResult(True, "Metal3 switched the server off before it deleted the host.")
         is_confirmed = not old.is_attempt and context.get_step_history("power off").succeeded
         if is_confirmed or context.get_accepted(f"off {old.name}"):
             return CheckResult(True, "you confirmed that the server is off.")
         api = context.get_api_client()
         if old.uid and not self._fetch(api) and fetch_host(api, old.name, old.uid):
             return CheckResult(True, "a worker has taken the server.")
+        if not old.uid and not self.decision.is_exchange:
+            target = self.decision.target
+            if taken := fetch_fleet(api).find_host_taken_by_worker(target.name, target.host_address):
+                return CheckResult(True, f"{taken.consumer} has taken the server ({taken.name}).")
         return CheckResult(False, "The server may be running.")
 
     def _check_silent(self, context: StepContext) -> CheckResult:
@@ -224,7 +255,7 @@ class HostRetirement:
     def _make_switch_off_step(self) -> Step:
         step = make_write_step(
             self._key("switch off"),
-            f"Switch off the server {self.old.name}",
+            f"Switch off {self._name}",
             "Metal3 asks its BMC to do that.",
             lambda api: plan_patch(self._fetch(api), _POWER_OFF),
             Write("patch", self._path, {"spec": _POWER_OFF["spec"]}),
@@ -245,6 +276,8 @@ class HostRetirement:
         host = self._fetch(context.get_api_client())
         if host is None:
             return CheckResult(True, "the old host is gone.")
+        if host.is_shutting_down:
+            return CheckResult(True, "Metal3 is already shutting the server down.")
         if not host.is_switchable:
             return CheckResult(True, f"Metal3 cannot switch it now ({host.error_type or host.state}).")
         return CheckResult(False, "Its BMC works.")
@@ -258,9 +291,13 @@ class HostRetirement:
             return CheckResult(
                 True, f"The BMC reports that {host.name} is off.", {_OFF_FACT: self.old.was_on}
             )
-        if self._check_unswitchable(context).allowed:
+        if host and host.is_shutting_down:
+            return CheckResult(True, f"Metal3 is shutting {host.name} down.")
+        # Metal3 asks a BMC only for a change, so it would keep an outdated "off" forever.
+        is_outdated = host is not None and host.is_reported_off and not self.old.was_on
+        if is_outdated or self._check_unswitchable(context).allowed:
             return pass_with_warnings("", "The BMC did not confirm that the server is off.")
-        return CheckResult(False, f"{self.old.name} is still on.")
+        return CheckResult(False, f"The server of {self._name} is still on.")
 
     # -- detaching
 
@@ -334,12 +371,17 @@ class HostRetirement:
 
     def _check_gone(self, context: StepContext) -> CheckResult:
         api, old = context.get_api_client(), self.old
+        now, shutdown = context.now(), self._shutdown
         if host := self._fetch(api):
+            if host.state != "deleting" or host.error_type:
+                shutdown.seen_at = now if host.deleting and host.is_shutting_down else None
             note = " Metal3 deletes it anyway after its fourth error." if host.error_type else ""
             return CheckResult(False, describe_host(api, host) + note)
         if taken := fetch_host(api, old.name, old.uid):
             return pass_with_warnings("", f"The host {old.name} is kept: {taken.consumer} has taken it.")
-        return CheckResult(True, f"The BareMetalHost {old.name} is gone.")
+        was_watched = shutdown.seen_at is not None and now - shutdown.seen_at <= MAX_SHUTDOWN_GAP_SECONDS
+        is_off = self.is_exchanged and old.was_on and was_watched and self._check_silent(context).allowed
+        return CheckResult(True, f"The BareMetalHost {old.name} is gone.", {_OFF_FACT: is_off})
 
 
 def make_machine_deletion_step(decision: ReplaceDecision, key: str, uids: Mapping[str, str]) -> Step:
@@ -359,7 +401,7 @@ def make_machine_deletion_step(decision: ReplaceDecision, key: str, uids: Mappin
         return CheckResult(not machine, machine.description if machine else f"Deleted {names}.")
 
     names = join_with_and(list(uids))
-    advice = f"Read why: oc logs -n {NAMESPACE} deploy/machine-api-controllers -c machine-controller"
+    advice = f"Read why: {MACHINE_LOG_COMMAND}"
     step = make_write_step(
         key,
         f"Delete the machine {names}",

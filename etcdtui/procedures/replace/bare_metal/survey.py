@@ -38,6 +38,7 @@ from etcdtui.procedures.replace.inventory import NodeInventory
 from etcdtui.text import join_with_and
 
 _OPERATORS_PATH = "/apis/config.openshift.io/v1/clusteroperators"
+MAX_REGISTRATION_SPREAD_SECONDS = 60.0  # between the hosts that an installer registers together
 
 
 def survey_bare_metal(
@@ -83,6 +84,12 @@ class _Survey:
             _require_single_machine(fleet, node)
         self._hosts = hosts = take_host_inventory(fleet, node)
         self._siblings = [host for m in node.kept_machines if (host := fleet.find_host_of_machine(m))]
+        members = [member for member in node.control_plane.members if member.name == node.name]
+        self._old_address = (
+            node.old.node.address if node.old.node else next((m.host_address for m in members), "")
+        )
+        is_released = hosts.old is None and not node.is_exchange
+        self._taken = fleet.find_host_taken_by_worker(node.name, self._old_address) if is_released else None
         self._unused_secrets = self._fetch_unused_secrets()
         saved = [parse_host(manifests.read_saved_host(secret)) for secret in self._unused_secrets]
         candidates = [hosts.waiting, *hosts.attempts]
@@ -118,6 +125,9 @@ class _Survey:
             old_uids=tuple(sorted(hosts.old_uids)),
             kept_machines=tuple(sorted(node.machine_names - machines.keys())),
             unused_secrets={s["metadata"]["name"]: s["metadata"]["uid"] for s in self._unused_secrets},
+            member_hosts=dict(self._list_member_hosts()),
+            taken_host=self._taken.name if self._taken else "",
+            worker=self._taken.consumer if self._taken else "",
         )
         if base.machine not in machines:
             base = replace(base, machine="", machine_uid="")
@@ -152,6 +162,11 @@ class _Survey:
             warning=" ".join(filter(None, (base.warning, *self._list_warnings(new)))),
         )
 
+    def _list_member_hosts(self) -> Iterator[tuple[str, str]]:
+        for member in self._fleet.members:
+            if len(hosts := self._fleet.list_hosts_of_member(member)) == 1:
+                yield member.name, hosts[0].name
+
     # -- the old hosts
 
     def _list_attempts(self) -> list[BareMetalHost]:
@@ -178,10 +193,22 @@ class _Survey:
                 is_erased_on_release=host.is_erased_on_release,
                 becomes_available=host.state == "provisioned",
             )
-        if hosts.old is None and (
-            node.is_exchange or not (hosts.new_machine or node.new.node or is_reinstalled)
-        ):
+        has_successor = hosts.new_machine or node.new.node or is_reinstalled
+        if hosts.old is None and (node.is_exchange or not (has_successor or self._is_old_server_released())):
             yield OldHost(node.name or "server")
+
+    def _is_old_server_released(self) -> bool:
+        """Return whether Metal3 has deprovisioned it, so that its old system cannot be running.
+
+        A new server may have been given the same name and address, but it was registered later.
+        """
+        installed_at = min((host.created_at for host in self._siblings), default=0.0)
+        return self._taken is not None or any(
+            host.is_available
+            and host.has_identity_of(self._node.name, self._old_address)
+            and host.created_at <= installed_at + MAX_REGISTRATION_SPREAD_SECONDS
+            for host in self._fleet.hosts
+        )
 
     def _dry_run_retirement(self, host: BareMetalHost) -> None:
         """The deletion of a host that no longer passes Metal3's validation would hang."""

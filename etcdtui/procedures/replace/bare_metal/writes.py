@@ -35,11 +35,15 @@ def plan_deletion(collection: str, document: Document) -> Write | None:
 
 def plan_patch(host: BareMetalHost | None, patch: Document) -> Write | None:
     """Return the patch if it changes anything. It applies only to the host as it was read."""
-    if host is None or _is_applied(patch, host.document):
+    return plan_object_patch(host.path, host.document, patch) if host else None
+
+
+def plan_object_patch(path: str, document: Document, patch: Document) -> Write | None:
+    if _is_applied(patch, document):
         return None
-    version = text_at(host.document, "metadata", "resourceVersion")
+    version = text_at(document, "metadata", "resourceVersion")
     return Write(
-        "patch", host.path, {**patch, "metadata": {**dict_at(patch, "metadata"), "resourceVersion": version}}
+        "patch", path, {**patch, "metadata": {**dict_at(patch, "metadata"), "resourceVersion": version}}
     )
 
 
