@@ -285,6 +285,9 @@ class SimulatedCluster:
         self.etcd.settle()
         return self.etcd.quorum.state if self.etcd.quorum else None
 
+    def get_host(self, number):
+        return self.hosts[self.naming.name_node(number)]
+
     def get_member_id(self, name):
         states = (
             [self.state] if self.state else [host.data.state for host in self.hosts.values() if host.data]

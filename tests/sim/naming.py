@@ -2,9 +2,16 @@
 
 from __future__ import annotations
 
+import re
 from dataclasses import dataclass
 
 _LONG_PREFIX = "ocp-production-frankfurt-rack17"
+
+
+def list_node_names(text):
+    """Return the full names of the nodes that a text mentions, even if it breaks off in their domain."""
+    matches = re.findall(rf"({_LONG_PREFIX}-)?masternode(\d+)", text)
+    return [Naming("long" if prefix else "plain").name_node(number) for prefix, number in matches]
 
 
 @dataclass(frozen=True)

@@ -98,6 +98,8 @@ class Attendant:
         started_at = cluster.now
         while handle.is_running:
             handle.wait(60)
+            if by_hand.bind_address_claims(world):
+                self._progress_at = cluster.now
             if cluster.now - max(self._progress_at, world.referee.quorum_changed_at) > PATIENCE_SECONDS:
                 handle.leave()
             if cluster.now - started_at > 4 * 3600:
@@ -110,6 +112,8 @@ class Attendant:
             return
         if world.cluster.metal.servers:
             world.referee.servers.check_secrecy(repr(event), "an event")
+        if Trait.STATIC_ADDRESSES in world.traits:
+            world.read(repr(event))
         if isinstance(event, Finished):
             self._finished, self._run.ending = event, event.ending
             world.log(f"ended: {event.status_text}: {event.message}")

@@ -113,7 +113,7 @@ def list_hosts_without_member(cluster):
 
 def find_free_number(cluster):
     names = {*cluster.hosts, *(server.node_name for server in cluster.metal.servers.values())}
-    return next(number for number in itertools.count(1) if f"masternode{number}" not in names)
+    return next(number for number in itertools.count(1) if cluster.naming.name_node(number) not in names)
 
 
 def add_missing_members(world):
@@ -200,6 +200,17 @@ def follow_registration_hint(world, message):
             host.start_kubelet()
             return True
     return False
+
+
+def bind_address_claims(world):
+    """Nobody thinks of this until etcdtui has mentioned it. Return whether a Machine was waiting."""
+    cluster = world.cluster
+    if not world.knows_address_claims or not cluster.api.is_up or cluster.state.alarms:
+        return False
+    names = cluster.machines.bind_address_claims()
+    for name in names:
+        world.log(f"by the user: bind {name}")
+    return bool(names)
 
 
 def unplug_old_hosts(world, run):

@@ -58,6 +58,14 @@ class Trait(StrEnum):
     LEADER = "leader"  # is the member that the user chooses
     CHOOSES_HOST = "chooses-host"
     SKIPS = "skips"  # a step that has failed, wherever that is offered
+    IPV6 = "ipv6"
+    LONG_NAMES = "long-names"
+    MISLEADING_NAMES = "misleading-names"
+    GROWN = "grown"  # the control plane was installed with three nodes
+    STATIC_ADDRESSES = "static-addresses"  # on vSphere, where somebody must bind each new Machine's claim
+    LATE_BMC_ERROR = "late-bmc-error"  # the old server's BMC is dead, and nobody knows yet
+    WRONG_INSPECTION = "wrong-inspection"  # it misses the address of the chosen server's node
+    FAILING_INSTALLER = "failing-installer"  # the first installers of etcd fail on some hosts
 
 
 class Policy(StrEnum):

@@ -396,7 +396,7 @@ def _create_machine(world):
 
 def _activate_machine_set(world):
     store = world.cluster.store
-    if store.list(MACHINES) and not store.list(MACHINE_SETS):
+    if store.list(MACHINES) and not store.list(MACHINE_SETS) and world.size != 4:  # no set has four
         machine_set.create_machine_set(store, NAMESPACE, world.size)
 
 
@@ -432,7 +432,8 @@ def _has_extra_voter(world):
 
 def _add_learner(world):
     if quorum := world.cluster.etcd.quorum:
-        quorum.add_member(world.cluster.etcd.make_member_id(), "https://192.168.50.99:2380", learner=True)
+        peer_url = world.cluster.naming.make_url(by_hand.STRANGE_HOST, 2380)
+        quorum.add_member(world.cluster.etcd.make_member_id(), peer_url, learner=True)
 
 
 def _join_between_outages(world):
@@ -457,7 +458,7 @@ def _add_waiting_worker(world):
 
 def _add_spare_host(world):
     number = by_hand.find_free_number(world.cluster)
-    world.cluster.metal.add_spare_host(f"spare-{number}", f"masternode{number}")
+    world.cluster.metal.add_spare_host(f"spare-{number}", world.cluster.naming.name_node(number))
 
 
 def _on_servers(name):

@@ -11,6 +11,7 @@ from tests.simulation.events import EVENTS, Scope
 from tests.simulation.focus import find_focus
 from tests.simulation.scenes import SCENES
 from tests.simulation.starts import STARTS
+from tests.simulation.variations import vary_case
 
 _MOMENTS = {Moment.PLANNING: 1, Moment.BEFORE: 7, Moment.QUESTION: 4, Moment.COMMAND: 4, Moment.WAIT: 4}
 _PRESENCES = {
@@ -65,7 +66,7 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
     aimed = {name: focus.events[name] for name in _select_events(case.start, events) if name in focus.events}
     share = chance.random() if aimed else AIMED_SHARE
     if share < AIMED_SHARE:
-        return replace(case, occurrences=_draw_aimed_occurrences(chance, case, aimed))
+        return vary_case(replace(case, occurrences=_draw_aimed_occurrences(chance, case, aimed)))
     scenes = [s for s in SCENES if s.start in starts and all(o.event in events for o in s.occurrences)]
     if scenes and share > 1 - SCENE_SHARE:
         return draw_scene_case(seed, chance.choice(scenes))
@@ -78,7 +79,7 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
             position, moment = occurrences[-1].position, occurrences[-1].moment
         host, presence = chance.choice(_list_targets(event, case.size)), _draw(chance, _PRESENCES)
         occurrences.append(Occurrence(event, host, position, moment, presence, chance.choice(_FAULT_SECONDS)))
-    return replace(case, occurrences=tuple(occurrences))
+    return vary_case(replace(case, occurrences=tuple(occurrences)))
 
 
 def draw_scene_case(seed, scene):

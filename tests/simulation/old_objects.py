@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from etcdtui.lab.object_changes import is_being_deleted
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, HOST_SECRETS, MACHINES, SECRETS
+from etcdtui.lab.operators.machines import get_node_name
 from etcdtui.lab.operators.member_machines import list_master_machines
 from etcdtui.openshift.json_values import text_at
 from tests.sim.nodes import find_not_ready_time
@@ -16,6 +17,8 @@ def check_old_objects(world, run):
     cluster = world.cluster
     if run.procedure.kind != "replace" or not cluster.has_operator or world.is_disturbed:
         return
+    if len(cluster.state.voters) != world.size:
+        raise Violation(Property.DONE_IS_TRUE, "replace ended as done with another number of voters")
     if faults := list_object_faults(cluster) + _list_unused_objects(cluster, run):
         raise Violation(Property.NO_OLD_OBJECTS, f"replace ended as done, but {faults[0]}")
 
@@ -30,8 +33,15 @@ def list_object_faults(cluster):
         "a Node is not Ready": any(map(find_not_ready_time, nodes.values())),
         "a Machine is missing": machines and not all(map(cluster.machines.find_machine, hosts)),
         "a Machine is left over": len(machines) > len(hosts) or any(map(is_being_deleted, machines)),
+        "a Machine is not Running or not linked": machines
+        and not all(_is_linked(cluster, host) for host in hosts),
     }
     return [fault for fault, is_present in checks.items() if is_present]
+
+
+def _is_linked(cluster, host):
+    machine = cluster.machines.find_machine(host) or {}
+    return text_at(machine, "status", "phase") == "Running" and get_node_name(machine) == host.name
 
 
 def _list_unused_objects(cluster, run):

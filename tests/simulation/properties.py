@@ -18,7 +18,9 @@ class Property(StrEnum):
     RECOVERY = "recovery"  # once faults stop, the user reaches a healthy cluster if there is usable data
     NEXT_STEP = "next-step"  # the step that a refusal names works
     NO_LEFTOVERS = "no-leftovers"  # no lock, debug pod or disabled quorum guard remains unreported
-    NO_OLD_OBJECTS = "no-old-objects"  # after a replacement, each voter has its objects, and no others remain
+    NO_OLD_OBJECTS = (
+        "no-old-objects"  # after a replacement, each voter has its linked objects, and no others remain
+    )
     OTHER_HOSTS = "other-hosts"  # only the replaced and the chosen host are taken, erased or switched off
     ANNOUNCED_ERASURE = "announced-erasure"  # no disk is erased unless a confirmed question said so
     CREDENTIALS = "credentials"  # those of a BMC reach no file, plan or event

@@ -68,6 +68,7 @@ def recover(world, run, policy):
         if cluster.state is None:
             by_hand.configure_lost_hosts(world)
         _renew_blocked_certificates(world)
+        by_hand.bind_address_claims(world)
         world.etcdtui.wait(60)
         if not _treat_cluster(world) and not cluster.api.is_up and not _has_usable_data(world):
             return Cure.NO_DATA
@@ -223,6 +224,7 @@ def _follow_advice(world):
 def _take_step(world, step):
     if step is None:
         return False
+    world.read(repr(step))
     if step.kind in _REQUESTS:
         return _try_request(world, _REQUESTS[step.kind](step))
     if step.kind is NextStepKind.WAIT:

@@ -8,17 +8,17 @@ from etcdtui.procedures.replace.bare_metal.server import ServerChoice
 from tests.simulation import by_hand
 
 
-def choose_server(cluster, options, *, wants_other=False):
+def choose_server(cluster, options, *, wants_other=False, knows_old_bmc=True):
     """Return the answer and the server that it means: the same one if that works, a spare, or a new one."""
     metal = cluster.metal
     same = _find_described_server(metal, options.same_server)
-    if same and not wants_other and not same.is_bmc_dead:
+    if same and not wants_other and not (same.is_bmc_dead and knows_old_bmc):
         return ServerChoice(), same
     for name, description in options.spares.items():
         if not (spare := _find_described_server(metal, description)).is_bmc_dead:
             return ServerChoice(spare=name), spare
     number = by_hand.find_free_number(cluster)
-    server = metal.add_server(f"new-{number}", f"masternode{number}")
+    server = metal.add_server(f"new-{number}", cluster.naming.name_node(number))
     choice = ServerChoice(server.bmc_address, server.username, server.password, server.mac, server.disks[0])
     return choice, server
 

@@ -33,7 +33,7 @@ from tests.sim.files import LAYOUT, OLD_DATA_DIRECTORY, File
 from tests.simulation import truth
 from tests.simulation.advice.documented import PLATFORMS
 from tests.simulation.attendant import Attendant
-from tests.simulation.by_hand import restart_api_servers
+from tests.simulation.by_hand import BOOTSTRAP_HOST, restart_api_servers
 from tests.simulation.case import Trait
 from tests.simulation.colleagues import can_restore_by_hand
 from tests.simulation.events import apply_event, commit_without, truncate_newest_backup
@@ -89,11 +89,12 @@ def restore_without_newest_hosts(world):
     """The only host that is left was cut off before the others took their last writes."""
     cluster = world.cluster
     back_up(world)
-    cluster.hosts[NODE_1].is_partitioned = True
-    for host in list(cluster.hosts.values())[1:]:
+    first, *others = cluster.hosts.values()
+    first.is_partitioned = True
+    for host in others:
         cluster.advance(60)
         host.power_off()
-    cluster.hosts[NODE_1].is_partitioned = False
+    first.is_partitioned = False
     world.etcdtui.wait(60)
     request = QuorumRequest if "only" in cluster.release.features else RestoreRequest
     Attendant(world, world.plan(_restore(world, request)())).attend()
@@ -105,6 +106,9 @@ def apply_traits(world, traits):
     cluster, world.traits = world.cluster, traits
     if Trait.SLOW_LEARNER in traits:
         cluster.etcd.catch_up_seconds = world.random.choice((60, 240, 600))
+    if Trait.FAILING_INSTALLER in traits:
+        for host in cluster.hosts.values():
+            host.installer_failures = world.random.choice((0, 1, 2, 5))
     if Trait.TWO_BACKUPS in traits:
         Attendant(world, world.plan(BackupRequest())).attend()
         cluster.advance(60)
@@ -144,14 +148,14 @@ def _give_any_fault(world, host):
 
 
 def _fail_member(request, faults, world):
-    host, fault = world.cluster.hosts[NODE_3], world.random.choice(faults)
+    host, fault = world.cluster.get_host(3), world.random.choice(faults)
     if Trait.MANIFEST_MOVED in world.traits:
         fault = "manifest"
     if Trait.ANY_FAULT in world.traits:
         _give_any_fault(world, host)
         fault = "none"
     else:
-        world.log(f"start: {NODE_3} has the fault “{fault}”")
+        world.log(f"start: {host.name} has the fault “{fault}”")
     if fault == "disk full":
         host.files[f"{LAYOUT.data}-replaced-earlier"] = File()
         world.cures.append(partial(setattr, host, "disk", host.disk))
@@ -182,28 +186,41 @@ def _repair(*faults):
 def _on_bare_metal(arrange, server, world):
     """``server`` is what the user chooses, or "dead-bmc". A worker or a spare host may be waiting."""
     world.wants_other_server = server != "same"
-    world.cluster.metal.find_server(NODE_3).is_bmc_dead = server == "dead-bmc"
+    world.cluster.metal.find_server(world.cluster.get_host(3).name).is_bmc_dead = server == "dead-bmc"
     events = {"same": ("worker-waits", "spare-registered", ""), "spare": ("spare-registered",)}
     if event := world.random.choice(events.get(server, ("worker-waits", ""))):
         apply_event(world, event)
-    return arrange(world)
+    make_request = arrange(world)
+    if Trait.LATE_BMC_ERROR in world.traits:
+        host = world.cluster.get_host(make_request().member_id - 0xA0)
+        world.log(f"start: the BMC of {host.name} is dead")
+        world.cluster.metal.find_server(host.name).is_bmc_dead = True
+    return make_request
 
 
 def _exchange(world):
     return _choose_member(partial(ReplaceRequest, exchange=True), world)
 
 
-def _lose_two_members(world):
-    for name in ("masternode4", "masternode5"):
-        MEMBER_FAULTS[world.random.choice(("wal", "machine gone"))].apply(
-            world.cluster, world.cluster.hosts[name]
-        )
+def _lose_two_members(faults, world):
+    for number in (4, 5):
+        MEMBER_FAULTS[world.random.choice(faults)].apply(world.cluster, world.cluster.get_host(number))
     world.etcdtui.wait(150)
     return partial(ReplaceRequest, 0xA4, (0xA4, 0xA5))
 
 
+def _replace_after_restore(world):
+    """The hosts that were off during the restore never return."""
+    _, *lost_hosts = world.cluster.hosts.values()
+    for host in lost_hosts:
+        host.power_off(PowerState.DESTROYED)
+    world.etcdtui.wait(150)
+    return partial(ReplaceRequest, node=lost_hosts[0].name)
+
+
 def _add_surplus_member(world):
-    member = Member(0xAF, "etcd-bootstrap", ("https://192.168.50.9:2380",), ("https://192.168.50.9:2379",))
+    peer_url, client_url = (world.cluster.naming.make_url(BOOTSTRAP_HOST, port) for port in (2380, 2379))
+    member = Member(0xAF, "etcd-bootstrap", (peer_url,), (client_url,))
     world.cluster.etcd.quorum.commit(members=(*world.cluster.state.members, member))
     world.etcdtui.wait(240 * world.size)  # a change of the voters causes a rollout
     return partial(ReplaceRequest, member.id)
@@ -230,7 +247,7 @@ def _fail_majority(world):
     chance, cluster = world.random, world.cluster
     numbers = chance.sample(range(1, world.size + 1), world.size // 2 + 1)
     if Trait.LEARNER in world.traits:
-        learner = cluster.hosts[f"masternode{numbers.pop()}"]
+        learner = cluster.get_host(numbers.pop())
         world.log(f"start: {learner.name} is a learner")
         cluster.etcd.quorum.update_member(learner.data.member_id, learner=True)
     common_fault = next((event for trait, event in _COMMON_FAULTS.items() if trait in world.traits), None)
@@ -441,7 +458,13 @@ STARTS = {
         if platform != "metal"
     },
     **{f"exchange-metal-{server}": _make_metal_start(_exchange, server, 2) for server in ("new", "spare")},
-    "replace-two": Start(_lose_two_members, 1, sizes=(5,)),
+    "replace-two": Start(partial(_lose_two_members, ("wal", "machine gone")), 1, sizes=(5,)),
+    "replace-two-set": Start(
+        partial(_lose_two_members, ("machine gone",)), 1, sizes=(5,), cluster={"machines": "set"}
+    ),
+    "replace-restored-set": _over_ssh(
+        _replace_after_restore, 1, restore_without_newest_hosts, sizes=(3,), cluster={"machines": "set"}
+    ),
     "replace-surplus": Start(_add_surplus_member, 3),
     "replace-plain-etcd": _over_ssh(
         _replace("wal"), 4, releases=RELEASES[:1], cluster={"has_operator": False}

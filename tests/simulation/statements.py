@@ -6,9 +6,9 @@ import re
 from dataclasses import dataclass
 from datetime import datetime
 
+from tests.sim.naming import list_node_names
 from tests.simulation.properties import Property, Violation
 
-_HOST = re.compile(r"masternode\d+")
 _LOSS = re.compile(r"(?<!quorum )(?<!quorum is )\b(lose|lost|loss|lacks)\b(?! quorum)", re.IGNORECASE)
 _NOTHING = re.compile(r"\blost: (nothing|any last writes that only|any writes only in)\b", re.IGNORECASE)
 _COUNT = re.compile(r"(at least )?(\d[\d,]*) revisions?\b")
@@ -59,11 +59,11 @@ def read_loss(gate):
 
 def list_unread_hosts(text):
     """Return the hosts whose data is said to be of unknown age."""
-    return {name for clause in _UNREAD.findall(text) for name in _HOST.findall(clause)}
+    return {name for clause in _UNREAD.findall(text) for name in list_node_names(clause)}
 
 
 def list_hosts_confirmed_off(gate):
-    return set(_HOST.findall(gate.phrase)) if is_about_power(gate) else set()
+    return set(list_node_names(gate.phrase)) if is_about_power(gate) else set()
 
 
 def is_about_power(gate):
@@ -88,6 +88,10 @@ def announces_update(gate):
 
 def asks_to_restart_clients(finished):
     return any("restart clients" in text.lower() for text in (finished.message, *finished.next_steps))
+
+
+def mentions_address_claims(text):
+    return bool(re.search(r"IPAddressClaim|-claim-\d", text))
 
 
 def list_hosts_to_take_down(step):

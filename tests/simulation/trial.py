@@ -21,6 +21,7 @@ from tests.simulation.old_objects import check_old_objects
 from tests.simulation.properties import Property, Violation
 from tests.simulation.recovery import Cure, recover
 from tests.simulation.starts import STARTS, apply_traits
+from tests.simulation.variations import choose_cluster_options
 from tests.simulation.world import World
 
 
@@ -78,6 +79,7 @@ class Trials:
             release=case.release,
             size=case.size,
             **start.cluster,
+            **choose_cluster_options(case.traits),
         ) as world:
             world.start_etcdtui(ssh=case.transport == "ssh", **start.etcdtui)
             apply_traits(world, case.traits)

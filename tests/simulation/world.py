@@ -12,6 +12,8 @@ from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.program import INTERVALS, Etcdtui
+from tests.simulation import statements
+from tests.simulation.case import Trait
 from tests.simulation.referee import Referee
 from tests.simulation.runs import Run
 from tests.simulation.server_choice import choose_server
@@ -58,6 +60,7 @@ class World:
         self.disturbed_at = 0.0  # when an event last affected the members or their objects
         self.traits, self.damaged_paths = (), set()  # the latter of snapshots
         self.wants_other_server = False  # on bare metal, even if the old one could be used
+        self.knows_address_claims = False
         self.has_foreign_override = False  # somebody turned the quorum guard off without etcdtui
         self.original_origin = cluster.state.origin
         self.intervals = BackingOffIntervals(cluster.scheduler)
@@ -97,9 +100,15 @@ class World:
             node = required.options.node
             if [name for name, _ in chosen_servers].count(node) == 2:
                 raise
+            has_tried = any(run.procedure.kind == "replace" for run in self.runs.values())
             choice, server = choose_server(
-                self.cluster, required.options, wants_other=self.wants_other_server
+                self.cluster,
+                required.options,
+                wants_other=self.wants_other_server,
+                knows_old_bmc=has_tried or Trait.LATE_BMC_ERROR not in self.traits,
             )
+            if Trait.WRONG_INSPECTION in self.traits:
+                server.inspected_address = self.cluster.naming.make_address(200)
             self.log(f"chosen: the server {server.name}")
             return self.plan(request.with_server(required, choice), (*chosen_servers, (node, server)))
         if "retire" in procedure.warning and self._has_successor(procedure.decision.members[0]):
@@ -111,6 +120,7 @@ class World:
             [(step.explanation, step.gate) for step in procedure.steps],
         )
         self.referee.servers.check_secrecy(repr(texts), "its plan")
+        self.read(repr(texts))
         self.log(f"planned: {procedure.title}")
         run = self.runs[procedure.id] = Run(self, request, procedure, dict(chosen_servers).values())
         return run
@@ -119,6 +129,9 @@ class World:
         """Unlike etcdtui, the user knows how many nodes the cluster is meant to have."""
         voters = self.cluster.last_agreed_state.voters
         return sum(voter.id != decision.target.id for voter in voters) >= self.size
+
+    def read(self, text):
+        self.knows_address_claims |= statements.mentions_address_claims(text)
 
     def pass_time(self, seconds):
         self.cluster.advance(min(seconds, SETTLE_SECONDS))
