@@ -58,6 +58,12 @@ _PATH_PATTERN = re.compile(
 _NO_OBJECTS = {}
 
 
+class ObjectName(str):
+    """A name in ``cluster.changes``. A Node and a BareMetalHost may share it, and differ in ``resource``."""
+
+    resource = ""
+
+
 class ObjectStore:
     """The API's objects, which etcd holds. Nobody may modify a document: they are shared, not copied."""
 
@@ -256,7 +262,7 @@ class ApiReader:
             cluster.scheduler.fail_test(
                 NotImplementedError(f"The simulation does not know this path: {path}")
             )
-        version, namespace, plural, name = match.groups()
+        version, _, plural, name = match.groups()
         if error := cluster.api.find_error() or cluster.api.errors.get((verb, plural)):
             raise error
         resource = _RESOURCES[plural]
@@ -264,7 +270,12 @@ class ApiReader:
             raise errors.NotFound(f"The API has no {path}.")
         if resource == object_store.HARDWARE_DATA and not cluster.release.is_at_least("4.12"):
             raise errors.NotFound(f"The API has no {path}.")
-        return _NAMESPACED_RESOURCES.get((namespace, plural), resource), name
+        return _find_resource(path), name
+
+
+def _find_resource(path):
+    _, namespace, plural, _ = _PATH_PATTERN.fullmatch(path).groups()
+    return _NAMESPACED_RESOURCES.get((namespace, plural), _RESOURCES[plural])
 
 
 class ApiClient(ApiReader):
@@ -350,6 +361,8 @@ class ApiClient(ApiReader):
             raise make_status_error("api.prod:6443", "admin", request, int(error.code), status) from error
         if dry_run:
             return _copy(result)
+        name = ObjectName(name)
+        name.resource = _find_resource(path)
         self._cluster.record_change("API", verb, name)
         if self._cluster.api.lost_responses:
             self._cluster.api.lost_responses -= 1

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import functools
 import ipaddress
+import warnings
 
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
@@ -198,9 +199,10 @@ def _build_request(name, signer, node, address=""):
 
 @functools.cache
 def _encode_request(node, address):
+    warnings.filterwarnings("ignore", "Attribute's length must be")  # a kubelet ignores X.509's limit
     subject = [
         x509.NameAttribute(NameOID.ORGANIZATION_NAME, "system:nodes"),
-        x509.NameAttribute(NameOID.COMMON_NAME, f"system:node:{node}"),
+        x509.NameAttribute(NameOID.COMMON_NAME, f"system:node:{node}", _validate=False),
     ]
     request = x509.CertificateSigningRequestBuilder().subject_name(x509.Name(subject))
     if address:

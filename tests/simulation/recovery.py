@@ -27,6 +27,7 @@ from tests.simulation import by_hand, copies, truth
 from tests.simulation.advice.manual_steps import Impossible, take_manual_step
 from tests.simulation.attendant import Attendant
 from tests.simulation.case import Policy
+from tests.simulation.half_done_starts import OLD_MEMBER_ID
 from tests.simulation.old_objects import list_object_faults
 from tests.simulation.properties import Property, Violation
 
@@ -215,10 +216,21 @@ def _follow_advice(world):
     steps = assess_cluster(diagnose_members(world.etcdtui.monitor)).next_steps
     step = next(iter(steps), None)
     world.log(f"advice: {step.kind} {step.problem}: {step.message}" if step else "advice: none")
-    if _take_step(world, step):
+    if _take_step(world, step) or (step is None and _retire_surplus_member(world)):
         return True
     # A refusal that rests on a stale API server says to restart that first.
     return _take_step(world, next((later for later in steps[1:] if later.problem == Cause.API_STALE), None))
+
+
+def _retire_surplus_member(world):
+    """An added successor looks like growth, so the user has to remember the exchange."""
+    state = world.cluster.state
+    if state is None or len(truth.list_serving_hosts(world.cluster)) <= world.size:
+        return False
+    member_ids = [getattr(run.request, "member_id", None) for run in world.runs.values()]
+    member_id = next(filter(state.find_member, (*member_ids, OLD_MEMBER_ID)), state.voters[-1].id)
+    world.log("chosen: retire the member that has a successor")
+    return _try_request(world, ReplaceRequest(member_id, retire=True))
 
 
 def _take_step(world, step):

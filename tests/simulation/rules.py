@@ -9,7 +9,7 @@ import re
 from dataclasses import dataclass
 from enum import StrEnum
 
-from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES
+from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES, NODES
 from etcdtui.lab.operators.member_machines import has_hook
 from etcdtui.openshift.json_values import text_at
 from tests.sim.files import DATA, MANIFESTS
@@ -80,7 +80,7 @@ def classify_change(cluster, words, before):
             return Change(Effect.DELETE_SECRET, match[1])
         case ("API", "create", name) if name in cluster.live_machines:
             return Change(Effect.CREATE_MACHINE)
-        case ("API", "delete", name) if name in cluster.hosts:
+        case ("API", "delete", name) if name in cluster.hosts and name.resource == NODES:
             return Change(Effect.DELETE_NODE, name)
         case ("API", "delete", name) if host := _find_host_of_object(cluster, name):
             machine = cluster.store.find(MACHINES, name)

@@ -8,7 +8,7 @@ from __future__ import annotations
 import base64
 
 from etcdtui.lab.object_changes import is_being_deleted
-from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES
+from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES, NODES
 from etcdtui.openshift.json_values import text_at
 from tests.simulation import truth
 from tests.simulation.data_referee import SURVEY_SECONDS
@@ -87,7 +87,8 @@ class ServerReferee:
                     self._given_up.add(server.name)
 
     def _has_sent(self, verb, name):
-        return ("API", verb, name) in self._cluster.changes
+        changes = (change for change in self._cluster.changes if change == ("API", verb, name))
+        return any(change[2].resource != NODES for change in changes)
 
     def _check_taking(self, event):
         if self._has_sent("create", event.machine):

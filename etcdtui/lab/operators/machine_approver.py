@@ -7,6 +7,7 @@ Source: cluster-machine-approver, ``csr_check.go``: ``authorizeNodeClientCSR`` i
 from __future__ import annotations
 
 import base64
+import warnings
 from datetime import datetime
 
 from cryptography import x509
@@ -34,6 +35,7 @@ def _is_vouched_for(store: ChangeableStore, csr: Document) -> bool:
     machines = [machine for machine in store.list(MACHINES) if list_addresses(machine, "InternalDNS")]
     if not machines:
         return False
+    warnings.filterwarnings("ignore", "Attribute's length must be")  # Kubernetes ignores X.509's limit
     request = x509.load_pem_x509_csr(base64.b64decode(csr["spec"]["request"]))
     common_name = request.subject.get_attributes_for_oid(NameOID.COMMON_NAME)[0].value
     node = str(common_name).removeprefix("system:node:")
