@@ -90,6 +90,8 @@ def _describe_machine(machine: machine_api.Machine, nodes: Sequence[NodeFacts]) 
         failed=machine.phase is machine_api.MachinePhase.FAILED,
         is_bare_metal=machine_api.is_bare_metal(machine.document),
         provider_id=text_at(machine.document, "spec", "providerID"),
+        report=machine.report,
+        unbound_claims=machine.unbound_claims,
         created_at=machine.created_at,
     )
 
@@ -231,7 +233,8 @@ def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
             worst = "Progressing"
         message = conditions[worst].message if worst in conditions else ""
         backup = conditions["RecentBackup"].message if "RecentBackup" in true_conditions else ""
-        operators.append(OperatorFacts(name, available, progressing, degraded, message, backup))
+        since = conditions["Progressing"].changed_at if progressing else None
+        operators.append(OperatorFacts(name, available, progressing, degraded, message, backup, since))
     return tuple(sorted(operators, key=lambda operator: operator.name))
 
 

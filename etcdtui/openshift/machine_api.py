@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import copy
+import hashlib
+import itertools
 import re
 from collections.abc import Collection, Iterable, Mapping
 from dataclasses import dataclass, field
@@ -10,6 +12,7 @@ from enum import StrEnum
 from typing import Any
 
 from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, parse_timestamp, text_at
+from etcdtui.openshift.machine_placement import list_manual_address_claims
 from etcdtui.text import join_with_and, sanitize
 
 NAMESPACE = "openshift-machine-api"
@@ -24,6 +27,13 @@ SKIP_DRAIN_ANNOTATION = "machine.openshift.io/exclude-node-draining"
 _ETCD_HOOK_OWNER = "clusteroperator/etcd"
 _COPIED_METADATA = ("namespace", "labels")  # everything else belongs to the old object or host
 _HOST_NAME_TYPES = frozenset({"Hostname", "InternalDNS", "ExternalDNS"})
+# These are False on a sound Machine, too: while it has a hook, and until its instance is created.
+_HOOK_CONDITIONS = ("Drainable", "Terminable")
+_NO_INSTANCE_REASON = "InstanceNotCreated"
+_RANDOM_CHARACTERS = "bcdfghjklmnpqrstvwxz2456789"  # as in Kubernetes
+_MACHINE_SET_NAME_PATTERN = re.compile(
+    rf"(?:(?P<master>.+-master)-[a-z0-9]{{5}}|(?P<prefix>.+)-[{_RANDOM_CHARACTERS}]{{5}})-(?P<index>\d{{1,9}})"
+)
 
 
 class MachinePhase(StrEnum):
@@ -92,6 +102,21 @@ class Machine:
         return _ETCD_HOOK_OWNER in self.hooks and bool(self.node) and not skips_drain
 
     @property
+    def report(self) -> str:
+        """Its error, and the failing conditions of its provider and of the Machine controller."""
+        status = dict_at(self.document, "status")
+        conditions = (*dicts_at(status, "providerStatus", "conditions"), *dicts_at(status, "conditions"))
+        messages = dict.fromkeys((self.error, *map(_get_message, filter(_is_failing, conditions))))
+        return "; ".join(sanitize(message, 200).rstrip(".") for message in messages if message)
+
+    @property
+    def unbound_claims(self) -> tuple[str, ...]:
+        """The claims for static addresses that nobody but an administrator is going to bind."""
+        conditions = filter(_is_failing, dicts_at(self.document, "status", "providerStatus", "conditions"))
+        is_waiting = self.is_starting and any(item.get("type") == "IPAddressClaimed" for item in conditions)
+        return list_manual_address_claims(self.document) if is_waiting else ()
+
+    @property
     def description(self) -> str:
         """The state of the machine as a sentence."""
         phase = MachinePhase.DELETING if self.deleting else self.phase
@@ -105,7 +130,19 @@ class Machine:
         both_running = phase is MachinePhase.RUNNING and self.instance_state.lower() == "running"
         if self.instance_state and not both_running:
             text += f"; its instance is {sanitize(self.instance_state)}"
-        return f"{text}: {sanitize(self.error, 200)}." if self.error else f"{text}."
+        return f"{text}: {self.report}." if self.report else f"{text}."
+
+
+def _is_failing(condition: Mapping[str, Any]) -> bool:
+    """Old providers report a failed creation with the status True."""
+    reason = text_at(condition, "reason")
+    if condition.get("type") in _HOOK_CONDITIONS or reason == _NO_INSTANCE_REASON:
+        return False
+    return condition.get("status") != "True" or reason.endswith("Failed")
+
+
+def _get_message(condition: Mapping[str, Any]) -> str:
+    return text_at(condition, "message") or text_at(condition, "reason")
 
 
 @dataclass(frozen=True, slots=True)
@@ -165,12 +202,28 @@ def is_worker_machine(document: Mapping[str, Any]) -> bool:
 
 def describe_machine_set_fault(machine_sets: Iterable[Mapping[str, Any]]) -> str:
     """Return why the control plane machine set has stopped replacing machines, or "" if it has not."""
-    for machine_set in machine_sets:
-        for condition in dicts_at(machine_set, "status", "conditions"):
-            if condition.get("type") == "Degraded" and condition.get("status") == "True":
-                reason = sanitize(text_at(condition, "message") or text_at(condition, "reason"), 200)
-                return f"The control plane machine set is degraded, and creates no machine ({reason})."
+    messages = _read_true_conditions(machine_sets)
+    for kind, state in (("Error", "keeps failing"), ("Degraded", "is degraded")):
+        if kind in messages:
+            return f"The control plane machine set {state}, and creates no machine ({messages[kind]})."
     return ""
+
+
+def describe_machine_set(machine_sets: Collection[Mapping[str, Any]]) -> str:
+    """Return the machine set's fault, or else its progress, or "" if it reports neither."""
+    progress = _read_true_conditions(machine_sets).get("Progressing")
+    return describe_machine_set_fault(machine_sets) or (
+        f"The control plane machine set reports: {progress}." if progress else ""
+    )
+
+
+def _read_true_conditions(machine_sets: Iterable[Mapping[str, Any]]) -> dict[str, str]:
+    return {
+        text_at(condition, "type"): sanitize(_get_message(condition), 400).rstrip(".")
+        for machine_set in machine_sets
+        for condition in dicts_at(machine_set, "status", "conditions")
+        if condition.get("status") == "True"
+    }
 
 
 def parse_machine_set(document: Mapping[str, Any]) -> MachineSet | None:
@@ -203,8 +256,10 @@ def build_machine_path(name: str) -> str:
     return f"{MACHINES_PATH}/{name}"
 
 
-def build_replacement_manifest(old: Mapping[str, Any], names: Collection[str]) -> dict[str, Any]:
-    """Return the manifest of a Machine that replaces ``old``, with the next free number among ``names``.
+def build_replacement_manifest(
+    old: Mapping[str, Any], names: Collection[str], *, is_sibling: bool = False
+) -> dict[str, Any]:
+    """Return the manifest of a Machine that replaces ``old``, or a lost one if ``old`` is only its sibling.
 
     As documented, it omits status, provider ID, annotations, generation and everything
     set by the API or the etcd operator.
@@ -217,11 +272,25 @@ def build_replacement_manifest(old: Mapping[str, Any], names: Collection[str]) -
         "apiVersion": old.get("apiVersion") or "machine.openshift.io/v1beta1",
         "kind": "Machine",
         "metadata": {
-            "name": choose_next_name(text_at(meta, "name"), names),
+            "name": choose_machine_name(text_at(meta, "name"), names, is_sibling=is_sibling),
             **{key: copy.deepcopy(meta[key]) for key in _COPIED_METADATA if key in meta},
         },
         "spec": spec,
     }
+
+
+def choose_machine_name(template: str, names: Collection[str], *, is_sibling: bool = False) -> str:
+    """Return a free name whose index no other node's Machine has. A machine set would delete one of two."""
+    suffixes = (name.rpartition("-")[2] for name in {*names, template})
+    indexes = {int(suffix) for suffix in suffixes if re.fullmatch(r"[0-9]{1,9}", suffix)}
+    match = _MACHINE_SET_NAME_PATTERN.fullmatch(template)
+    if match is None:
+        stem, _, number = choose_next_name(template, names).rpartition("-")
+        return f"{stem}-{next(index for index in itertools.count(int(number)) if index not in indexes)}"
+    index = next(i for i in itertools.count() if i not in indexes) if is_sibling else int(match["index"])
+    digest = hashlib.sha256(" ".join((template, *sorted(names))).encode()).digest()
+    random_part = "".join(_RANDOM_CHARACTERS[byte % len(_RANDOM_CHARACTERS)] for byte in digest[:5])
+    return f"{match['master'] or match['prefix']}-{random_part}-{index}"
 
 
 def choose_next_name(name: str, names: Collection[str]) -> str:

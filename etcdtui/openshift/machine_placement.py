@@ -35,6 +35,17 @@ def has_static_address(machine: Mapping[str, Any]) -> bool:
     )
 
 
+def list_manual_address_claims(machine: Mapping[str, Any]) -> tuple[str, ...]:
+    """Return the Machine's claims on the installer's address pools, which no controller serves."""
+    name = text_at(machine, "metadata", "name")
+    return tuple(
+        f"{name}-claim-{device_index}-{pool_index}"
+        for device_index, device in enumerate(dicts_at(machine, *_PROVIDER, "network", "devices"))
+        for pool_index, pool in enumerate(dicts_at(device, "addressesFromPools"))
+        if pool.get("group") == "installer.openshift.io"
+    )
+
+
 def move_to_free_zone(
     manifest: Mapping[str, Any], used_zones: Sequence[str], workers: Sequence[Mapping[str, Any]]
 ) -> dict[str, Any]:

@@ -6,6 +6,7 @@ The operator's status does not say when it was written, and after a restore it i
 from __future__ import annotations
 
 import re
+from base64 import b64encode
 from collections.abc import Mapping
 from typing import Any
 
@@ -37,12 +38,14 @@ def parse_lease_renewal_time(lease: Mapping[str, Any]) -> float | None:
 def parse_voters(endpoints: Mapping[str, Any]) -> frozenset[int] | None:
     """Return the member IDs of the voters in an etcd-endpoints ConfigMap.
 
-    Returns None for releases that list nodes there instead, and do not create a revision for a new voter.
+    Returns None for releases that key it by address, and do not create a revision for a new voter. From 4.21,
+    the keys are node names while the operator cannot list the members. Such a revision has no voters, and
+    another follows.
     """
-    keys = dict_at(endpoints, "data")
-    if not keys or not all(_MEMBER_ID_PATTERN.fullmatch(key) for key in keys):
+    addresses = dict_at(endpoints, "data")
+    if all(key == b64encode(str(value).encode()).decode().rstrip("=") for key, value in addresses.items()):
         return None
-    return frozenset(int(key, 16) for key in keys)
+    return frozenset(int(key, 16) for key in addresses if _MEMBER_ID_PATTERN.fullmatch(key))
 
 
 def parse_creation_time(document: Mapping[str, Any]) -> float | None:

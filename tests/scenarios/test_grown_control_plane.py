@@ -85,3 +85,13 @@ def test_retirement_that_an_active_machine_set_would_undo_is_refused(simulate):
     _, etcdtui = simulate_grown(simulate, 5, machines="set")
     etcdtui.wait(60)
     assert "machine set" in get_refusal(etcdtui, ReplaceRequest(0xA3, retire=True)).message
+
+
+@ALL
+def test_exchange_with_a_machine_set_says_that_the_member_leaves_first_and_ends_with_five(simulate):
+    cluster, etcdtui = simulate_grown(simulate, 5, machines="set")
+    etcdtui.wait(60)
+    plan = etcdtui.plan(ReplaceRequest(0xA3, exchange=True))
+    assert "never fewer than 4 voters" in dict(plan.summary)["Quorum"]
+    etcdtui.complete(plan, make_user())
+    assert_size(cluster, 5)

@@ -109,7 +109,8 @@ def test_resumed_run_does_not_repeat_a_removal_by_itself_or_by_hand(simulate, le
     assert set(cluster.lock_holders.values()) == {etcdtui.prepared.id}
     etcdtui.resume(etcdtui.prepared, make_user().leave_at("old node", StepState.DONE))
     assert list_removed_ids(cluster) == removed_ids
-    assert not etcdtui.user.questions
+    # After a removal by hand, no name was typed.
+    assert [question.step for question in etcdtui.user.questions] == ([] if removed_ids else ["old node"])
 
 
 def test_resume_and_abandon_are_refused_in_read_only_mode(simulate, monkeypatch, capsys):

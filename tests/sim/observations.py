@@ -121,6 +121,7 @@ def read_host_facts(cluster, host, *, has_host_access):
         ),
         etcdctl="container" if cluster.find_etcdctl_container(host) else "",
         openssl=True,
+        booted_at=host.booted_at,
     )
     if not has_host_access:
         return etcd_pod.drop_host_only_facts(facts)

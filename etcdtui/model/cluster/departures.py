@@ -8,6 +8,8 @@ from dataclasses import dataclass
 from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS, NodeFacts, NodeUpdate
 from etcdtui.text import sanitize
 
+DELETION_OVERDUE_SECONDS = 2 * 3600.0  # its successor has to join first
+
 
 @dataclass(frozen=True, slots=True)
 class Departure:
@@ -32,6 +34,9 @@ def _find_departure(node: NodeFacts, now: float) -> Departure | None:
     if node.update and not node.deleting and node.count_unready_seconds(now) > REBOOT_OVERDUE_SECONDS:
         next_step = f"To see why, run: oc describe node {name}"
         return Departure(node.name, f"The update of {name} is stuck.", next_step, False, is_overdue=True)
+    if node.deleting and now - (node.changed_at or now) > DELETION_OVERDUE_SECONDS:
+        next_step = "To see what holds it up, run: oc describe machines -n openshift-machine-api"
+        return Departure(node.name, f"The deletion of {name} is stuck.", next_step, False, is_overdue=True)
     if node.deleting:
         reason = f"{name} is being deleted."
         next_step = "Wait until another node has taken its place."

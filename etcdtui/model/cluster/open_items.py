@@ -11,10 +11,12 @@ import shlex
 from collections.abc import Iterator
 from dataclasses import dataclass
 
+from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE
+from etcdtui.model.cluster.operator_progress import RESTART_OPERATOR_COMMAND, count_quiet_seconds
+from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE, OperatorCondition
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import (
@@ -26,6 +28,7 @@ from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 ROLLOUT_OVERDUE_SECONDS = 3600.0  # one takes about ten minutes, and several may follow each other
+_GUARD_REFUSALS = ("can't evaluate whether quorum is safe", "due to insufficient quorum")
 _GUARD_OFF_PATCH = json.dumps({"spec": {"unsupportedConfigOverrides": {QUORUM_GUARD_OVERRIDE: True}}})
 GUARD_OFF_COMMAND = f"oc patch etcd/cluster --type=merge -p '{_GUARD_OFF_PATCH}'"
 # This is the documented command. It removes all overrides, because even an empty set blocks OpenShift
@@ -89,14 +92,26 @@ def is_guard_blocking(facts: EtcdOperatorFacts, health: ClusterHealth) -> bool:
     """Return whether the operator refuses a revision while the quorum guard is on and no failure is
     tolerated.
     """
-    condition = facts.find_condition("RevisionControllerDegraded")
-    refuses = condition is not None and condition.status == "True"
+    refuses = any(map(_is_refusal_of_guard, facts.conditions))
     return refuses and not facts.quorum_guard_off and not health.quorum.fault_tolerance
+
+
+def _is_refusal_of_guard(condition: OperatorCondition) -> bool:
+    """Before 4.18, each controller that would cause a revision reports the refusal in its own condition."""
+    if condition.status != "True" or not condition.type.endswith("Degraded"):
+        return False
+    has_refusal = any(text in condition.message for text in _GUARD_REFUSALS)
+    return has_refusal or condition.type == "RevisionControllerDegraded"
 
 
 def format_node_deletion_command(name: str) -> str:
     """Its Machine is left to a plan: on bare metal, deleting that erases the disks and frees the server."""
     return f"oc delete node {shlex.quote(sanitize(name, 253))}"
+
+
+def advise_binding_claim(claim: str, hints: HintStyle) -> str:
+    page = hints.format_help_command("replace")
+    return f"Create an IPAddress, and bind ipaddressclaim {sanitize(claim, 253)} to it (see {page})"
 
 
 def advise_on_unready_node(view: ClusterView, name: str) -> str:
@@ -126,14 +141,25 @@ def describe_blocked_rollout(view: ClusterView) -> OpenItem | None:
     facts = view.platform.seen_etcd_operator
     node = get_seen(view.platform.find_node(facts.installing_node), None)
     if node is None or node.ready:
-        condition = facts.find_condition("NodeInstallerProgressing")
-        since = condition.changed_at if condition and condition.status == "True" else None
-        if not facts.nodes_behind or since is None or view.now - since < ROLLOUT_OVERDUE_SECONDS:
+        return _describe_overdue_rollout(view, facts)
+    state = f"the rollout is waiting for {sanitize(node.name, 100)}, which is not Ready"
+    return OpenItem(state, advise_on_unready_node(view, node.name))
+
+
+def _describe_overdue_rollout(view: ClusterView, facts: EtcdOperatorFacts) -> OpenItem | None:
+    condition = facts.find_condition("NodeInstallerProgressing")
+    since = condition.changed_at if condition and condition.status == "True" else None
+    if facts.nodes_behind and since is not None:
+        if view.now - since < ROLLOUT_OVERDUE_SECONDS:
             return None
         state = f"the rollout has not finished after {format_duration(view.now - since)}"
         return OpenItem(state, "To see why, run: oc describe clusteroperator etcd")
-    state = f"the rollout is waiting for {sanitize(node.name, 100)}, which is not Ready"
-    return OpenItem(state, advise_on_unready_node(view, node.name))
+    if is_rollout_due(view) is not True or (seconds := count_quiet_seconds(view)) < ROLLOUT_OVERDUE_SECONDS:
+        return None
+    state = f"the rollout has not started after {format_duration(seconds)}"
+    if is_guard_blocking(facts, assess_cluster_health(view)):
+        return OpenItem(state, f"Turn the quorum guard off until all members vote: {GUARD_OFF_COMMAND}")
+    return OpenItem(state, f"Restart the etcd operator: {RESTART_OPERATOR_COMMAND}")
 
 
 def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:

@@ -11,7 +11,7 @@ from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.time_taken import MTIME_TOLERANCE_SECONDS, HostClock
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.restore_pod import RestorePod
-from etcdtui.model.membership.members import Member
+from etcdtui.model.membership.members import Member, parse_url_host
 
 # The override that turns the quorum guard off.
 QUORUM_GUARD_OVERRIDE: Final = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
@@ -151,6 +151,7 @@ class HostFacts:
     clock_error: float = 0.0  # possible error of ``clock_offset`` after a slow response
     restore_pod: RestorePod | None = None  # set if etcd's manifest is that of a restore pod
     job_directory_fault: str = ""  # why no job can be started, as a clause
+    booted_at: float | None = field(default=None, compare=False)  # by the local clock
 
     def clock_agrees_with(self, offset: float, error: float, limit: float = MAX_CLOCK_SKEW_SECONDS) -> bool:
         """Return whether the host's clock offset matches ``offset``, the offset of another clock.
@@ -234,6 +235,8 @@ class MachineFacts:
     failed: bool = False
     is_bare_metal: bool = False
     provider_id: str = ""
+    report: str = ""  # what its controllers say is wrong
+    unbound_claims: tuple[str, ...] = ()  # IPAddressClaims that wait for an administrator
     created_at: float = field(default=0.0, compare=False)
 
     @property
@@ -292,6 +295,7 @@ class OperatorFacts:
     degraded: bool
     message: str = ""
     recent_backup: str = ""  # the etcd operator's message about its backup before an update
+    progressing_since: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -304,7 +308,7 @@ class OperatorMemberReport:
     changed_at: float | None = None  # epoch seconds
 
     def is_reported_failed(self, member: Member) -> bool:
-        hosts = (url.partition("://")[2].rpartition(":")[0] for url in member.peer_urls)
+        hosts = map(parse_url_host, member.peer_urls)
         names = [member.name] if member.name else [f"NAME-PENDING-{host}" for host in hosts]
         return any(map(self.is_name_reported_failed, names))
 

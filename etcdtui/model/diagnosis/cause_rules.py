@@ -13,6 +13,11 @@ from etcdtui.model.cluster.certificate_expiry import advise_signer_rotation
 from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.nodes import find_member_node
+from etcdtui.model.cluster.operator_progress import (
+    RESTART_OPERATOR_COMMAND,
+    count_quiet_seconds,
+    quote_conditions,
+)
 from etcdtui.model.cluster.probe import ConnectionAttempt, Port
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.diagnosis import (
@@ -26,6 +31,7 @@ from etcdtui.model.diagnosis import (
 from etcdtui.model.diagnosis.causes import (
     FATAL_DATA_CAUSES,
     START_KUBELET_WITHOUT_API_STEP,
+    WAIT_SECONDS,
     Cause,
     Confidence,
     Diagnosis,
@@ -389,7 +395,24 @@ def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
         lag = format_count(evidence.row.lag, "entry", "entries")
     role = "a learner " if is_learner else ""
     summary = f"{evidence.name} is {role}catching up with the leader"
-    return Diagnosis(Cause.CATCHING_UP, summary, (f"{lag} behind the leader",))
+    reasons = (f"{lag} behind the leader",)
+    if not is_learner or count_quiet_seconds(evidence.view) < WAIT_SECONDS[Cause.CATCHING_UP]:
+        return Diagnosis(Cause.CATCHING_UP, summary, reasons)
+    if is_lagging:
+        summary, step = (
+            f"{evidence.name} is a learner that does not catch up",
+            "Check its disk and its network",
+        )
+        return Diagnosis(Cause.CATCHING_UP, summary, reasons, step=step, advice=RecommendedAction.REPAIR)
+    quote = quote_conditions(evidence.view.platform.seen_etcd_operator.conditions)
+    return Diagnosis(
+        Cause.CATCHING_UP,
+        f"{evidence.name} is a learner that the operator does not promote",
+        (*reasons, quote) if quote else reasons,
+        step="Once all other members are healthy, restart the etcd operator",
+        command=RESTART_OPERATOR_COMMAND,
+        advice=RecommendedAction.REPAIR,
+    )
 
 
 def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:

@@ -172,7 +172,9 @@ REMEDIES: dict[Cause, Remedy] = {
         "oc logs -n openshift-etcd-operator deploy/etcd-operator",
         runs_anywhere=True,
     ),
-    Cause.CATCHING_UP: Remedy(RecommendedAction.WAIT, "Wait up to 10 minutes for it to catch up"),
+    Cause.CATCHING_UP: Remedy(
+        RecommendedAction.WAIT, "Wait up to 10 minutes for it to catch up", runs_anywhere=True
+    ),
     Cause.NO_QUORUM: Remedy(RecommendedAction.LEAVE, "Start the other members first"),
     Cause.CUT_OFF: Remedy(
         RecommendedAction.REPAIR, "Open port 2380 between the control plane hosts, both ways"

@@ -9,10 +9,12 @@ from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
 from etcdtui.model.cluster.open_items import (
     GUARD_OFF_COMMAND,
+    advise_binding_claim,
     format_redeployment_command,
     is_guard_blocking,
     is_rollout_due,
 )
+from etcdtui.model.cluster.operator_progress import count_quiet_seconds, quote_conditions
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import (
@@ -55,6 +57,8 @@ def diagnose_membership(view: ClusterView, health: ClusterHealth, node: ClusterN
     )
     if obstacle is None:
         return []
+    if node.machine and node.machine.report and (not node.row or node.is_being_deleted):
+        obstacle = replace(obstacle, summary=f"{obstacle.summary} ({node.machine.report})")
     report = DiagnosisReport(
         name,
         (),
@@ -64,6 +68,7 @@ def diagnose_membership(view: ClusterView, health: ClusterHealth, node: ClusterN
         obstacle.advice or REMEDIES[obstacle.cause].advice,
         obstacle.step or format_default_step(obstacle.cause, view.hints),
         obstacle.command or "",
+        reasons=obstacle.reasons,
         host=node.name if (obstacle.command or "").startswith("sudo ") else "",
     )
     return [report]
@@ -88,6 +93,9 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
     if node.machine and any(row.member.name == node.machine.node != "" for row in health.members):
         step = f"Delete this Machine, then restart the kubelet on {node.machine.node}, whose Node goes too"
         return Diagnosis(Cause.NO_MEMBER, "a newer Machine has its node", step=step)
+    if node.machine and node.machine.unbound_claims:
+        step = advise_binding_claim(node.machine.unbound_claims[0], view.hints)
+        return Diagnosis(Cause.NO_MEMBER, "its Machine is waiting for a static address", step=step)
     if count_extra_voters(view, health) >= 0 and (diagnosis := _diagnose_extra_node(view, node)):
         return diagnosis
     if node.api_node is None or not node.api_node.ready or not node.is_usable:
@@ -96,15 +104,25 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         return Diagnosis(Cause.MACHINE_MISSING, "the operator ignores a node without a Machine")
     if obstacle := diagnose_missing_pod(view, health, node):
         return replace(obstacle, advice=RecommendedAction.REPLACE, step="Give it a new member", command="")
-    conditions = platform.seen_etcd_operator.conditions
-    last_change = max((condition.changed_at or view.now for condition in conditions), default=view.now)
-    if view.now - last_change > WAIT_SECONDS[Cause.NOT_ADDED_YET] and not platform.may_operators_lag(
-        view.now
-    ):
-        return _advise_plan(Cause.NO_MEMBER, "the operator is not adding one", "Give it a new member")
-    return Diagnosis(
-        Cause.NOT_ADDED_YET, "the etcd operator has yet to add it", command=_OPERATOR_LOG_COMMAND
-    )
+    quote = quote_conditions(platform.seen_etcd_operator.conditions)
+    is_overdue = count_quiet_seconds(view) > WAIT_SECONDS[Cause.NOT_ADDED_YET]
+    if is_overdue and not platform.may_operators_lag(view.now):
+        diagnosis = _advise_plan(Cause.NO_MEMBER, "the operator is not adding one", "Give it a new member")
+    else:
+        diagnosis = Diagnosis(
+            Cause.NOT_ADDED_YET, "the etcd operator has yet to add it", command=_OPERATOR_LOG_COMMAND
+        )
+    if error := describe_etcd_error(view, node):
+        diagnosis = replace(diagnosis, summary=f"{diagnosis.summary}, and {error}")
+    return replace(diagnosis, reasons=(quote,) if quote else ())
+
+
+def describe_etcd_error(view: ClusterView, node: ClusterNode) -> str:
+    """Return why the etcd on a joining node last exited, as a clause, or "" if it has not."""
+    pod = get_seen(view.platform.find_pod_on_node(node.name), None)
+    if pod is None or pod.is_ready or not pod.etcd_error:
+        return ""
+    return f"its etcd last exited with “{sanitize(pod.etcd_error, 200)}”"
 
 
 def _find_lack_of_operator(view: ClusterView, health: ClusterHealth) -> str:
@@ -192,7 +210,9 @@ def _diagnose_absent_node(view: ClusterView, node: ClusterNode, name: str) -> Di
     host_facts = node.host.facts.value
     # A kubelet that has had a Node sends no CSR, and registers again only when it starts.
     has_been_node = host_facts and (host_facts.has_backup_script or "etcd-pod.yaml" in host_facts.manifests)
-    if node.api_node is None and not has_been_node:
+    booted_at = host_facts.booted_at if host_facts else None
+    seconds_waited = min(count_quiet_seconds(view), view.now - (booted_at or 0.0))
+    if node.api_node is None and not has_been_node and seconds_waited < WAIT_SECONDS[Cause.NOT_ADDED_YET]:
         step = f"Wait up to 30 minutes for a CSR from {name}, then restart its kubelet"
         return Diagnosis(Cause.NOT_ADDED_YET, "its new host has not registered yet", step=step)
     summary, step = "its host is up, but is not a Ready node", f"Restart the kubelet on {name}"

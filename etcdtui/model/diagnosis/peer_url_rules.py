@@ -7,6 +7,7 @@ from dataclasses import replace
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.open_items import format_node_deletion_command
+from etcdtui.model.cluster.operator_progress import count_quiet_seconds
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.diagnosis.causes import (
     FATAL_DATA_CAUSES,
@@ -19,7 +20,7 @@ from etcdtui.model.diagnosis.causes import (
 )
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.exit_rules import diagnose_fatal_log_message
-from etcdtui.model.diagnosis.missing_member_rules import diagnose_missing_pod
+from etcdtui.model.diagnosis.missing_member_rules import describe_etcd_error, diagnose_missing_pod
 from etcdtui.model.diagnosis.unread_rules import (
     diagnose_unread,
 )
@@ -60,7 +61,10 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
         "the member list has no name for it",
         "it does not vote" if member.learner else "it counts toward quorum",
     )
-    diagnosis = Diagnosis(Cause.UNSTARTED, summary, reasons, Confidence.CERTAIN)
+    error = describe_etcd_error(evidence.view, node) if node else ""
+    diagnosis = Diagnosis(
+        Cause.UNSTARTED, f"{summary}: {error}" if error else summary, reasons, Confidence.CERTAIN
+    )
     platform = evidence.view.platform
     lacks_pod = evidence.probe.own_host is not None and evidence.probe.own_host.has_manifest is False
     if node and lacks_pod and (obstacle := diagnose_missing_pod(evidence.view, evidence.health, node)):
@@ -69,9 +73,13 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
         return Diagnosis(obstacle.cause, summary, reasons, command=template)
     unstarted = platform.seen_etcd_operator.find_condition("EtcdMembersProgressing")
     since = unstarted.changed_at if unstarted and unstarted.status == "True" else None
-    if since and evidence.view.now - since > WAIT_SECONDS[Cause.UNSTARTED] and evidence.last_exited_container:
+    seconds_waited = evidence.view.now - since if since else count_quiet_seconds(evidence.view)
+    if seconds_waited > WAIT_SECONDS[Cause.UNSTARTED] and (evidence.last_exited_container or error):
         step = format_default_step(Cause.CRASH_LOOP, evidence.view.hints)
         return replace(diagnosis, step=step, advice=RecommendedAction.REPAIR)
+    if count_quiet_seconds(evidence.view) > WAIT_SECONDS[Cause.UNSTARTED]:
+        step = "Find out why its pod does not start (oc get pods -n openshift-etcd)"
+        diagnosis = replace(diagnosis, step=step, advice=RecommendedAction.REPAIR, may_need_replacement=True)
     if node is not None and node.host and not evidence.probe.own_host_problem:
         return diagnosis
     if (

@@ -7,12 +7,14 @@ from collections.abc import Iterator
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.open_items import (
+    ROLLOUT_OVERDUE_SECONDS,
     describe_blocked_rollout,
     describe_restore_pod,
     find_restore_pods,
     format_redeployment_command,
     is_rollout_due,
 )
+from etcdtui.model.cluster.operator_progress import quote_conditions
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.unread_sources import (
@@ -24,7 +26,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.sources.unknown import Unknown, get_seen
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.text import format_duration, join_with_and, sanitize
 
 
 def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -67,7 +69,7 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             "rollout-stuck",
             Severity.WARNING,
             f"{status.state[:1].upper()}{status.state[1:]}.",
-            "The etcd operator does not skip a node.",
+            quote_conditions(facts.conditions) or "The etcd operator does not skip a node.",
             status.next_step,
             facts.installing_node,
             effect_of=("voters",),
@@ -98,6 +100,23 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
         )
 
 
+def check_other_rollouts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report an overdue rollout of the pods beside etcd."""
+    for operator in get_seen(view.platform.operators, ()):
+        seconds = view.now - (operator.progressing_since or view.now)
+        is_beside_etcd = operator.name in CONTROL_PLANE_OPERATORS and operator.name != "etcd"
+        if is_beside_etcd and seconds > ROLLOUT_OVERDUE_SECONDS and health.level is HealthLevel.HEALTHY:
+            yield Finding(
+                FindingCode.ROLLOUT_STUCK,
+                f"rollout-stuck-{operator.name}",
+                Severity.WARNING,
+                f"The rollout of {operator.name} has not finished after {format_duration(seconds)}.",
+                sanitize(operator.message),
+                f"To see why, run: oc describe clusteroperator {operator.name}",
+                operator.name,
+            )
+
+
 def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report the pods beside etcd that a manual restore has stopped. Only a new revision returns them."""
     facts = view.platform
@@ -126,4 +145,4 @@ def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Find
             )
 
 
-RULES: tuple[Rule, ...] = (check_restore_pods, check_static_pods, check_rollout)
+RULES: tuple[Rule, ...] = (check_restore_pods, check_static_pods, check_rollout, check_other_rollouts)

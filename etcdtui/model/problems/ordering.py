@@ -16,6 +16,8 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.nodes import ClusterNode, find_member_node, join_nodes
+from etcdtui.model.cluster.operator_progress import RESTART_OPERATOR_COMMAND, count_quiet_seconds
+from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause, RecommendedAction
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
@@ -34,7 +36,7 @@ from etcdtui.model.problems.remedies import (
     make_operator_wait,
 )
 from etcdtui.model.sources.problems import Fault
-from etcdtui.model.sources.unknown import Unknown
+from etcdtui.model.sources.unknown import Unknown, get_seen
 
 # These end when another member's problem does.
 _DEPENDENT_CAUSES = (Cause.NO_QUORUM, Cause.WAITING_FOR_MEMBER)
@@ -125,7 +127,23 @@ def _wait_for_operator_report(view: ClusterView, problem: NodeProblem) -> NodePr
     report = operator.member_report if operator else None
     if report is None or report.is_reported_failed(row.member):
         return problem
+    if _is_operator_report_overdue(view, problem.node):
+        command = RESTART_OPERATOR_COMMAND
+        message = (
+            f"The etcd operator has not noticed the failure. Restart it, then replace the member: {command}"
+        )
+        step = replace(problem.step, kind=NextStepKind.MANUAL, message=message, command=command)
+        return replace(problem, step=step)
     return replace(problem, step=make_operator_wait(problem.step, "to notice, then replace the member."))
+
+
+def _is_operator_report_overdue(view: ClusterView, node: ClusterNode) -> bool:
+    """It is only once the API itself has shown the failure for longer than the operator may lag."""
+    pod = get_seen(view.platform.find_pod_on_node(node.name), None)
+    is_pod_down = pod is not None and not pod.is_ready and pod.ready_changed_at > 0
+    is_node_down = node.api_node is not None and node.api_node.count_unready_seconds(view.now) > 0
+    is_quiet = count_quiet_seconds(view) > OPERATOR_LAG_SECONDS
+    return (is_pod_down or is_node_down) and is_quiet and not view.platform.may_operators_lag(view.now)
 
 
 def find_problem(view: ClusterView, member_id: int | None, cause: Cause | None = None) -> NodeProblem | None:

@@ -140,8 +140,10 @@ def get_node_name(host: ConfiguredHost, view: ClusterView) -> str:
     for node in nodes:
         if node.name == host.name:
             return node.name
+    # Behind forwarded ports, hosts share an address, and the only node that is left may be another's.
+    taken_names = {other.node or other.name for other in view.hosts if other.name != host.name}
     at_address = [node.name for node in nodes if node.address == host.address]
-    return at_address[0] if len(at_address) == 1 else host.name
+    return at_address[0] if len(at_address) == 1 and at_address[0] not in taken_names else host.name
 
 
 class LoggedApiHostRunner(LoggedRunner):

@@ -137,6 +137,7 @@ def parse_full_probe(
     sections = _split_sections(stdout, "etcdtui look", host)
     hostname = get_first_line(sections, "hostname")
     backups = get_first_line(sections, "backups")
+    uptime = get_first_line(sections, "uptime").partition(".")[0]
     running = _parse_jobs(sections.get("job", ()))
     offset, error = host_clock.measure_clock_offset(
         sections.get("date", ()), sections.get("ended", ()), request_times
@@ -171,6 +172,7 @@ def parse_full_probe(
         writing_since=_find_backup_start_time(running),
         listing_digest=_parse_files_digest(sections),
         restore_pod=recognize_restore_pod(get_first_line(sections, "restore-pod")),
+        booted_at=request_times.started - int(uptime) if uptime.isdecimal() and len(uptime) < 12 else None,
     )
 
 

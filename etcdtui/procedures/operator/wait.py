@@ -15,11 +15,12 @@ from etcdtui.errors import EtcdTuiError, Forbidden, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.open_items import GUARD_OFF_COMMAND, describe_blocked_rollout, is_guard_blocking
+from etcdtui.model.cluster.operator_progress import quote_conditions
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.api_objects import ETCD_PATH, parse_conditions
 from etcdtui.openshift.operator_activity import LEASE_PATH, LOG_COMMAND, parse_lease_renewal_time
 from etcdtui.procedures.engine.procedure import Check, Goal, KubernetesApi, StepContext
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import format_duration
 
 StatusGoal = Callable[[StepContext, Mapping[str, Any]], CheckResult]
 """Evaluates the operator's resource."""
@@ -30,19 +31,10 @@ USUAL_ROLLOUT_SECONDS = 900.0
 STEADY_RENEWALS = 5
 # This many seconds suffice instead if the lease is unreadable, or on a single node, where renewals are rare.
 STEADY_SECONDS = 120.0
-MAX_CONDITIONS_SHOWN = 2
 
 AWAITING_LEASE_MESSAGE = (
     "Waiting for the etcd operator to renew its lease, because its status may predate the last "
     "change. After an API outage, that takes about 3 minutes."
-)
-# These stop a rollout. All other conditions only describe members and nodes that it has not reached yet.
-_BLOCKING_CONDITION_PREFIXES = (
-    "RevisionController",
-    "NodeInstaller",
-    "InstallerPod",
-    "ClusterMember",
-    "EtcdCertSigner",
 )
 
 
@@ -112,7 +104,8 @@ class OperatorWait:
         if not (members_result.allowed and status.allowed):
             self._holds_since = None
             advice = _suggest_next_step(context.view()) if self._path == ETCD_PATH else ""
-            return CheckResult(False, _join_messages(message, _quote_conditions(resource), advice))
+            quotes = quote_conditions(parse_conditions(dict(resource)))
+            return CheckResult(False, _join_messages(message, quotes, advice))
         if self._steady and not self._has_held_long_enough(context.now()):
             hold_message = (
                 f"This must hold for up to {format_duration(STEADY_SECONDS)}, "
@@ -145,24 +138,6 @@ def read_optional_object(api: KubernetesApi, path: str) -> Mapping[str, Any]:
         return api.get(path)
     except (Forbidden, NotFound):
         return {}
-
-
-def _quote_conditions(resource: Mapping[str, Any]) -> str:
-    """Quote the operator's Degraded conditions that block a rollout, or else the first Degraded one."""
-    degraded = [
-        condition
-        for condition in parse_conditions(dict(resource))
-        if condition.type.endswith("Degraded") and condition.status == "True"
-    ]
-    blocking = [
-        condition for condition in degraded if condition.type.startswith(_BLOCKING_CONDITION_PREFIXES)
-    ]
-    selected = blocking[:MAX_CONDITIONS_SHOWN] or degraded[:1]
-    quotes: list[str] = []
-    for condition in selected:
-        message = sanitize(condition.message, 150).rstrip(".")
-        quotes.append(f"The operator reports {sanitize(condition.type, 60)}: {message}.")
-    return _join_messages(*quotes)
 
 
 def _suggest_next_step(view: ClusterView) -> str:

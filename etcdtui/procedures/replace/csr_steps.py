@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from functools import partial
 
+from etcdtui.model.membership.members import parse_url_host
 from etcdtui.openshift import csrs
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.openshift.csrs import CertificateRequest
@@ -75,7 +76,7 @@ def list_expected_nodes(decision: ReplaceDecision, api: KubernetesApi) -> dict[s
             names_by_node.setdefault(node, set()).update(machine.names, machine.addresses)
     node_documents = list_if_supported(api, NODES_PATH)
     if not names_by_node:
-        hosts = {url.partition("://")[2].rpartition(":")[0] for url in decision.target.peer_urls}
+        hosts = set(map(parse_url_host, decision.target.peer_urls))
         names_by_node = {name: set() for name in _list_possible_new_names(decision, api, node_documents)}
         if decision.reusable_name:
             names_by_node[decision.reusable_name] = hosts

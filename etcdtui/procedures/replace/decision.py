@@ -71,6 +71,7 @@ class PlatformDecision:
     successor: Mapping[str, Any] = field(default_factory=dict)
     node_uid: str | None = None
     size: int = 0  # the intended number of voters; older records have none
+    minimum_size: int = 0  # the install-config's number, above which the operator removes members
     enables_guard: bool = False  # it is already off, and has to be turned on
     template: str = ""  # the Machine that ``successor`` is a copy of
     failed_machines: Mapping[str, str] = field(default_factory=dict)  # UIDs by name; to be deleted
@@ -79,6 +80,7 @@ class PlatformDecision:
     existing_host: str = ""  # the Machine or Node of a successor that somebody has provided
     is_host_reinstalled: bool = False  # its kubelet has to be restarted to register a new Node
     needs_power_off: bool = False  # the old host is running, and the user has to switch it off
+    needs_address_binding: bool = False  # the user has to give the new Machine a static address
     done: tuple[str, ...] = ()  # for people: what was done before this plan
     note: str = ""  # for people: why the plan is unusual
     bare_metal: BareMetalDecision | None = None
@@ -90,7 +92,7 @@ class ReplaceDecision:
     """All decisions about one member.
 
     ``members`` is the list at planning time; ``host`` is the member's host by its SSH name; ``stamp`` is part
-    of the names of moved files; ``add`` is empty if the operator adds members. ``together`` lists all members
+    of the names of moved files; ``add`` is empty if the operator adds members. ``together`` lists all targets
     of one procedure, in order, if none can be added before all are removed; else it is empty.
     """
 
@@ -115,6 +117,8 @@ class ReplaceDecision:
     is_mount_unknown: bool = False
     has_stopped_pod: bool = False  # the host stays, and has neither a member nor etcd's manifest
     merges_questions: bool = False  # older runs keep a question for each change
+    # A machine set creates the new hosts of ``together`` at once, and only when all old Machines are gone.
+    has_parallel_successors: bool = False
 
     def format_step_key(self, key: str) -> str:
         """Return the key of this member's step. The steps of all members but the first are numbered."""
@@ -149,6 +153,22 @@ class ReplaceDecision:
         return self.is_exchange and not self.platform.needs_power_off
 
     @property
+    def leaves_before_successor(self) -> bool:
+        """Whether the operator removes the member at once, as it does in a control plane that has grown."""
+        is_deleted_first = (
+            self.is_removed_by_operator and self.platform.rebuild is MachineReplacement.MACHINE_SET
+        )
+        return (
+            is_deleted_first
+            and not self.platform.failed_machines
+            and 0 < self.platform.minimum_size <= len(self.remaining_members)
+        )
+
+    @property
+    def _overlaps_with_successor(self) -> bool:
+        return self.is_exchange and not self.leaves_before_successor
+
+    @property
     def stops_etcd(self) -> bool:
         return self.case is ReplacementCase.CRASHING and not self.platform.needs_power_off
 
@@ -161,12 +181,12 @@ class ReplaceDecision:
     @property
     def reusable_name(self) -> str:
         """The old node's name, if its successor may have it too."""
-        return "" if self.is_exchange else self.target.name
+        return "" if self._overlaps_with_successor else self.target.name
 
     @property
     def other_node_names(self) -> set[str]:
         """The nodes that cannot be the successor."""
-        members = self.members if self.is_exchange else self.remaining_members
+        members = self.members if self._overlaps_with_successor else self.remaining_members
         return {*(member.name for member in members), *self.platform.unrelated_nodes}
 
     @property
@@ -198,21 +218,25 @@ class ReplaceDecision:
     @property
     def replaced_earlier(self) -> tuple[Member, ...]:
         """Members of ``together`` that are already replaced when this one is added."""
-        ids = [member.id for member in self.together]
-        return self.together[: ids.index(self.target.id)] if self.target.id in ids else ()
+        return self.together[: self._position]
 
     @property
     def replaced_later(self) -> tuple[Member, ...]:
         """Members of ``together`` that are removed, but not yet added again, when this one is added."""
-        ids = [member.id for member in self.together]
-        return self.together[ids.index(self.target.id) + 1 :] if self.target.id in ids else ()
+        return self.together[self._position + 1 :]
+
+    @property
+    def _position(self) -> int:
+        """Nodes without a member have the same ID, and differ only by name."""
+        keys = [(member.id, member.name) for member in self.together]
+        return keys.index((self.target.id, self.target.name)) if keys else 0
 
     @property
     def marked_ids(self) -> tuple[int, ...]:
         """The IDs that count as marked when this member's removal is judged: its own, then those replaced
         later.
         """
-        return (self.target.id, *(member.id for member in self.replaced_later))
+        return (self.target.id, *(m.id for m in self.replaced_later if m.id != NO_MEMBER_ID))
 
     @property
     def final_voter_count(self) -> int:

@@ -59,6 +59,8 @@ def make_settle_step() -> Step:
 
 def make_delete_machine_step(decision: ReplaceDecision, host_summary: str) -> Step:
     explanation = "The etcd operator keeps the member until its successor votes, and then removes it."
+    if decision.leaves_before_successor or not decision.needs_successor:
+        explanation = "The etcd operator removes the member at once, because enough others vote."
     gate = Gate(
         GateKind.PHRASE,
         decision.platform.machine,

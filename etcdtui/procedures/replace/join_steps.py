@@ -61,13 +61,18 @@ def make_late_approval_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
 
 def make_new_host_step(decision: ReplaceDecision) -> Step:
     """Build the step that waits until the new host asks to join."""
+    alternatives = ""
+    if decision.platform.rebuild is not MachineReplacement.BY_HAND and not decision.platform.bare_metal:
+        alternatives = "If the new machine never becomes a node, delete it, abandon this run, and plan again."
     return Step(
         key="host",
         title="Wait for the new host",
         explanation="It boots and asks to join the cluster, which takes minutes.",
         phase=_choose_phase(decision),
         action=LocalWork(do_nothing),
-        goal=Goal(_check_csr_pending_or_node_ready(decision), MACHINE_BOOT_TIMEOUT),
+        goal=Goal(
+            _check_csr_pending_or_node_ready(decision), MACHINE_BOOT_TIMEOUT, alternatives=alternatives
+        ),
         changes=(),
     )
 

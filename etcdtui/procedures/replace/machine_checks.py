@@ -6,9 +6,11 @@ from etcdtui.errors import NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.open_items import advise_binding_claim
 from etcdtui.openshift import machine_api
+from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.openshift.json_values import text_at
-from etcdtui.openshift.machine_api import Machine, MachinePhase, describe_machine_set_fault
+from etcdtui.openshift.machine_api import Machine, MachinePhase, describe_machine_set
 from etcdtui.procedures.cluster_checks import advise_new_plan
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, KubernetesApi, StepContext
@@ -77,13 +79,37 @@ def add_machine_progress(context: StepContext, decision: ReplaceDecision, result
     if decision.platform.bare_metal or any(machine.name == planned_name for machine in machines):
         machines = [machine for machine in machines if machine.name == planned_name]
     messages = [result.reason, *(machine.description for machine in machines)]
+    obstacles = [claim for machine in machines for claim in machine.unbound_claims]
+    if obstacles:
+        messages.append(f"{advise_binding_claim(obstacles[0], context.view().hints)}.")
     if decision.platform.rebuild is MachineReplacement.MACHINE_SET:
-        messages.append(describe_machine_set_fault(list_if_supported(api, machine_api.MACHINE_SETS_PATH)))
-    facts = {}
+        messages.append(describe_machine_set(list_if_supported(api, machine_api.MACHINE_SETS_PATH)))
+        blockers = {} if machines else _explain_machine_set_blockers(context)
+        messages += blockers.values()
+        obstacles += blockers
     if machines and not any(machine.is_usable for machine in machines):
         messages.append(advise_new_plan())
-        facts[OBSTACLES_FACT] = [machine.name for machine in machines]
-    return CheckResult(False, " ".join(filter(None, messages)), facts)
+        obstacles += [machine.name for machine in machines]
+    return CheckResult(
+        False, " ".join(filter(None, messages)), {OBSTACLES_FACT: obstacles} if obstacles else {}
+    )
+
+
+def _explain_machine_set_blockers(context: StepContext) -> dict[str, str]:
+    """Say what to do about each Machine whose Node is gone. A set creates nothing while there is one."""
+    api = context.get_api_client()
+    machines = _list_live_machines(api)
+    node_names = {node.name for node in parse_nodes(api.get_list(NODES_PATH))}
+    member_list, advice = context.view().members.value, {}
+    for machine in machines:
+        if member_list is None or not machine.node or machine.node in node_names:
+            continue
+        name, node = sanitize(machine.name), sanitize(machine.node)
+        step = f"If its host is gone for good, run: oc delete machine -n {machine_api.NAMESPACE} {name}"
+        if any(member.name == machine.node for member in member_list.members):
+            step = f"Restart the kubelet on {node}, which registers it again."
+        advice[machine.name] = f"The machine set creates nothing while the Node of {name} is missing. {step}"
+    return advice
 
 
 @precheck(Refusal.STATE_CHANGED)

@@ -54,6 +54,8 @@ def decide_machine(
     """Add where the new Machine comes from, unless it exists. Raises NotAllowed."""
     if inventory.new.node and not inventory.new.machine:
         base = _retire_node_without_machine(api, inventory, base)
+    if inventory.needs_successor and _needs_address_binding(inventory, template):
+        base = replace(base, needs_address_binding=True)
     if base.existing_host or not inventory.needs_successor:
         return replace(base, rebuild=MachineReplacement.MACHINE_API)
     if machine_api.has_active_machine_set(list_if_supported(api, machine_api.MACHINE_SETS_PATH)):
@@ -65,11 +67,19 @@ def decide_machine(
             "Create the new Machine with a free address, then plan again.",
             code=Refusal.NO_REPAIR,
         )
-    manifest = machine_api.build_replacement_manifest(template.document, inventory.machine_names)
+    manifest = machine_api.build_replacement_manifest(
+        template.document, inventory.machine_names, is_sibling=not inventory.old.machine
+    )
     decision = replace(
         base, rebuild=MachineReplacement.MACHINE_API, template=template.name, successor=manifest
     )
     return decision if inventory.old.machine else _choose_zone(api, inventory, decision)
+
+
+def _needs_address_binding(inventory: NodeInventory, template: Machine) -> bool:
+    if successor := inventory.new.machine:
+        return bool(successor.unbound_claims)
+    return bool(machine_placement.list_manual_address_claims(template.document))
 
 
 def _retire_node_without_machine(

@@ -42,8 +42,10 @@ def make_delete_machine_step(decision: ReplaceDecision) -> Step:
         if decision.platform.rebuild is MachineReplacement.MACHINE_SET
         else "A later step creates a new one."
     )
-    if decision.platform.existing_host or not decision.needs_successor:
+    if decision.platform.existing_host:
         what_follows = "Its successor already exists."
+    elif not decision.needs_successor:
+        what_follows = "The control plane is complete without it."
 
     check_deleted = machine_checks.check_deleted(decision)
     gate = Gate(

@@ -50,10 +50,11 @@ def build_summary(
             for decision in decisions
         ),
         ("Done", ", ".join(first.platform.done) if len(decisions) == 1 else ""),
-        ("Quorum", _summarize_quorum(view, first)),
+        ("Quorum", _summarize_quorum(view, decisions)),
         ("Size", _summarize_size(view, first)),
         *summarise_risks(risks),
         ("Host", get_provider(first).summarize()),
+        ("Address", _summarize_address(view, first)),
         ("Backup", describe_reused_backup(view) or new_backup),
     )
     return tuple((label, text) for label, text in lines if text)
@@ -69,6 +70,13 @@ def describe_possible_successor(view: ClusterView, node: ClusterNode, decision: 
         f"{sanitize(newer.name)} has joined recently. If it already takes the place of {decision.name}, "
         f"use {_format_retire_command(view, decision)} instead."
     )
+
+
+def _summarize_address(view: ClusterView, decision: ReplaceDecision) -> str:
+    if not decision.platform.needs_address_binding:
+        return ""
+    page = view.hints.format_help_command("replace")
+    return f"no new VM until you bind its IPAddressClaim; see {page}"
 
 
 def _summarize_size(view: ClusterView, decision: ReplaceDecision) -> str:
@@ -95,13 +103,23 @@ def _summarize_cause(view: ClusterView, decision: ReplaceDecision) -> str:
     return _CAUSE_SUMMARIES.get(decision.case, decision.case.value)
 
 
-def _summarize_quorum(view: ClusterView, decision: ReplaceDecision) -> str:
+def _restarts_without_spare_voter(decisions: Sequence[ReplaceDecision]) -> bool:
+    """Without the guard, the operator restarts the members for every deleted or new Node."""
+    changes_nodes = any(d.gets_new_node or d.platform.blocking_nodes for d in decisions)
+    return changes_nodes and count_node_members(decisions[-1].remaining_members) <= 2
+
+
+def _summarize_quorum(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> str:
+    decision, final_voter_count = decisions[0], decisions[-1].final_voter_count
     if decision.is_exchange:
-        return f"kept: never fewer than {decision.final_voter_count} voters; the quorum guard stays on"
+        fewest = decision.final_voter_count - decision.leaves_before_successor
+        return f"kept: never fewer than {fewest} voters; the quorum guard stays on"
     if decision.has_member:
         quorum = checks.describe_quorum_after_removal(view, decision.target.id)
     else:
-        quorum = f"{format_count(len(decision.members), 'voter')} now, {decision.final_voter_count} after"
+        quorum = f"{format_count(len(decision.members), 'voter')} now, {final_voter_count} after"
+    if _restarts_without_spare_voter(decisions):
+        return f"{quorum}; restarts may pause the API"
     return quorum if decision.is_removal_only else f"{quorum}; later, all restart in turn"
 
 
@@ -134,6 +152,11 @@ def explain_joint_replacement(decisions: Sequence[ReplaceDecision]) -> tuple[str
     if len(decisions) < 2:
         return ()
     names = join_with_and([decision.name for decision in decisions])
+    if decisions[0].has_parallel_successors:
+        return (
+            f"{names} are replaced together, because the machine set creates nothing while a Machine has "
+            "lost its Node. Their successors join in any order.",
+        )
     return (
         f"{names} are removed one after the other, because no member can be added while one is unhealthy. "
         "Then they are added back one after the other.",

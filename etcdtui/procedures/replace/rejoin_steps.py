@@ -21,6 +21,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.obstacles.obstacle import Action
 from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.procedures.cluster_checks import describe_api_wait
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
@@ -40,6 +41,7 @@ from etcdtui.procedures.obstacle_checks import (
     Intent,
 )
 from etcdtui.procedures.operator.goals import check_control_plane_settled
+from etcdtui.procedures.operator.joining_pods import watch_joining_pods
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, ReplacementCase
@@ -74,6 +76,11 @@ def list_new_members(decision: ReplaceDecision, view: ClusterView) -> list[Membe
 
 def make_scale_up_step(decision: ReplaceDecision) -> Step:
     """Build the step that waits for the operator to add the member."""
+    goal = Goal(
+        OperatorWait(members=check_new_voter(decision)),
+        SCALE_UP_TIMEOUT,
+        alternatives=f"If there is no progress, read the operator's log: {LOG_COMMAND}",
+    )
     return Step(
         key="scale",
         title=NEW_MEMBER_PHASE,
@@ -81,7 +88,7 @@ def make_scale_up_step(decision: ReplaceDecision) -> Step:
         explanation="The etcd operator adds it and rolls out to every host. "
         "Do not change anything in the meantime.",
         action=LocalWork(checks.do_nothing),
-        goal=Goal(OperatorWait(members=check_new_voter(decision)), SCALE_UP_TIMEOUT),
+        goal=watch_joining_pods(lambda node: node not in decision.other_node_names, goal),
         changes=(),
         cancel_note="The operator continues.",
     )
@@ -268,7 +275,8 @@ def _describe_api_progress(decision: ReplaceDecision, view: ClusterView) -> str:
     messages = []
     remaining_names = decision.other_node_names
     for pod in facts.pods:
-        if pod.node not in remaining_names:
+        # With an operator, the step itself describes the pods that are not ready.
+        if pod.node not in remaining_names and (pod.is_ready or not decision.platform.operator):
             waiting = f", {pod.waiting}" if pod.waiting else ""
             messages.append(f"Pod {pod.name} {pod.ready}/{pod.containers}{waiting}.")
     rollout = facts.seen_etcd_operator.find_condition("NodeInstallerProgressing")

@@ -135,6 +135,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     node, judgement = _require_replaceable_node(request, context)
     first = _build_decision(request, context, node, judgement)
     decisions, other_judgements = _include_other_failed_members(request, context, first)
+    decisions = _include_other_lost_machines(context, decisions)
     backup_decision, backup_obstacles = _plan_backup(view, cluster, procedure_id, now)
     obstacles = [] if first.is_removal_only else make_risk_intent(first).list_obstacles(view)
     risks = list_risks(obstacles)
@@ -154,7 +155,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         procedure = supply_secrets(procedure, decision, server)
     warnings = (
         _combine_warnings([decision.name for decision in decisions], [judgement, *other_judgements]),
-        *(decision.platform.warning for decision in decisions),
+        *dict.fromkeys(decision.platform.warning for decision in decisions),
         _describe_other_unready_nodes(view, decisions),
         describe_possible_successor(view, node, decisions[0]),
     )
@@ -170,7 +171,7 @@ def _combine_warnings(names: Sequence[str], judgements: Sequence[RemovalJudgemen
     """Return the first member's warning in full, and only the names of further members that have one."""
     warnings = [
         (name, judgement.warning)
-        for name, judgement in zip(names, judgements, strict=True)
+        for name, judgement in zip(names, judgements, strict=False)  # a node without a member has none
         if judgement.warning
     ]
     if not warnings:
@@ -287,6 +288,57 @@ def _include_other_failed_members(
     return tuple(decisions), judgements
 
 
+def _include_other_lost_machines(
+    context: PlanContext, decisions: tuple[ReplaceDecision, ...]
+) -> tuple[ReplaceDecision, ...]:
+    """Add the other lost nodes if a machine set is to create the successors.
+
+    The set creates nothing while any Machine has lost its Node, and then fills all places at once.
+    """
+    first = decisions[0]
+    if first.is_exchange or all(d.platform.rebuild is not MachineReplacement.MACHINE_SET for d in decisions):
+        return decisions
+    removed_ids = {decision.target.id for decision in decisions}
+    judgement, planned = RemovalJudgement(RemovalStatus.ALLOWED, ""), list(decisions)
+    other_nodes = [node for node in assess_cluster(context.view).nodes if _blocks_machine_set(first, node)]
+    for node in other_nodes[: decisions[-1].missing_voter_count]:
+        if any(node.machine and node.machine.name == other.platform.machine for other in planned):
+            continue
+        decision = _build_further_decision(ReplaceRequest(node=node.name), context, node, judgement, planned)
+        members = tuple(member for member in decision.members if member.id not in removed_ids)
+        planned.append(replace(decision, members=members))
+    if len(planned) == 1:
+        return decisions
+    together = tuple(decision.target for decision in planned)
+    return tuple(
+        replace(
+            decision,
+            together=together,
+            platform=_forget_nodes(decision.platform, {target.name for target in together}),
+            has_parallel_successors=True,
+        )
+        for decision in planned
+    )
+
+
+def _blocks_machine_set(first: ReplaceDecision, node: ClusterNode) -> bool:
+    """Return whether the node has a Machine, but no Node once the plan has deleted those that are down."""
+    machine, platform = node.machine, first.platform
+    if node.row or machine is None or machine.provisioning or machine.node != node.name:
+        return False
+    is_node_gone = node.api_node is None or node.name in platform.blocking_nodes
+    is_left = machine.name != platform.machine and machine.name not in platform.failed_machines
+    return is_node_gone and is_left
+
+
+def _forget_nodes(platform: PlatformDecision, names: Collection[str]) -> PlatformDecision:
+    return replace(
+        platform,
+        unrelated_nodes=tuple(name for name in platform.unrelated_nodes if name not in names),
+        blocking_nodes={name: uid for name, uid in platform.blocking_nodes.items() if name not in names},
+    )
+
+
 def _build_further_decision(
     request: ReplaceRequest,
     context: PlanContext,
@@ -298,6 +350,7 @@ def _build_further_decision(
     platforms = [decision.platform for decision in earlier]
     hosts = [p.bare_metal.new_host for p in platforms if p.bare_metal and p.bare_metal.new_host]
     claimed = [p.existing_host or text_at(p.successor, "metadata", "name") for p in platforms]
+    claimed += [name for p in platforms for name in p.failed_machines]
     try:
         decision = _build_decision(
             request, context, node, judgement, [*claimed, *(host.name for host in hosts)]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
+from itertools import product
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -41,6 +42,9 @@ PREPARATION_PHASE = "Prepare the new hosts"
 REMOVAL_PHASE = "Remove {}"
 ADDITION_PHASE = "Add a new member for {}"
 NODE_DELETION_PHASE = "Delete the old nodes"
+MACHINE_DELETION_PHASE = "Delete the old machines"
+JOINING_PHASE = "Let the new hosts join"
+NEW_MEMBERS_PHASE = "Wait for the new members"
 _ROUTINE_EFFECTS = (
     Effect.STOPS_ETCD
     | Effect.DISABLES_GUARD
@@ -88,10 +92,19 @@ def _cover_routine_gates(decisions: Sequence[ReplaceDecision], steps: Sequence[S
     selector, with_learner = StepSelector(steps), [d.target for d in decisions if d.learner]
     keys = selector.select(_ROUTINE_EFFECTS) | selector.narrow_to(*with_learner).select(Effect.ADDS_MEMBER)
     covered = [step.key for step in steps if step.key in keys and step.gate.kind is GateKind.CONFIRM]
-    if any(decision.has_member for decision in decisions):
+    # Without a typed name, a single Enter must not start a rollout that can interrupt the API.
+    removals = selector.select(Effect.REMOVES_MEMBER)
+    if any(decision.is_exchange for decision in decisions):
         return [cover_gate(step) if step.key in covered else step for step in steps]
-    # No name is typed, and a single Enter must not start a rollout that can interrupt the API.
-    return [_ask_only_if_first(step, covered) if step.key in covered[1:] else step for step in steps]
+    if not removals:
+        return [_ask_only_if_first(step, covered) if step.key in covered[1:] else step for step in steps]
+    first_removal = next(index for index, step in enumerate(steps) if step.key in removals)
+    before, after = steps[:first_removal], steps[first_removal:]
+    asking = [step.key for step in after if step.key in removals or step.key in covered]
+    return [
+        *(cover_gate(step) if step.key in covered else step for step in before),
+        *(_ask_only_if_first(step, asking) if step.key in covered else step for step in after),
+    ]
 
 
 def _ask_only_if_first(step: Step, keys: Sequence[str]) -> Step:
@@ -120,13 +133,18 @@ def _make_replacement_steps(decisions: Sequence[ReplaceDecision]) -> Iterator[St
         )
     if first.case is not ReplacementCase.UNSTARTED:
         yield from node_steps.make_blocking_node_steps(first)
-    for decision in decisions:
-        rejoining = (
-            *_make_secret_steps(decision),
-            *_add_effect(get_provider(decision).make_retire_steps(), Effect.RETIRES_HOST),
-            *_make_addition_steps(decision),
+    if first.has_parallel_successors:
+        stages = (
+            (_make_retirement_steps, MACHINE_DELETION_PHASE),
+            (_make_host_steps, JOINING_PHASE),
+            (_make_member_steps, NEW_MEMBERS_PHASE),
         )
-        yield from _label_steps_for_member(decision, rejoining, ADDITION_PHASE)
+        for (make_steps, phase), decision in product(stages, decisions):
+            yield from _label_steps_for_member(decision, make_steps(decision), phase)
+    else:
+        for decision in decisions:
+            rejoining = (*_make_retirement_steps(decision), *_make_addition_steps(decision))
+            yield from _label_steps_for_member(decision, rejoining, ADDITION_PHASE)
     if first.platform.guard or first.platform.enables_guard:
         step = operator_steps.make_enable_guard_step(first.platform.overrides)
         yield replace(step, skip_if=_check_too_few_voters) if decisions[-1].missing_voter_count else step
@@ -150,7 +168,8 @@ def _make_exchange_steps(decision: ReplaceDecision) -> Iterator[Step]:
     )
     if is_deleted_first:
         yield deletion
-    yield from _make_addition_steps(decision)
+    if not decision.leaves_before_successor:
+        yield from _make_addition_steps(decision)
     if not is_deleted_first:
         yield exchange.make_settle_step()
     if decision.is_removed_by_operator:
@@ -168,6 +187,8 @@ def _make_exchange_steps(decision: ReplaceDecision) -> Iterator[Step]:
     if decision.platform.machine and all(step.key != waiting.key for step in retirement):
         yield replace(waiting, phase=exchange.RETIREMENT_PHASE)
     yield from _make_secret_steps(decision)
+    if decision.leaves_before_successor:
+        yield from _make_addition_steps(decision)
 
 
 def _make_removal_steps(decision: ReplaceDecision, *, disables_guard: bool) -> Iterator[Step]:
@@ -190,14 +211,26 @@ def _make_secret_steps(decision: ReplaceDecision) -> Iterator[Step]:
         yield operator_steps.make_delete_secrets_step(decision)
 
 
+def _make_retirement_steps(decision: ReplaceDecision) -> Iterator[Step]:
+    yield from _make_secret_steps(decision)
+    yield from _add_effect(get_provider(decision).make_retire_steps(), Effect.RETIRES_HOST)
+
+
 def _make_addition_steps(decision: ReplaceDecision) -> Iterator[Step]:
     """Build the steps that provide a host and wait until its member votes."""
-    if not decision.needs_successor:
-        return
+    if decision.needs_successor:
+        yield from _make_host_steps(decision)
+        yield from _make_member_steps(decision)
+
+
+def _make_host_steps(decision: ReplaceDecision) -> Iterator[Step]:
     provider = get_provider(decision)
     yield from _add_effect(provider.make_provide_steps(), Effect.PROVIDES_HOST)
     yield from join_steps.make_join_steps(decision)
     yield from provider.make_link_steps()
+
+
+def _make_member_steps(decision: ReplaceDecision) -> Iterator[Step]:
     if decision.platform.operator:
         yield rejoin_steps.make_scale_up_step(decision)
     else:

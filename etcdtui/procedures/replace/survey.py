@@ -224,6 +224,7 @@ def _decide_with_operator(
         secrets=secrets,
         csrs=features.csr_path or V1_PATH,
         size=inventory.control_plane.size,
+        minimum_size=decide_size(view).minimum,
         unrelated_nodes=tuple(host.name for host in inventory.unrelated),
         blocking_nodes={
             node.name: _fetch_node_uid(api, node) for node in unrelated_nodes if node.is_kubelet_silent

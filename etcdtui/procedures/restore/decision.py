@@ -186,6 +186,10 @@ class RestoreTargets:
         """The other hosts that the restore stops."""
         return tuple(node for node in self.others if node.reached)
 
+    def is_joining(self, node_name: str) -> bool:
+        """Return whether the restore waits for a member on this node."""
+        return any(node.node == node_name for node in (self.recovery, *self.reachable_others))
+
     @property
     def stopped_nodes(self) -> tuple[ControlPlaneNode, ...]:
         """All hosts that the restore stops, in that order."""

@@ -18,6 +18,7 @@ printf 'etcdtui look\n'
 changes | told changes
 { date +%s.%N; date +%s; } | told date
 date +%z | told zone
+cut -d ' ' -f 1 /proc/uptime 2>/dev/null | told uptime
 chrony 2
 name | head -n 1 | told hostname
 for one in data backups; do

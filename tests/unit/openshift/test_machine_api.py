@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import copy
+import re
 from typing import Any
 
 import pytest
@@ -77,11 +78,31 @@ def test_replacement_manifest_copies_the_machine_without_instance_specific_field
         ("a-master-2", ["a-master-10"], "a-master-11"),
         ("a-master", [], "a-master-0"),
         ("a.b-master-1", ["aXb-master-7"], "a.b-master-2"),
-        ("a-master-x7k2p-0", ["a-master-1"], "a-master-x7k2p-1"),
+        ("a-master-0", ["a-master-1", "a-master-2", "a-master-x7k2p-3"], "a-master-4"),
     ],
 )
 def test_next_machine_name_increments_the_highest_index(name, names, new):
-    assert machine_api.choose_next_name(name, names) == new
+    assert machine_api.choose_machine_name(name, names) == new
+
+
+@pytest.mark.parametrize(("is_sibling", "index"), [(False, 0), (True, 2)])
+def test_copy_of_a_machine_from_a_machine_set_gets_the_lost_index(is_sibling, index):
+    names = ["a-master-x7k2p-0", "a-master-1"]
+    name = machine_api.choose_machine_name(names[0], names, is_sibling=is_sibling)
+    assert re.fullmatch(rf"a-master-\w{{5}}-{index}", name) and name not in names
+
+
+def test_description_has_the_failing_conditions_but_not_those_of_every_machine():
+    failure = {"type": "MachineCreation", "status": "False", "message": "InsufficientInstanceCapacity"}
+    usual = [
+        {"type": "Drainable", "status": "False", "message": "blocked by a hook"},
+        {"type": "InstanceExists", "status": "False", "reason": "InstanceNotCreated"},
+    ]
+    machine = make_machine(
+        "m", phase="Provisioning", conditions=usual, providerStatus={"conditions": [failure]}
+    )
+    expected = "The machine m is being created by its provider: InsufficientInstanceCapacity."
+    assert machine_api.parse_machine(machine).description == expected
 
 
 def test_displayed_yaml_matches_the_replacement_manifest():

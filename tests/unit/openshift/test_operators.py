@@ -7,6 +7,7 @@ from typing import Any
 import pytest
 
 from etcdtui.openshift import operators, quorum_guard
+from etcdtui.openshift.operator_activity import parse_voters
 from etcdtui.openshift.operators import NodeRevision, parse_rollout
 from etcdtui.openshift.quorum_guard import OVERRIDE_KEY
 
@@ -138,3 +139,16 @@ def test_failed_revision_is_described_without_escape_codes():
 def test_failure_of_an_older_revision_is_ignored():
     failed = {"lastFailedRevision": 5, "lastFailedRevisionErrors": ["x"]}
     assert parse_rollout(make_etcd_resource("", ("m1", 6, 7), **failed)).nodes[0].error == ""
+
+
+@pytest.mark.parametrize(
+    ("data", "voters"),
+    [
+        ({"a1": "10.0.0.1"}, frozenset({0xA1})),
+        ({"MTAuMC4wLjE": "10.0.0.1"}, None),
+        ({"masternode1": "10.0.0.1"}, frozenset()),
+    ],
+    ids=["member IDs", "addresses before 4.8", "node names from 4.21"],
+)
+def test_revision_without_member_ids_has_no_voters_unless_the_release_is_old(data, voters):
+    assert parse_voters({"data": data}) == voters

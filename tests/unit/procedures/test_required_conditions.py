@@ -57,6 +57,7 @@ PLATFORMS = (
     FULL_PLATFORM,
     replace(FULL_PLATFORM, needs_power_off=True, size=2),
     replace(FULL_PLATFORM, bare_metal=HOSTS),
+    replace(FULL_PLATFORM, minimum_size=2, failed_machines={}),
 )
 
 

@@ -29,6 +29,7 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.operator.goals import check_control_plane_settled
+from etcdtui.procedures.operator.joining_pods import watch_joining_pods
 from etcdtui.procedures.operator.wait import ROLLOUT_TIMEOUT, OperatorWait
 from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
@@ -36,7 +37,6 @@ from etcdtui.procedures.restore.host_state import check_pod_stopped, make_host_i
 from etcdtui.procedures.restore.script_progress import make_script_watcher
 from etcdtui.procedures.restore.steps.bring_up_api import make_wait_for_api_step, make_wait_for_etcd_step
 from etcdtui.procedures.restore.steps.check_keys import make_compare_keys_step
-from etcdtui.procedures.restore.steps.joining_pods import watch_joining_pods
 from etcdtui.procedures.restore.steps.moved_files import make_disable_etcd_reporter, make_manifest_move_change
 from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
 from etcdtui.procedures.restore.steps.rollout import (
@@ -166,7 +166,8 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
             ),
         ),
         goal=watch_joining_pods(
-            decision, OperatorWait(installed_check, members=make_members_joined_check(decision)).as_goal()
+            decision.is_joining,
+            OperatorWait(installed_check, members=make_members_joined_check(decision)).as_goal(),
         ),
         cancel_note=OPERATOR_CONTINUES_NOTE,
         estimate=300.0,

@@ -31,10 +31,10 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
     Write,
 )
+from etcdtui.procedures.operator.joining_pods import watch_joining_pods
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace.operator_steps import make_disable_guard_step, make_enable_guard_step
 from etcdtui.procedures.restore.decision import RESTORED_OVERRIDES_PLACEHOLDER, RestoreTargets
-from etcdtui.procedures.restore.steps.joining_pods import watch_joining_pods
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
 
@@ -99,7 +99,7 @@ def make_wait_for_members_step(decision: RestoreTargets) -> Step:
         key="members",
         title=title,
         explanation=explanation,
-        goal=watch_joining_pods(decision, goal),
+        goal=watch_joining_pods(decision.is_joining, goal),
         estimate=120.0 * (1 + len(decision.reachable_others)),
     )
 
@@ -162,7 +162,7 @@ def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
             _check_redeployment_requested(decision, path),
             Write("patch", path, displayed_patch).argv,
         ),
-        goal=watch_joining_pods(decision, goal) if operator_name == "etcd" else goal,
+        goal=watch_joining_pods(decision.is_joining, goal) if operator_name == "etcd" else goal,
         cancel_note=OPERATOR_CONTINUES_NOTE,
         estimate=300.0 if operator_name == "etcd" else 240.0 * (1 + len(decision.reachable_others)),
         changes=(make_redeploy_change(operator_name),),

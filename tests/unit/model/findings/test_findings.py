@@ -324,8 +324,9 @@ def test_api_server_without_certificate_verification_is_a_warning():
     assert finding.severity is Severity.WARNING
 
 
-def get_voters_finding(count: int, *, learner: bool = False, node_count: int = 3) -> Finding:
-    nodes = tuple(NodeFacts(f"masternode{n}", "", True) for n in range(1, node_count + 1))
+def get_voters_finding(count: int, *, learner: bool = False, node_count: int = 3, new: int = 0) -> Finding:
+    numbers = range(1, node_count + 1)
+    nodes = tuple(NodeFacts(f"masternode{n}", "", True, created_at=NOW * (n == new)) for n in numbers)
     listed = [make_member(n, learner=learner and n == count) for n in range(1, count + 1)]
     view = replace(
         make_healthy_view(),
@@ -341,9 +342,10 @@ def test_missing_voters_finding_explains_how_the_missing_member_will_join():
     joining = get_voters_finding(3, learner=True).action
     assert (joining.problem, joining.node, joining.wait_seconds) == (Cause.CATCHING_UP, "masternode3", 600)
     # A leftover node whose member was replaced should be deleted. Three voters tolerate a reboot.
-    three = get_voters_finding(3, node_count=4)
+    three = get_voters_finding(3, node_count=4, new=3)
     assert three.summary == "3 members for 4 control plane nodes: 1 failure tolerated."
     assert three.action.node == "masternode4" and "drain it and power it off" in three.next_step
+    assert get_voters_finding(3, node_count=4).cause is Cause.POD_MISSING, "without a successor, it stays"
 
 
 def test_cordoned_node_is_reported_with_the_uncordon_command():

@@ -2,8 +2,11 @@
 
 from dataclasses import replace
 
+from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.monitoring.hosts.transport_pool import get_node_name
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
+from tests.support.clusters.api_facts import with_facts
 from tests.support.clusters.views import make_healthy_view
 from tests.support.procedures.fakes import make_command_step, make_procedure
 
@@ -28,3 +31,13 @@ def test_procedure_that_needs_host_locks_opens_a_debug_pod_on_every_host_without
         "open masternode3",
         "short",
     ]
+
+
+def test_host_without_a_node_gets_no_debug_pod_and_no_other_hosts_node():
+    view = make_healthy_view()
+    hosts = tuple(replace(host, access_method=AccessMethod.API, node="") for host in view.hosts)
+    (node, *_) = view.platform.nodes
+    view = with_facts(replace(view, hosts=hosts), nodes=(node,))
+    plan = add_debug_pod_steps(replace(make_procedure(), kind="repair"), view)
+    assert list(plan.debug_pods) == ["masternode1"]
+    assert get_node_name(ConfiguredHost("masternode2", node.address), view) == "masternode2"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
@@ -10,15 +11,17 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift.api_objects import NAMESPACE
 from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, Goal, StepContext
-from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.text import format_count
 
 # A joining etcd also exits if the operator takes more than about two minutes to add it.
 CRASH_LOOP_EXITS = 3
 
 
-def watch_joining_pods(decision: RestoreTargets, goal: Goal) -> Goal:
-    """Return ``goal``, extended to describe the pods that are not ready and to report crash loops."""
+def watch_joining_pods(is_joining: Callable[[str], bool], goal: Goal) -> Goal:
+    """Return ``goal``, extended to describe the pods that are not ready and to report crash loops.
+
+    ``is_joining`` selects the nodes by name.
+    """
     first_exit_counts: dict[str, int] = {}
 
     def check(context: StepContext) -> CheckResult:
@@ -26,9 +29,9 @@ def watch_joining_pods(decision: RestoreTargets, goal: Goal) -> Goal:
         if result.allowed:
             return result
         messages, crashing_nodes = [], []
-        for pod in _list_unready_pods(decision, context.view()):
+        for pod in _list_unready_pods(is_joining, context.view()):
             messages.append(_describe_pod(pod))
-            # A status that has not changed during the wait may be the one from the backup.
+            # A status that has not changed during the wait may be that of a backup or an earlier pod.
             has_exited_again = first_exit_counts.setdefault(pod.node, pod.etcd_exits) != pod.etcd_exits
             if has_exited_again and pod.etcd_exits >= CRASH_LOOP_EXITS:
                 crashing_nodes.append(pod.node)
@@ -39,10 +42,9 @@ def watch_joining_pods(decision: RestoreTargets, goal: Goal) -> Goal:
     return replace(goal, check=check)
 
 
-def _list_unready_pods(decision: RestoreTargets, view: ClusterView) -> list[PodFacts]:
-    nodes = (decision.recovery, *decision.reachable_others)
-    pods = (get_seen(view.platform.find_pod_on_node(node.node), None) for node in nodes)
-    return [pod for pod in pods if pod is not None and pod.ready < pod.containers]
+def _list_unready_pods(is_joining: Callable[[str], bool], view: ClusterView) -> list[PodFacts]:
+    pods = get_seen(view.platform.pods, ())
+    return [pod for pod in pods if is_joining(pod.node) and pod.ready < pod.containers]
 
 
 def _describe_pod(pod: PodFacts) -> str:

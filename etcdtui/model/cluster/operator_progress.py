@@ -1,0 +1,65 @@
+"""What the etcd operator last said, and since when nothing has happened.
+
+All times are recorded by the cluster, so a wait is overdue for a program that has just started, too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.platform import OperatorCondition
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import get_seen
+from etcdtui.text import sanitize
+
+MAX_CONDITIONS_SHOWN = 2
+RESTART_OPERATOR_COMMAND = "oc delete pod -n openshift-etcd-operator -l app=etcd-operator"
+# These stop a rollout. All other conditions only describe members and nodes that it has not reached yet.
+_BLOCKING_CONDITION_PREFIXES = (
+    "RevisionController",
+    "NodeInstaller",
+    "InstallerPod",
+    "ClusterMember",
+    "EtcdCertSigner",
+    "EtcdEndpoints",
+    "TargetConfigController",
+)
+
+
+def quote_conditions(conditions: Sequence[OperatorCondition]) -> str:
+    """Quote the conditions that block a rollout, or else the one that best explains a wait."""
+    degraded = [c for c in conditions if c.type.endswith("Degraded") and c.status == "True"]
+    blocking = [c for c in degraded if c.type.startswith(_BLOCKING_CONDITION_PREFIXES)]
+    others = sorted(filter(_reports_pending_work, conditions), key=lambda c: c.changed_at or 0.0)
+    selected = blocking[:MAX_CONDITIONS_SHOWN] or degraded[:1] or others[-1:]
+    return " ".join(
+        f"The operator reports {sanitize(c.type, 60)}: {sanitize(c.message or c.reason, 150).rstrip('.')}."
+        for c in selected
+    )
+
+
+def _reports_pending_work(condition: OperatorCondition) -> bool:
+    if condition.type == "NodeInstallerProgressing":
+        return False  # every wait describes the rollout itself
+    is_progressing = condition.type.endswith("Progressing") and condition.status == "True"
+    return is_progressing or (condition.type.endswith("Available") and condition.status == "False")
+
+
+def count_quiet_seconds(view: ClusterView) -> float:
+    """Return how long no condition of the operator, Node or etcd process has changed, or 0 if unknown."""
+    facts = view.platform
+    times = [c.changed_at for c in facts.seen_etcd_operator.conditions if c.changed_at]
+    if not times:
+        return 0.0
+    times += [node.changed_at or 0.0 for node in get_seen(facts.nodes, ())]
+    return view.now - max(*times, find_last_member_start(view))
+
+
+def find_last_member_start(view: ClusterView) -> float:
+    """After a restore, the times in the API are those of the backup, but etcd has just started."""
+    endpoints = (
+        row.endpoint for row in assess_cluster_health(view).members if row.endpoint and row.is_voting
+    )
+    metrics = (endpoint.metrics.value for endpoint in endpoints)
+    return max((item.started or 0.0 for item in metrics if item), default=0.0)
