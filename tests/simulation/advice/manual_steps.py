@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import shlex
+
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
@@ -100,7 +102,7 @@ def _stop_diverged_member(cluster, host, step):
 
 
 def _correct_peer_url(cluster, host, step):
-    quorum, url = _get_quorum(cluster), step.command.rpartition("--peer-urls=")[2]
+    quorum, url = _get_quorum(cluster), shlex.split(step.command)[-1].removeprefix("--peer-urls=")
     if is_wrong := quorum.state.find_member(step.member_id).peer_urls != (host.peer_url,):
         quorum.update_member(step.member_id, peer_urls=(url,))
     return is_wrong
