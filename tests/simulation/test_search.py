@@ -68,6 +68,8 @@ FOUND_BUGS = {
     "member-crashes:2:893:wait:killed:0",
     "prune without the cluster's ID": "prune,4.16,3,api,resume,1000168,nothing:0:468:command:running:20,"
     "member-freezes:2:468:command:away:0,nothing:0:30:wait:paused:0,api-refused:0:561:question:paused:0",
+    "power-off under another run's locks": "replace-half-none,4.16,3,ssh,resume,734429180,"
+    "locks-taken:0:222:change:killed:0",
     "defragmentation of two voters": "nospace,4.19,3,api,resume,1000642,"
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }

@@ -142,7 +142,8 @@ class RunLocks:
 
     def _needs_locks(self, step: Step) -> bool:
         # A transient step opens access to a host, so it has to run before that host can be locked.
-        changes_nothing = step.action is None or isinstance(step.action, ManualTask)
+        action = step.action
+        changes_nothing = action is None or (isinstance(action, ManualTask) and not action.takes_host_down)
         return self._procedure.needs_locks and not changes_nothing and not step.transient
 
     def _start_refreshing(self) -> None:

@@ -348,6 +348,7 @@ class ManualTask:
     kind: ClassVar[str] = "human"
     commands: tuple[ManualCommand, ...] = ()
     argv: tuple[str, ...] = ()
+    takes_host_down: bool = False  # so it needs the locks, as etcdtui's own changes do
 
 
 OBSTACLES_FACT = "obstacles"
