@@ -179,6 +179,8 @@ class Attendant:
         self._asked[key] += 1
         if self._asked[key] > MAX_QUESTIONS_PER_STEP or self._is_cancelling:
             return UserChoice.STOP
+        if UserChoice.BREAK_LOCK in choices and self._has_only_abandoned_locks():
+            return UserChoice.BREAK_LOCK
         is_backup = _is_backup(step)
         has_failed = UserChoice.RETRY in choices or UserChoice.WAIT in choices
         if Trait.SKIPS in self._world.traits and has_failed and UserChoice.SKIP in choices:
@@ -196,6 +198,12 @@ class Attendant:
         if is_backup and self._run.is_restore and UserChoice.SKIP in choices:
             return UserChoice.SKIP
         return UserChoice.STOP
+
+    def _has_only_abandoned_locks(self):
+        """The user asks the owner of a lock before breaking it."""
+        hosts = self._world.cluster.hosts.values()
+        owners = {host.lock.run for host in hosts if host.lock} - {self._run.procedure.id}
+        return bool(owners) and owners <= self._world.runs_of_absent_colleagues
 
     # -- Events
 

@@ -96,4 +96,5 @@ def _work_with_second_etcdtui(world):
         handle.wait(3600)
         if program.operations.can_resume(procedure.id):
             program.operations.abandon(program.operations.get_interruption(procedure.id), "It is not needed.")
+        world.runs_of_absent_colleagues.add(procedure.id)
     program.kill()

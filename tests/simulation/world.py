@@ -54,6 +54,7 @@ class World:
         cluster.scheduler.random.seed(seed)
         self.random = random.Random(f"world {seed}")
         self.runs = dict(runs)  # by ID, oldest first
+        self.runs_of_absent_colleagues = set()  # their IDs; etcdtui has exited there
         self.timeline, self._started_at = [], cluster.now
         self.cures = []  # functions that end the current faults
         self.event_count, self.is_finished_by_hand = 0, False
