@@ -279,11 +279,16 @@ class Etcd:
         if host.files.list_directory(LAYOUT.data):
             host.end_etcd(1, "please delete the contents of data directory before restoring")
             return
-        snapshot = host.files.pop(f"{OLD_DATA_DIRECTORY}/snapshot.db", None)  # the pod deletes it
+        path = f"{OLD_DATA_DIRECTORY}/snapshot.db"
+        snapshot = host.files.get(path)
         if snapshot is None:
             host.end_etcd(1, "please make a copy of the snapshot db file, then move that copy")
             return
         state = self.read_snapshot(snapshot.content)
+        if state is None:
+            host.end_etcd(1, "Error: expected sha256 [17 42], got [96 3]")
+            return
+        host.files.pop(path)  # the pod deletes it
         bump = DEFAULT_REVISION_BUMP if host.pods["etcd"].manifest.bumps_revision else 0
         if "only" in self._release.features:
             raft_index = read_raft_index(host, OLD_DATA_DIRECTORY)
