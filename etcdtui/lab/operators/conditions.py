@@ -144,7 +144,7 @@ def is_past_inertia(release: LabRelease, now: float, condition: Document) -> boo
     """Return whether a Degraded condition has been true for long enough to degrade the ClusterOperator.
 
     Source: cluster-etcd-operator, ``WithDegradedInertia`` in ``starter.go``, release-4.9 to 4.14, 4.16 to
-    4.19, 4.21, 4.22 and 5.0. Release-4.5 has the default of library-go, which is taken to be 2 minutes.
+    4.22, and 5.0. Release-4.5 has the default of library-go, which is taken to be 2 minutes.
     """
     minutes = 2
     if release.is_at_least("4.21"):

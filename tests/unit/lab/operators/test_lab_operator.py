@@ -1,4 +1,4 @@
-"""The simulated operators follow the same rules as the real ones in OpenShift 4.20."""
+"""The simulated operators follow the same rules as the real ones."""
 
 from __future__ import annotations
 
