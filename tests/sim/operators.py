@@ -163,6 +163,12 @@ class Operators:
                 by_name[name] = [
                     {"type": r.type, "status": str(r.status), "message": r.message} for r in reports
                 ]
+                progressing = next(item for item in by_name[name] if item["type"] == "Progressing")
+                progressing["lastTransitionTime"] = max(  # library-go's UnionCondition takes the latest
+                    item.get("lastTransitionTime", "")
+                    for item in document["status"]["conditions"]
+                    if item["type"].endswith("Progressing")
+                )
         by_name.get("etcd", []).extend(self.extra_conditions)
         for document in self._store.list(MACHINE_SETS):
             reported = document.get("status", {}).get("conditions", ())

@@ -106,14 +106,18 @@ def check_other_rollouts(view: ClusterView, health: ClusterHealth) -> Iterator[F
         seconds = view.now - (operator.progressing_since or view.now)
         is_beside_etcd = operator.name in CONTROL_PLANE_OPERATORS and operator.name != "etcd"
         if is_beside_etcd and seconds > ROLLOUT_OVERDUE_SECONDS and health.level is HealthLevel.HEALTHY:
+            # The installer waits for a pod whose manifest was moved away, until there is a newer revision.
+            is_missing = _is_healthy_and_idle(view, health) and _list_hosts_without_pod(view, operator.name)
+            action = _make_redeployment_step(operator.name) if is_missing else None
             yield Finding(
                 FindingCode.ROLLOUT_STUCK,
                 f"rollout-stuck-{operator.name}",
                 Severity.WARNING,
                 f"The rollout of {operator.name} has not finished after {format_duration(seconds)}.",
                 sanitize(operator.message),
-                f"To see why, run: oc describe clusteroperator {operator.name}",
+                action.message if action else f"To see why, run: oc describe clusteroperator {operator.name}",
                 operator.name,
+                action=action,
             )
 
 
@@ -122,18 +126,9 @@ def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Find
     facts = view.platform
     if isinstance(facts.operators, Unknown) or not _is_healthy_and_idle(view, health):
         return
-    manifests = {
-        host.name: host_facts.manifests
-        for host in view.hosts
-        if (host_facts := host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS))
-        and "etcd-pod.yaml" in host_facts.manifests
-        and not (host_facts.is_arbiter and facts.topology != "HighlyAvailable")
-    }
     for pod in (o.name for o in facts.operators if o.name in CONTROL_PLANE_OPERATORS and not o.progressing):
-        if names := [name for name, files in manifests.items() if f"{pod}-pod.yaml" not in files]:
-            command = format_redeployment_command(pod)
-            message = f"Force a redeployment: {command}"
-            action = NextStep(NextStepKind.MANUAL, message, command=command, problem=FindingCode.POD_MISSING)
+        if names := _list_hosts_without_pod(view, pod):
+            action = _make_redeployment_step(pod)
             yield Finding(
                 FindingCode.POD_MISSING,
                 f"missing-{pod}",
@@ -143,6 +138,23 @@ def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Find
                 action.message,
                 action=action,
             )
+
+
+def _list_hosts_without_pod(view: ClusterView, pod: str) -> list[str]:
+    return [
+        host.name
+        for host in view.hosts
+        if (facts := host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS))
+        and "etcd-pod.yaml" in facts.manifests
+        and f"{pod}-pod.yaml" not in facts.manifests
+        and not (facts.is_arbiter and view.platform.topology != "HighlyAvailable")
+    ]
+
+
+def _make_redeployment_step(pod: str) -> NextStep:
+    command = format_redeployment_command(pod)
+    message = f"Force a redeployment: {command}"
+    return NextStep(NextStepKind.MANUAL, message, command=command, problem=FindingCode.POD_MISSING)
 
 
 RULES: tuple[Rule, ...] = (check_restore_pods, check_static_pods, check_rollout, check_other_rollouts)

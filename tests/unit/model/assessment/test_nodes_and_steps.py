@@ -8,7 +8,7 @@ from etcdtui.cli.status_text import status_to_json
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.model.cluster.platform import Certificate, MachineFacts, NodeFacts, NodeUpdate
+from etcdtui.model.cluster.platform import Certificate, MachineFacts, NodeFacts, NodeUpdate, OperatorFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, Confidence
@@ -196,3 +196,10 @@ def test_bug_in_a_diagnosis_leaves_the_status_readable(monkeypatch):
     monkeypatch.setattr(ordering, "diagnose_all_members", lambda view: {})
     status = status_to_json(assess_cluster(make_healthy_view()))
     assert "internal-error" in [finding["code"] for finding in status["findings"]]
+
+
+@pytest.mark.parametrize(("seconds", "kind"), [(600, NextStepKind.WAIT), (4000, NextStepKind.MANUAL)])
+def test_rollout_of_the_api_servers_is_overdue_after_an_hour(seconds, kind):
+    operator = OperatorFacts("kube-apiserver", True, True, False, progressing_since=NOW - seconds)
+    view = make_healthy_view(api=make_api_reading(operators=(operator,)))
+    assert assess_cluster(view).next_steps[0].kind is kind
