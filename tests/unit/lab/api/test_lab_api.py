@@ -44,7 +44,8 @@ def api_context() -> Any:
     store.create(NODES.name, {"metadata": {"name": "masternode1"}, "spec": {"taints": []}})
     store.create(SECRETS.name, {"metadata": {"name": "etcd-peer-masternode1"}, "data": {}})
     store.create(CSRS.name, {"metadata": {"name": "csr-1"}, "spec": {"signerName": "x"}, "status": {}})
-    machines = SimulatedMachineApi("lab", store, None, DEFAULT_RELEASE, LabDelays(), time.time)
+    hardware = SimpleNamespace(is_node_ready=bool)
+    machines = SimulatedMachineApi("lab", store, hardware, DEFAULT_RELEASE, LabDelays(), time.time, str)
     return SimpleNamespace(store=store, machines=machines)
 
 
