@@ -5,6 +5,8 @@ import pytest
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.control_plane_size import ControlPlaneSize
+from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from tests.sim.cluster import NODE_3
 from tests.sim.faults import inject
@@ -54,6 +56,13 @@ def test_half_done_replacement_in_a_cluster_of_five_creates_a_machine(simulate, 
     work(cluster)
     etcdtui.wait(10)
     assert "machine new" in list_changing_keys(etcdtui.plan(ReplaceRequest(node=NODE_3)))
+
+
+@pytest.mark.parametrize(("member_id", "places"), [(0xA2, 3), (0xA3, 4)])
+def test_exchange_of_one_node_takes_no_place_from_another(simulate, member_id, places):
+    _, etcdtui = simulate_grown(simulate, 4)
+    superseded = find_member_node(etcdtui.wait(10), 0xA2)
+    assert ControlPlaneSize(3, 3, superseded).count_places(member_id) == places
 
 
 @ALL

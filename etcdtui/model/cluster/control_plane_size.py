@@ -24,6 +24,11 @@ class ControlPlaneSize:
     intended: int
     superseded: ClusterNode | None = None
 
+    def count_places(self, member_id: int) -> int:
+        """Return the size for a plan about this member. Another's exchange does not take its place."""
+        other = self.superseded
+        return self.intended + bool(other and other.row and other.row.member.id != member_id)
+
 
 @cache_per_view
 def decide_size(view: ClusterView) -> ControlPlaneSize:
@@ -66,8 +71,6 @@ def _is_superseded(view: ClusterView, node: ClusterNode, is_one_too_many: bool) 
         return is_one_too_many and bool(facts.nodes) and not list_unknown(facts.machines)
     if find_newer_voter(view, node) is None:
         return False
-    if api_node is not None and api_node.ready and node.is_being_deleted:
-        return True
     signs = (
         node.row is None,
         node.is_being_deleted,

@@ -53,9 +53,15 @@ def fetch_old_machine(context: StepContext, decision: ReplaceDecision) -> Machin
 def check_failed_machines_unused(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that no member runs on the Node that a failed Machine would take with it."""
     member_names = {row.member.name for row in assess_cluster(context.view()).health.members}
-    for machine in _list_live_machines(context.get_api_client()):
-        if machine.uid in decision.platform.failed_machines.values() and member_names & {*machine.node_names}:
+    api = context.get_api_client()
+    failed = [m for m in _list_live_machines(api) if m.uid in decision.platform.failed_machines.values()]
+    for machine in failed:
+        if member_names & {*machine.node_names}:
             return CheckResult(False, f"A member runs on the machine {machine.name}. {advise_new_plan()}")
+    other_names = {machine.node for machine in failed} - {"", decision.target.name}
+    for node in parse_nodes(api.get_list(NODES_PATH)) if other_names else ():
+        if node.ready and node.name in other_names:
+            return CheckResult(False, f"The node {sanitize(node.name)} is Ready again. {advise_new_plan()}")
     return CheckResult(True, "No member runs on a failed machine.")
 
 

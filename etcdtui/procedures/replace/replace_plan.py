@@ -17,11 +17,12 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_removal import find_addition_blocker
 from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
-from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView, HostView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.obstacles.obstacle import Action
 from etcdtui.model.sources.unknown import get_seen
@@ -304,6 +305,7 @@ def _include_other_lost_machines(
     for node in other_nodes[: decisions[-1].missing_voter_count]:
         if any(node.machine and node.machine.name == other.platform.machine for other in planned):
             continue
+        _require_silent_host(context, node)
         decision = _build_further_decision(ReplaceRequest(node=node.name), context, node, judgement, planned)
         members = tuple(member for member in decision.members if member.id not in removed_ids)
         planned.append(replace(decision, members=members))
@@ -319,6 +321,22 @@ def _include_other_lost_machines(
         )
         for decision in planned
     )
+
+
+def _require_silent_host(context: PlanContext, node: ClusterNode) -> None:
+    """Raise NotAllowed if the host of a node that the user did not choose is running."""
+    host = node.host
+    if host is None or host.access_method is not AccessMethod.SSH:
+        return
+    if (
+        host.link.get_if_fresh(context.view.now, READING_MAX_AGE_SECONDS) is not None
+        and not host.link.problem
+    ):
+        raise NotAllowed(
+            f"The machine set creates nothing while {node.name} has no Ready Node, but its host is running.",
+            f"Restart the kubelet on {node.name}, or power it off, then plan again.",
+            code=Refusal.NODE_NOT_READY,
+        )
 
 
 def _blocks_machine_set(first: ReplaceDecision, node: ClusterNode) -> bool:

@@ -22,6 +22,7 @@ from etcdtui.openshift.api_objects import (
     ETCD_PATH,
     NODES_PATH,
     parse_nodes,
+    parse_replicas,
     parse_version,
 )
 from etcdtui.openshift.csrs import V1_PATH
@@ -135,9 +136,9 @@ def survey_platform(
         etcd = _get_if_exists(api, ETCD_PATH) if api else None
         if api is None or etcd is None:
             return _decide_without_operator(case), None
-        plane = _read_control_plane(api, view, case)
+        plane = _read_control_plane(api, view, target, case)
         if retire:
-            plane = _shrink_control_plane(api, plane, target)
+            plane = _shrink_control_plane(api, plane, target, parse_replicas(etcd))
         inventory = take_inventory(
             plane, target, is_exchange=case is ReplacementCase.EXCHANGE, claimed=claimed
         )
@@ -167,7 +168,9 @@ def _decide_without_operator(case: ReplacementCase) -> PlatformDecision:
     return PlatformDecision(rebuild=MachineReplacement.BY_HAND)
 
 
-def _read_control_plane(api: KubernetesApi, view: ClusterView, case: ReplacementCase) -> ControlPlane:
+def _read_control_plane(
+    api: KubernetesApi, view: ClusterView, target: Member, case: ReplacementCase
+) -> ControlPlane:
     try:
         documents = list_if_supported(api, MACHINES_PATH)
     except Forbidden:
@@ -177,12 +180,21 @@ def _read_control_plane(api: KubernetesApi, view: ClusterView, case: Replacement
     machines = [machine for machine in map(parse_machine, documents) if machine and machine.control_plane]
     members = [row.member for row in assess_cluster(view).health.members]
     nodes = parse_nodes(api.get_list(NODES_PATH))
-    return ControlPlane(members, nodes, machines, decide_size(view).intended, view.now)
+    return ControlPlane(members, nodes, machines, decide_size(view).count_places(target.id), view.now)
 
 
-def _shrink_control_plane(api: KubernetesApi, plane: ControlPlane, target: Member) -> ControlPlane:
-    """Leave a place only for the other voters. Raises NotAllowed if a machine set would fill another."""
+def _shrink_control_plane(
+    api: KubernetesApi, plane: ControlPlane, target: Member, minimum: int
+) -> ControlPlane:
+    """Leave a place only for the other voters. Raises NotAllowed if the cluster needs another."""
     size = count_node_members(member for member in plane.members if member.id != target.id)
+    if size < minimum:
+        raise NotAllowed(
+            f"Cannot retire {target.label}: the control plane needs {minimum} voters, "
+            f"and has {size} without it.",
+            "Replace or exchange it instead.",
+            code=Refusal.QUORUM_AT_RISK,
+        )
     documents = list_if_supported(api, machine_api.MACHINE_SETS_PATH) if plane.machines else ()
     for machine_set in filter(None, map(machine_api.parse_machine_set, documents)):
         if machine_set.active and machine_set.replicas > size:
