@@ -74,6 +74,8 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "installed server whose Node is deleted": "replace-metal-same,4.19,3,ssh,resume,734433588,any-fault,"
+    "slow-learner,skips,members-return:0:828:decision:running:0,host-renamed:2:256:planning:running:0",
     "learner whose installer has run already": "replace-half-metal,4.16,3,ssh,resume,734426859,slow-learner",
     "voter that is removed at an exchange's question": "exchange-set,4.19,3,ssh,abandon,734425888,"
     "voter-removed:0:885:decision:paused:0",

@@ -35,6 +35,7 @@ class NewHost:
     root_device: str = ""
     # The Secrets to create, each with the one that it is a copy of, or "" if the user supplied it
     secrets: Mapping[str, str] = field(default_factory=dict)
+    is_installed: bool = False  # already when the plan was made
 
 
 @dataclass(frozen=True, slots=True)

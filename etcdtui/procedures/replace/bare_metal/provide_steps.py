@@ -58,6 +58,7 @@ from etcdtui.text import join_with_and, sanitize
 
 INSPECTION_TIMEOUT = 1800.0
 INSTALLATION_TIMEOUT = 3600.0
+BOOT_TIMEOUT = 900.0  # for a server that is installed already
 LINK_TIMEOUT = 300.0
 
 
@@ -245,10 +246,11 @@ class HostProvision:
         advice = f"Check the console of {self._server_name}."
         if self.new.manifest:
             advice = f"To start over, abandon this run, then: oc delete bmh -n {NAMESPACE} {self.new.name}"
+        timeout = BOOT_TIMEOUT if self.new.is_installed else INSTALLATION_TIMEOUT
         return replace(
             step,
             title="Wait for the installation",
-            goal=Goal(check_installed, INSTALLATION_TIMEOUT, alternatives=advice),
+            goal=Goal(check_installed, timeout, alternatives=advice),
         )
 
     # -- the Node

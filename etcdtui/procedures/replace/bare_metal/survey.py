@@ -385,7 +385,9 @@ class _Survey:
 
 def _adopt(host: BareMetalHost, machine: str) -> NewHost:
     address = "" if host.spec.get("externallyProvisioned") else host.bmc_address
-    return NewHost(host.name, machine, host.uid, {}, address, host.root_device)
+    return NewHost(
+        host.name, machine, host.uid, {}, address, host.root_device, is_installed=host.is_installed
+    )
 
 
 def _describe_server(host: BareMetalHost) -> str:
