@@ -217,11 +217,11 @@ class Fleet:
         named = [host for host in used if host in linked or host.is_named_after(member.name)]
         return named or [host for host in used if member.host_address in host.ip_addresses]
 
-    def find_host_taken_by_worker(self, node: str, address: str) -> BareMetalHost | None:
-        """Find a worker's host that has the name or address of a former control plane node."""
+    def find_host_taken_by_worker(self, node: str) -> BareMetalHost | None:
+        """Find a worker's host that has the name of a former node. An address may be an old lease."""
         workers = {machine.name for machine in self.machines if not machine.control_plane}
         inspected = (host for host in self.hosts if host.consumer in workers and host.hardware)
-        return next((host for host in inspected if host.has_identity_of(node, address)), None)
+        return next((host for host in inspected if host.is_named_after(node)), None)
 
     def describe_user(self, host: BareMetalHost, ignored_uids: Collection[str] = ()) -> str:
         """Name a Node, Machine or member that uses the host, or return ""."""

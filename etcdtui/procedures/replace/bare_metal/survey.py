@@ -89,7 +89,7 @@ class _Survey:
             node.old.node.address if node.old.node else next((m.host_address for m in members), "")
         )
         is_released = hosts.old is None and not node.is_exchange
-        self._taken = fleet.find_host_taken_by_worker(node.name, self._old_address) if is_released else None
+        self._taken = fleet.find_host_taken_by_worker(node.name) if is_released else None
         self._unused_secrets = self._fetch_unused_secrets()
         saved = [parse_host(manifests.read_saved_host(secret)) for secret in self._unused_secrets]
         candidates = [hosts.waiting, *hosts.attempts]
