@@ -161,6 +161,8 @@ class Attendant:
             by_hand.do_manual_task(world, self._run, question.step)
             world.referee.observe()
             return
+        if choice is UserChoice.SKIP and len(world.runs) > 1:  # skipping has not helped the first run
+            by_hand.follow_registration_hint(world, question.message)
         if choice in (UserChoice.WAIT, UserChoice.RETRY) and (
             by_hand.follow_registration_hint(world, question.message) or self._on_delay()
         ):
