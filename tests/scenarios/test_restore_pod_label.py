@@ -103,11 +103,13 @@ def test_undo_before_the_script_returns_the_pod_with_its_own_label(simulate):
 
 
 @CI
-def test_label_that_cannot_be_written_can_be_skipped_and_the_restore_continues(simulate):
+def test_label_that_cannot_be_written_cannot_be_skipped(simulate):
     cluster, etcdtui = simulate(lose_quorum)
     cluster.command_failures["etcdtui-set-pod-label"] = "Read-only file system"
-    etcdtui.run(etcdtui.plan_restore(host=NODE_1), leave_after("etcd").answers("label", UserChoice.SKIP))
-    assert cluster.running_origins == {NODE_1: "restore 1"}
+    user = User().answers("label", UserChoice.STOP)
+    etcdtui.run(etcdtui.plan_restore(host=NODE_1), user)
+    assert UserChoice.SKIP not in user.questions[-1].choices
+    assert not cluster.list_changes("cluster-restore.sh")
 
 
 @ALL

@@ -42,6 +42,7 @@ def make_pod_label_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         already_done=check_pod_label(decision),
         goal=Goal(check_pod_label(decision), timeout=10.0),
         estimate=5.0,
+        skippable=False,
         # Only the script reads that file, and the next installer writes it again.
         changes=(StepChange(f"the revision label in {path} is {UNUSED_REVISION}", host=node.host),),
         added_on_resume=True,
@@ -69,7 +70,8 @@ def check_pod_label(context: StepContext, decision: RestoreTargets) -> CheckResu
     if lines == ("missing",):
         # OpenShift 4.5 takes the pod from the backup, so its revision is one that the operator knows.
         return CheckResult(True, f"{node.host} has no restore pod of its own.")
-    if lines == (f"label {UNUSED_REVISION}",):
+    # A pod without the label matches no revision either.
+    if [line.split() for line in lines] in ([["label", UNUSED_REVISION]], [["label"]]):
         return CheckResult(True, f"The restore pod on {node.host} has a label that no rollout uses.")
     return CheckResult(
         False,
