@@ -99,20 +99,24 @@ class TestPrechecks:
         assert context.refresh_count == 1
 
     def test_cluster_state_is_read_again_when_it_is_too_old_for_the_prechecks(self, journal: Journal) -> None:
-        context = make_context()
+        context, refresh_counts = make_context(), []
 
-        def slow(context: StepContext) -> CheckResult:
+        def slow(_: StepContext) -> CheckResult:
             time.sleep(0.05)
             return CheckResult(False, "Not yet.")
 
-        step = make_command_step(already_done=slow, prechecks=(make_passing_check("It is well."),))
+        def precheck(_: StepContext) -> CheckResult:
+            refresh_counts.append(context.refresh_count)  # on a slow machine, further refreshes follow
+            return CheckResult(True, "It is well.")
+
+        step = make_command_step(already_done=slow, prechecks=(precheck,))
         run_procedure(
             make_procedure(step),
             journal,
             context=context,
             intervals=replace(FAST_INTERVALS, max_precheck_age=0.01),
         )
-        assert context.refresh_count == 2
+        assert refresh_counts[0] == 2
 
     def test_retry_after_a_failed_precheck_reads_the_cluster_state_again(self, journal: Journal) -> None:
         fake_context = make_context()
