@@ -236,8 +236,8 @@ class HostRetirement:
         if old.uid and not self._fetch(api) and fetch_host(api, old.name, old.uid):
             return CheckResult(True, "a worker has taken the server.")
         if not old.uid and not self.decision.is_exchange:
-            target = self.decision.target
-            if taken := fetch_fleet(api).find_host_taken_by_worker(target.name, target.host_address):
+            taken = fetch_fleet(api).find_host_taken_by_worker(self.decision.target.name)
+            if taken:
                 return CheckResult(True, f"{taken.consumer} has taken the server ({taken.name}).")
         return CheckResult(False, "The server may be running.")
 
