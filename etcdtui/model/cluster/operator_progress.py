@@ -1,4 +1,4 @@
-"""What the etcd operator last said, and since when nothing has happened.
+"""What the etcd operator last reported, and since when nothing has happened.
 
 All times are recorded by the cluster, so a wait is overdue for a program that has just started, too.
 """
