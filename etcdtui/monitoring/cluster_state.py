@@ -20,6 +20,7 @@ from etcdtui.model.cluster.invariants.observations import NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
+from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.view import DEFAULT_MAX_BACKUP_AGE_SECONDS, ClusterView, EndpointView, HostView
 from etcdtui.model.membership.cluster_version import ClusterVersion
@@ -107,6 +108,7 @@ class ClusterState:
         self._hosts: dict[str, HostView] = {}
         self._api: Reading[PlatformFacts] = Reading()
         self._stored_openshift = ClusterVersion()
+        self._planned_size = PlannedSize()
         self._locations: dict[Location, LocationView] = {}
         self._probes: Mapping[int, MemberProbeResult] = {}
         self._network = NetworkSurvey()
@@ -154,6 +156,7 @@ class ClusterState:
                 locations=tuple(self._locations.values()),
                 max_backup_age=self._settings.max_backup_age,
                 stored_openshift=self._stored_openshift,
+                planned_size=self._planned_size,
                 probes=self._probes,
                 network=self._network,
                 api_caches=self._api_caches,
@@ -337,6 +340,11 @@ class ClusterState:
         """Set OpenShift's cluster ID and release, as stored in etcd or saved by an earlier run."""
         with self._lock:
             self._stored_openshift = version
+        self._notify()
+
+    def set_planned_size(self, size: PlannedSize) -> None:
+        with self._lock:
+            self._planned_size = size
         self._notify()
 
     def set_probe(self, member_id: int, probe: MemberProbeResult | None) -> None:

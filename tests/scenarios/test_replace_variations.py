@@ -21,6 +21,7 @@ from tests.support.procedures.replacements import (
     REQUEST,
     assert_complete,
     assert_replaced,
+    get_refusal,
     lose_two_of_five,
     make_user,
     planned,
@@ -205,3 +206,13 @@ def test_wait_for_an_operator_that_has_stopped_is_overdue_for_a_new_status(simul
     just_started.wait(20)
     step = read_first_step(just_started)
     assert step.kind is NextStepKind.MANUAL and RESTART_OPERATOR_COMMAND in step.message
+
+
+@ALL
+def test_joint_plan_is_refused_while_the_other_lost_nodes_host_answers(simulate):
+    cluster, etcdtui = simulate(size=5, machines="set", delays=SHORT_DELAYS)
+    inject(cluster, GONE, NODE_3)
+    cluster.remove_member(NODE_2)
+    cluster.store.delete(NODES, NODE_2)
+    etcdtui.wait(120)
+    assert "its host is running" in get_refusal(etcdtui, REQUEST).message

@@ -30,6 +30,7 @@ from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.api_reader import ApiReadings
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.host_transport import HostTransport
+from etcdtui.monitoring.planned_size_file import get_planned_size_path, load_planned_size, save_planned_size
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.quorum_recheck import OBSERVATION_SECONDS
 from etcdtui.monitoring.watchers.api_watcher import FACTS_INTERVAL
@@ -55,6 +56,8 @@ class Monitor:
         self._has_api = config.kubeconfig is not None
         settings = ClusterSettings(self.name, self.read_only, self._has_api, locations.max_age)
         self._state = ClusterState(settings, self.now)
+        self._planned_size_path = get_planned_size_path(locations.directory.parent, self.name)
+        self._state.set_planned_size(load_planned_size(self._planned_size_path))
         self._backups = BackupWatchers(self._state, locations, self.runner, self.get_layout)
         self._transports, self._link_problems, self._ping_requests = {}, {}, {}
         self.api_connections = []
@@ -375,6 +378,11 @@ class Monitor:
         transport.open_host_access()
         self._due_at.clear()
         return transport.access_method
+
+    def remember_size(self, size):
+        self._state.set_planned_size(size)
+        self._view = None
+        save_planned_size(self._planned_size_path, size)
 
     def delete_debug_pods(self):
         for transport in self._transports.values():

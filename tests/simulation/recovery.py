@@ -216,7 +216,8 @@ def _follow_advice(world):
     steps = assess_cluster(diagnose_members(world.etcdtui.monitor)).next_steps
     step = next(iter(steps), None)
     world.log(f"advice: {step.kind} {step.problem}: {step.message}" if step else "advice: none")
-    if _take_step(world, step) or (step is None and _retire_surplus_member(world)):
+    is_about_members = step is not None and step.kind in (*_REQUESTS, NextStepKind.WAIT, NextStepKind.MANUAL)
+    if _take_step(world, step) or (not is_about_members and _retire_surplus_member(world)):
         return True
     # A refusal that rests on a stale API server says to restart that first.
     return _take_step(world, next((later for later in steps[1:] if later.problem == Cause.API_STALE), None))

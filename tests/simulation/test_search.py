@@ -74,6 +74,10 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "second failure after an abandoned replacement in a grown cluster": "replace-unreachable,4.12,5,ssh,"
+    "undo,403927998,misleading-names,grown,fault-wiped:2:592:before:left:0",
+    "lost successor in a cluster of four": "exchange-api,4.14,4,api,resume,740343114,grown,"
+    "successor-removed:0:744:decision:paused:0",
     "installed server whose Node is deleted": "replace-metal-same,4.19,3,ssh,resume,734433588,any-fault,"
     "slow-learner,skips,members-return:0:828:decision:running:0,host-renamed:2:256:planning:running:0",
     "learner whose installer has run already": "replace-half-metal,4.16,3,ssh,resume,734426859,slow-learner",

@@ -2,6 +2,7 @@
 
 The number in the install-config is only a minimum, because it stays the same when nodes are added later.
 Every node that the control plane has therefore keeps its place, unless there is evidence of an exchange.
+The size that an unfinished replacement aims at is a minimum, too.
 """
 
 from __future__ import annotations
@@ -39,8 +40,8 @@ def decide_size(view: ClusterView) -> ControlPlaneSize:
     # A node that has lost its member keeps its place, but a new one may be another's successor.
     former = [node for node in candidates if _has_been_node(node) and not _is_new(view, node)]
     count = len({node.row.member.name for node in voters if node.row} | {node.name for node in former})
-    if count <= minimum:
-        return ControlPlaneSize(minimum, minimum)
+    if count <= (required_count := max(minimum, view.required_voters)):
+        return ControlPlaneSize(minimum, required_count)
     is_one_too_many = count == minimum + 1 or count % 2 == 0
     for node in (*former, *voters):
         if _is_superseded(view, node, is_one_too_many):

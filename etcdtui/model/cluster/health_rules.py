@@ -117,9 +117,9 @@ def _count_nodes_if_more_than_voters(view: ClusterView, quorum: Quorum) -> int:
     configured hosts are counted, but only if the cluster cannot afford to lose a voter, because one of those
     hosts may have been removed permanently.
     """
-    nodes, replicas = get_seen(view.last_platform.nodes, ()), view.last_platform.seen_etcd_operator.replicas
-    if nodes or replicas:
-        count = max(len(nodes), replicas)  # a Node is deleted before its host is rebuilt
+    nodes = get_seen(view.last_platform.nodes, ())
+    if nodes or view.required_voters:
+        count = max(len(nodes), view.required_voters)  # a Node is deleted before its host is rebuilt
     else:
         count = 0 if quorum.fault_tolerance else len(view.hosts)
     return count if count > quorum.voters else 0

@@ -122,9 +122,7 @@ def _list_nodes_without_started_member(view: ClusterView, rows: Sequence[MemberH
     nodes = [_collect_parts(view, name) for name in dict.fromkeys(api_names) if name not in member_names]
     superseded = [m for m in machines if m.node and m is not facts.find_machine(m.node)]
     # A configured host may have been retired, so it counts only where a node is known to be missing.
-    expected_count = facts.seen_etcd_operator.replicas or min(
-        len(view.hosts), max(USUAL_NODE_COUNT, len(rows))
-    )
+    expected_count = view.required_voters or min(len(view.hosts), max(USUAL_NODE_COUNT, len(rows)))
     host_names = (host.node or host.name for host in view.hosts)
     spare_names = (name for name in host_names if name not in member_names and name not in api_names)
     missing_count = expected_count - len(member_names) - len(nodes)

@@ -22,6 +22,7 @@ from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.latency import SLOW_FSYNC_SECONDS, LatencySeries, ReadTimes
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
+from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.platform_facts import ApiPart, PlatformFacts
 from etcdtui.model.membership.cluster_version import ClusterVersion
@@ -136,6 +137,7 @@ class ClusterView:
     locations: tuple[LocationView, ...] = ()
     max_backup_age: float = DEFAULT_MAX_BACKUP_AGE_SECONDS
     stored_openshift: ClusterVersion = field(default_factory=ClusterVersion)
+    planned_size: PlannedSize = field(default_factory=PlannedSize)
     # The probe results of unhealthy members, by member ID.
     probes: Mapping[int, MemberProbeResult] = field(default_factory=dict, hash=False)
     network: NetworkSurvey = field(default_factory=NetworkSurvey)
@@ -154,6 +156,13 @@ class ClusterView:
         if facts is None:
             return stored
         return ClusterVersion(facts.cluster_id or stored.cluster_id, facts.version or stored.version)
+
+    @property
+    def required_voters(self) -> int:
+        """How many voters the install-config or an unfinished replacement calls for, or 0 if unknown."""
+        cluster_id = self.members.value.cluster_id if self.members.value else 0
+        planned_count = self.planned_size.count_voters(cluster_id, self.now)
+        return max(self.last_platform.seen_etcd_operator.replicas, planned_count)
 
     @property
     def is_cluster_id_cached(self) -> bool:

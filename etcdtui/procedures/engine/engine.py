@@ -112,6 +112,8 @@ class Engine:
             code = exc.code if isinstance(exc, NotAllowed) else Refusal.UNREADABLE_RECORD
             return self._report_finished(Finished(Ending.REFUSED, str(exc), code=code))
         try:
+            if procedure.planned_size:
+                self._cluster.remember_size(replace(procedure.planned_size, at=now()))
             session = RunSession(
                 writer,
                 build_history(previous.entries),

@@ -21,6 +21,7 @@ from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS
 from etcdtui.parallel import Failure, call_for_each
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
+from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.job_follower import is_job_of_run
@@ -143,7 +144,8 @@ class RunLocks:
     def _needs_locks(self, step: Step) -> bool:
         # A transient step opens access to a host, so it has to run before that host can be locked.
         action = step.action
-        changes_nothing = action is None or (isinstance(action, ManualTask) and not action.takes_host_down)
+        takes_host_down = Effect.POWERS_OFF_HOST in step.effects
+        changes_nothing = action is None or (isinstance(action, ManualTask) and not takes_host_down)
         return self._procedure.needs_locks and not changes_nothing and not step.transient
 
     def _start_refreshing(self) -> None:

@@ -15,6 +15,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import CancelEvent, TransferProgress
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.unread_sources import SourceKind
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import describe_unknown
@@ -91,6 +92,9 @@ class ClusterAccess(Protocol):
 
         Blocks. Raises Forbidden, Unreachable.
         """
+
+    def remember_size(self, size: PlannedSize) -> None:
+        """Keep the size that a run aims at, for the views of this and later starts."""
 
     def delete_debug_pods(self) -> None:
         """Delete every debug pod that was created. Raises Unreachable and its subclasses."""
@@ -348,7 +352,6 @@ class ManualTask:
     kind: ClassVar[str] = "human"
     commands: tuple[ManualCommand, ...] = ()
     argv: tuple[str, ...] = ()
-    takes_host_down: bool = False  # so it needs the locks, as etcdtui's own changes do
 
 
 OBSTACLES_FACT = "obstacles"
@@ -480,6 +483,7 @@ class Procedure:
     conditions: tuple[Condition, ...] = field(default=(), compare=False)  # besides the lock
     lockless: bool = False  # its kind normally locks the hosts, but none can be locked
     retired_hosts: tuple[str, ...] = ()  # gone once it is done, so that their locks do not matter
+    planned_size: PlannedSize | None = None  # remembered when the run starts
     debug_pods: Mapping[str, str] = field(default_factory=dict)  # host -> node
     # Describes what an early end leaves changed, and how to undo it.
     describe_changes: Callable[[Procedure, RunHistory], str] | None = field(default=None, compare=False)

@@ -224,7 +224,7 @@ def _check_data_is_not_restored(context: StepContext, decision: RepairDecision) 
     statuses = (endpoint.status.get_if_fresh(view.now, endpoint.max_age) for endpoint in view.endpoints)
     revisions = [status.revision for status in statuses if status and status.leader_id]
     if not revisions:
-        return CheckResult(True, "No member has a leader.")
+        return CheckResult(True, "No member was seen to have a leader, so the data was not compared.")
     database = read_database(context, decision.host, get_own_database_path(context, decision.host))
     if database.position is None:
         return pass_with_warnings("", f"The data on {decision.host} was not compared. {database.error}")

@@ -40,6 +40,7 @@ from etcdtui.procedures.engine.procedure import (
     Reporter,
     StepContext,
     keep_ages_current,
+    pass_with_warnings,
     refuse_during_rollout,
 )
 from etcdtui.procedures.obstacle_checks import (
@@ -348,7 +349,10 @@ def _refuse_other_cluster(decision: ReplaceDecision, cluster_id: int) -> CheckRe
 
 @deferred
 def check_removed_everywhere(context: StepContext, decision: ReplaceDecision) -> CheckResult:
-    """Query each remaining member directly, and check that none still lists the removed one."""
+    """Query each remaining member directly, and check that none still lists the removed one.
+
+    A minority may be silent, as in a rollout. It learns of the removal when it returns.
+    """
     remaining = [
         row for row in assess_cluster(context.view()).health.members if row.member.id != decision.target.id
     ]
@@ -358,15 +362,22 @@ def check_removed_everywhere(context: StepContext, decision: ReplaceDecision) ->
         return CheckResult(False, "The member list is still unknown.")
     host, access = context.find_etcdctl(decision.host)
     etcdctl = EtcdctlClient(context.runner(host), access)
+    checked_names, failures = [], []
     for row in voters:
         name = row.member.label
         try:
             listing = etcdctl.list_members(row.member.client_urls[0])
         except EtcdctlFailed as error:
-            return CheckResult(False, f"{name} did not return its member list. {error.message}")
+            failures.append(f"{name} did not return its member list. {error.message}")
+            continue
         if any(member.id == decision.target.id for member in listing.members):
             return CheckResult(False, f"{decision.name} is still in the member list of {name}.")
-    names = join_with_and([row.member.label for row in voters])
+        checked_names.append(name)
+    if failures and 2 * len(checked_names) <= len(queryable):
+        return CheckResult(False, failures[0])
+    names = join_with_and(checked_names)
+    if failures:
+        return pass_with_warnings(f"{names} no longer list {decision.name}.", *failures)
     return CheckResult(True, f"No member lists {decision.name} any more (checked {names}).")
 
 

@@ -75,6 +75,7 @@ class PlatformDecision:
     enables_guard: bool = False  # it is already off, and has to be turned on
     template: str = ""  # the Machine that ``successor`` is a copy of
     failed_machines: Mapping[str, str] = field(default_factory=dict)  # UIDs by name; to be deleted
+    failed_nodes: Mapping[str, str] = field(default_factory=dict)  # of those that had one, by Machine
     unrelated_nodes: tuple[str, ...] = ()  # have no member either, but are not the successor
     blocking_nodes: Mapping[str, str] = field(default_factory=dict)  # UIDs of those that are down
     existing_host: str = ""  # the Machine or Node of a successor that somebody has provided

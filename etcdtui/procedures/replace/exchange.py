@@ -105,7 +105,7 @@ def make_power_off_step(decision: ReplaceDecision) -> Step:
         title=f"Drain and power off {decision.name}",
         explanation=f"Power off {describe_old_host(decision)}, and take it out of the load balancers. "
         f"Keep {kept_hosts} running. {decision.platform.note}".strip(),
-        action=ManualTask(commands, takes_host_down=True),
+        action=ManualTask(commands),
         effects=Effect.POWERS_OFF_HOST,
         already_done=_check_powered_off(decision),
         goal=Goal(_check_powered_off(decision), POWER_OFF_TIMEOUT),

@@ -29,7 +29,7 @@ from etcdtui.procedures.replace.operator_steps import (
     make_single_write,
 )
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import join_with_and
+from etcdtui.text import join_with_and, sanitize
 
 MACHINE_DELETION_TIMEOUT = 1800.0  # seconds, including the drain
 
@@ -79,6 +79,15 @@ def make_delete_failed_machine_steps(decision: ReplaceDecision) -> tuple[Step, .
             if fetch_uid(context.get_api_client(), build_machine_path(name)) == uid:
                 yield plan_deletion_by_uid(build_machine_path(name), uid)
 
+    gate = Gate(GateKind.CONFIRM, prompt=f"Delete the failed machine {names}?", action="Delete")
+    if nodes := decision.platform.failed_nodes:
+        gate = Gate(
+            GateKind.PHRASE,
+            next(iter(nodes)),
+            f"{gate.prompt} Its host and disk will be lost.",
+            facts=(("Node", f"{sanitize(join_with_and(list(nodes.values())))}, without a member"),),
+            action="Delete",
+        )
     step = Step(
         key="machine failed",
         title=f"Delete the failed machine {names}",
@@ -89,7 +98,7 @@ def make_delete_failed_machine_steps(decision: ReplaceDecision) -> tuple[Step, .
             ("oc", "delete", "machine", "-n", NAMESPACE, *machines),
         ),
         effects=Effect.DELETES_FAILED_MACHINE,
-        gate=Gate(GateKind.CONFIRM, prompt=f"Delete the failed machine {names}?", action="Delete"),
+        gate=gate,
         changes=(StepChange(f"the failed machine {names} is deleted", "cannot be undone"),),
     )
     return (step,)

@@ -20,6 +20,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView, HostView
@@ -210,7 +211,7 @@ def _require_replaceable_node(
     elif node.row is None:
         judgement = judge_node(view, node.name)
     elif request.exchange:
-        judgement = judge_exchange(view, node)
+        judgement = judge_exchange(view, node, retire=request.retire)
     else:
         member = node.row.member
         judgement = judge_removal(view, member.id, request.marked, now=now)
@@ -324,19 +325,22 @@ def _include_other_lost_machines(
 
 
 def _require_silent_host(context: PlanContext, node: ClusterNode) -> None:
-    """Raise NotAllowed if the host of a node that the user did not choose is running."""
+    """Raise NotAllowed if the host of a node that the user did not choose is running, or may be."""
     host = node.host
-    if host is None or host.access_method is not AccessMethod.SSH:
+    if host is None or host.access_method is not AccessMethod.SSH or host.link.problem:
         return
-    if (
-        host.link.get_if_fresh(context.view.now, READING_MAX_AGE_SECONDS) is not None
-        and not host.link.problem
-    ):
+    reason = f"The machine set creates nothing while {node.name} has no Ready Node"
+    if host.link.get_if_fresh(context.view.now, READING_MAX_AGE_SECONDS) is None:
         raise NotAllowed(
-            f"The machine set creates nothing while {node.name} has no Ready Node, but its host is running.",
-            f"Restart the kubelet on {node.name}, or power it off, then plan again.",
-            code=Refusal.NODE_NOT_READY,
+            f"{reason}, but its host has neither answered nor failed, so it may be running.",
+            "Try again in a few seconds.",
+            code=Refusal.STALE_DATA,
         )
+    raise NotAllowed(
+        f"{reason}, but its host is running.",
+        f"Restart the kubelet on {node.name}, or power it off, then plan again.",
+        code=Refusal.NODE_NOT_READY,
+    )
 
 
 def _blocks_machine_set(first: ReplaceDecision, node: ClusterNode) -> bool:
@@ -548,6 +552,7 @@ def _plan_backup(
 def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple[str, ...] = ()) -> Procedure:
     decisions = decision.members
     steps = list_steps(procedure_id, cluster, decision)
+    size = decisions[0].platform.size
     verb, noun = "Replace", "replacement"
     if not decisions[0].needs_successor:
         verb, noun = "Remove", "removal"
@@ -566,6 +571,7 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         retired_hosts=tuple(
             member.host for member in decisions if member.platform.rebuild is not MachineReplacement.NONE
         ),
+        planned_size=PlannedSize(size, decisions[0].cluster_id) if size else None,
         action=verb,
         noun=noun,
     )

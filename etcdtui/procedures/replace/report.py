@@ -9,6 +9,7 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.move_aside import describe_mounted_data
@@ -28,6 +29,8 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
 
     def write_report(context: StepContext, report: Reporter) -> CheckResult:
         context.refresh_view(REFRESH_TIMEOUT)  # after a resume the view may still be empty
+        if decisions[0].platform.size and not decisions[-1].missing_voter_count:
+            context.remember_size(PlannedSize())
         for line in _format_report_lines(decisions, context):
             report.log(line)
         old_labels = [

@@ -11,6 +11,7 @@ from etcdtui.errors import EtcdTuiError, Forbidden, InvalidObject, NotAllowed, N
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS, decide_size
+from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
@@ -137,8 +138,10 @@ def survey_platform(
         if api is None or etcd is None:
             return _decide_without_operator(case), None
         plane = _read_control_plane(api, view, target, case)
+        # The view may have been made before the operator's resource was read.
+        plane = replace(plane, size=max(plane.size, parse_replicas(etcd)))
         if retire:
-            plane = _shrink_control_plane(api, plane, target, parse_replicas(etcd))
+            plane = _shrink_control_plane(api, plane, target)
         inventory = take_inventory(
             plane, target, is_exchange=case is ReplacementCase.EXCHANGE, claimed=claimed
         )
@@ -183,18 +186,9 @@ def _read_control_plane(
     return ControlPlane(members, nodes, machines, decide_size(view).count_places(target.id), view.now)
 
 
-def _shrink_control_plane(
-    api: KubernetesApi, plane: ControlPlane, target: Member, minimum: int
-) -> ControlPlane:
-    """Leave a place only for the other voters. Raises NotAllowed if the cluster needs another."""
+def _shrink_control_plane(api: KubernetesApi, plane: ControlPlane, target: Member) -> ControlPlane:
+    """Leave a place only for the other voters. Raises NotAllowed if a machine set would fill it again."""
     size = count_node_members(member for member in plane.members if member.id != target.id)
-    if size < minimum:
-        raise NotAllowed(
-            f"Cannot retire {target.label}: the control plane needs {minimum} voters, "
-            f"and has {size} without it.",
-            "Replace or exchange it instead.",
-            code=Refusal.QUORUM_AT_RISK,
-        )
     documents = list_if_supported(api, machine_api.MACHINE_SETS_PATH) if plane.machines else ()
     for machine_set in filter(None, map(machine_api.parse_machine_set, documents)):
         if machine_set.active and machine_set.replicas > size:
@@ -236,7 +230,7 @@ def _decide_with_operator(
         secrets=secrets,
         csrs=features.csr_path or V1_PATH,
         size=inventory.control_plane.size,
-        minimum_size=decide_size(view).minimum,
+        minimum_size=parse_replicas(etcd) or USUAL_NODE_COUNT,
         unrelated_nodes=tuple(host.name for host in inventory.unrelated),
         blocking_nodes={
             node.name: _fetch_node_uid(api, node) for node in unrelated_nodes if node.is_kubelet_silent
@@ -299,6 +293,7 @@ def _add_old_objects(
         failed_machines={
             machine.name: machine.uid for machine in inventory.failed_machines if not machine.deleting
         },
+        failed_nodes={m.name: m.node for m in inventory.failed_machines if m.node and not m.deleting},
         existing_host=new.machine.name if new.machine else new.name,
         is_host_reinstalled=facts is not None
         and facts.has_host_access

@@ -17,6 +17,7 @@ from etcdtui.model.cluster.health import (
 )
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.nodes import ClusterNode, find_member_node
+from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
@@ -160,7 +161,8 @@ def refuse_retirement(view: ClusterView, node: ClusterNode) -> RemovalJudgement 
     """Return why the control plane cannot do without this node. Its removal is judged separately."""
     rows, minimum = assess_cluster(view).health.members, decide_size(view).minimum
     remaining_count = count_node_members(row.member for row in rows if row is not node.row)
-    if view.last_platform.has_etcd_operator is not True:
+    # The minimum is only known from the operator's resource.
+    if not isinstance(view.last_platform.etcd_operator, EtcdOperatorFacts):
         reason, code = "that requires the API and OpenShift's etcd operator", Refusal.NO_API
         hint = "Open the cluster with a kubeconfig, or run etcdctl member remove yourself."
     elif remaining_count < minimum:
@@ -172,9 +174,10 @@ def refuse_retirement(view: ClusterView, node: ClusterNode) -> RemovalJudgement 
     return RemovalJudgement(RemovalStatus.REFUSED, message, hint=hint, code=code)
 
 
-def judge_exchange(view: ClusterView, node: ClusterNode) -> RemovalJudgement:
+def judge_exchange(view: ClusterView, node: ClusterNode, *, retire: bool = False) -> RemovalJudgement:
     """Judge the exchange of a healthy member for one on a new host, or its retirement."""
-    if refusal := _refuse_unless_operator_can_add(view, Action.EXCHANGE, node):
+    verb = "retire" if retire else "exchange"
+    if refusal := _refuse_unless_operator_can_add(view, Action.EXCHANGE, node, verb):
         return refusal
     assessment, facts = assess_cluster(view), view.last_platform
     leaving = [other.name for other in assessment.nodes if other.row and other.is_being_deleted]
@@ -192,7 +195,7 @@ def judge_exchange(view: ClusterView, node: ClusterNode) -> RemovalJudgement:
     else:
         summary = f"Safe to exchange {node.name}: its successor votes before it is removed."
         return _allow(view, RemovalVerdict(True, summary, summary=summary), Action.EXCHANGE, node)
-    message = f"Cannot exchange {node.name}: {reason}."
+    message = f"Cannot {verb} {node.name}: {reason}."
     return RemovalJudgement(RemovalStatus.REFUSED, message, hint=hint, code=Refusal.QUORUM_AT_RISK)
 
 
@@ -203,13 +206,13 @@ def _format_exchange_command(view: ClusterView, name: str) -> str:
 
 
 def _refuse_unless_operator_can_add(
-    view: ClusterView, action: Action, node: ClusterNode
+    view: ClusterView, action: Action, node: ClusterNode, verb: str = "replace"
 ) -> RemovalJudgement | None:
     name = node.name
 
     def refuse(reason: str, hint: str, code: Refusal) -> RemovalJudgement:
         return RemovalJudgement(
-            RemovalStatus.REFUSED, f"Cannot replace {name}: {reason}.", hint=hint, code=code
+            RemovalStatus.REFUSED, f"Cannot {verb} {name}: {reason}.", hint=hint, code=code
         )
 
     if refusal := _refuse_if_managed_elsewhere(view, name):
