@@ -14,6 +14,7 @@ from etcdtui.errors import (
 from etcdtui.etcd import cluster_version
 from etcdtui.model.cluster.platform import (
     MachineFacts,
+    MachineSetFacts,
     NodeFacts,
     NodeUpdate,
     OperatorCondition,
@@ -41,6 +42,7 @@ _CONTROL_PLANE_LABELS = tuple(
     f"node-role.kubernetes.io/{role}" for role in ("master", "control-plane", "arbiter")
 )
 _CONTROL_PLANE_POOLS = ("master", "arbiter")
+_POOL_CONDITIONS = ("NodeDegraded", "RenderDegraded", "Degraded", "Updating")  # the most serious first
 _MACHINE_CONFIG_GROUP = "machineconfiguration.openshift.io"
 _AUXILIARY_POD_PREFIXES = ("etcd-quorum-guard", "etcd-guard", "installer-", "revision-pruner-")
 _SOME_AVAILABLE_PATTERN = re.compile(r"\A\s*(\d{1,3}) of (\d{1,3}) members are available")
@@ -93,7 +95,17 @@ def _describe_machine(machine: machine_api.Machine, nodes: Sequence[NodeFacts]) 
         report=machine.report,
         unbound_claims=machine.unbound_claims,
         created_at=machine.created_at,
+        is_linked=bool(machine.node),
+        addresses=machine.addresses,
     )
+
+
+def parse_active_machine_set(items: Iterable[Any]) -> MachineSetFacts | None:
+    for document in _get_items(list(items)):
+        machine_set = machine_api.parse_machine_set(document)
+        if machine_set is not None and machine_set.active:
+            return MachineSetFacts(machine_set.replicas, machine_api.describe_machine_set_fault([document]))
+    return None
 
 
 def _parse_lifecycle_time(document: Any) -> float | None:
@@ -244,9 +256,9 @@ def parse_pools(items: Iterable[Any]) -> tuple[PoolFacts, ...]:
     for pool in _get_items(items):
         name, status = text_at(pool, "metadata", "name"), _get_status(pool)
         if name in _CONTROL_PLANE_POOLS:
-            true_conditions = {
-                condition.type for condition in parse_conditions(pool) if condition.status == "True"
-            }
+            true_conditions = {item.type: item for item in parse_conditions(pool) if item.status == "True"}
+            updating = true_conditions.get("Updating")
+            messages = (true_conditions[kind].message for kind in _POOL_CONDITIONS if kind in true_conditions)
             pools.append(
                 PoolFacts(
                     name,
@@ -255,6 +267,8 @@ def parse_pools(items: Iterable[Any]) -> tuple[PoolFacts, ...]:
                     updating="Updating" in true_conditions or _has_new_configuration(pool),
                     paused=dict_at(pool, "spec").get("paused") is True,
                     degraded="Degraded" in true_conditions,
+                    updating_since=(updating.changed_at or 0.0) if updating else 0.0,
+                    report=next(filter(None, messages), ""),
                 )
             )
     return tuple(sorted(pools, key=lambda facts: facts.name))
@@ -298,7 +312,17 @@ def _parse_node(node: Mapping[str, Any], name: str) -> NodeFacts:
         ready_changed_at=_parse_ready_time(node),
         changed_at=_parse_lifecycle_time(node),
         created_at=parse_timestamp(meta.get("creationTimestamp")) or 0.0,
+        cordoned_at=_parse_cordon_time(spec),
+        uid=text_at(meta, "uid"),
+        update_report=text_at(meta, "annotations", f"{_MACHINE_CONFIG_GROUP}/reason"),
     )
+
+
+def _parse_cordon_time(spec: Mapping[str, Any]) -> float:
+    taints = (
+        item for item in dicts_at(spec, "taints") if item.get("key") == "node.kubernetes.io/unschedulable"
+    )
+    return next((parse_timestamp(taint.get("timeAdded")) or 0.0 for taint in taints), 0.0)
 
 
 def has_disk_pressure(node: Mapping[str, Any]) -> bool:

@@ -50,6 +50,9 @@ def read_part(part: ApiPart, get_list: GetList, get: Get, readings: PartReadings
         case ApiPart.MACHINES:
             items = _list_if_supported(get_list, machine_api.MACHINES_PATH, machine_api.CONTROL_PLANE_QUERY)
             return tuple(filter(None, map(machine_api.parse_machine, items)))
+        case ApiPart.MACHINE_SET:
+            items = _list_if_supported(get_list, machine_api.MACHINE_SETS_PATH)
+            return api_objects.parse_active_machine_set(items)
         case ApiPart.CSR_NODES:
             from etcdtui.openshift.csrs import list_pending_kubelet_requests  # slow to import
 

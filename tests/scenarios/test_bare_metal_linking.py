@@ -6,12 +6,14 @@ import pytest
 
 from etcdtui.errors import Forbidden
 from etcdtui.lab.object_store import MACHINES
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.openshift.bare_metal.hosts import HARDWARE_DATA_PATH
 from etcdtui.procedures.replace.bare_metal import provide_steps
 from etcdtui.procedures.replace.bare_metal.reading import fetch_object
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_3
 from tests.sim.faults import inject
+from tests.simulation.advice.manual_steps import take_manual_step
 from tests.support.procedures import bare_metal
 from tests.support.procedures.bare_metal import OLD_HOST, assert_restored, make_user, plan_replacement, start
 
@@ -73,3 +75,15 @@ def test_run_that_was_planned_without_the_node_reference_sets_it_when_resumed(si
     etcdtui.run(older, make_user(cluster).leave_at("link", StepState.DONE))
     assert etcdtui.resume(plan, make_user(cluster)).ending is Ending.DONE
     assert_restored(cluster)
+
+
+def test_run_that_is_abandoned_before_the_node_reference_leaves_a_finding_that_cures_it(simulate):
+    cluster, etcdtui = start(simulate, "agent", delete_ready_node)
+    plan = plan_replacement(etcdtui, None)
+    etcdtui.run(plan, make_user(cluster).leave_at("link", StepState.DONE))
+    bare_metal.abandon(etcdtui, plan)
+    cluster.advance(1800)
+    steps = assess_cluster(etcdtui.wait(20)).next_steps
+    assert take_manual_step(cluster, next(step for step in steps if step.problem == "machine-unlinked"))
+    assert "machine-unlinked" not in [finding.code for finding in assess_cluster(etcdtui.wait(60)).findings]
+    assert cluster.store.find(MACHINES, "prod-master-3")["status"]["phase"] == "Running"

@@ -75,6 +75,7 @@ _PLURAL_BY_PART = {
     ApiPart.OPERATORS: "clusteroperators",
     ApiPart.POOLS: "machineconfigpools",
     ApiPart.MACHINES: "machines",
+    ApiPart.MACHINE_SET: "controlplanemachinesets",
     ApiPart.CSR_NODES: "certificatesigningrequests",
     ApiPart.REVISION_VOTERS: "configmaps",
     ApiPart.LEASE_RENEWED: "leases",

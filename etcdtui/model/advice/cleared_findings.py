@@ -30,6 +30,8 @@ _API_UNOBSERVED_CODES = frozenset(
 _CODES_FROM_API = _API_UNOBSERVED_CODES | {
     FindingCode.ALERT_FIRING,
     FindingCode.CSRS_PENDING,
+    FindingCode.MACHINE_SET_STUCK,
+    FindingCode.MACHINE_UNLINKED,
     FindingCode.MEMBERS_MISSING,
     FindingCode.NODES_DIFFER,
     FindingCode.NODE_DISK_PRESSURE,

@@ -10,8 +10,8 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.nodes import find_member_node, join_nodes
-from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
+from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.unread_sources import may_procedure_be_running
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
@@ -19,6 +19,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
 from etcdtui.model.problems.ordering import find_problem, list_problems
 from etcdtui.model.problems.remedies import choose_remedy, make_operator_wait
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.text import format_duration
 
 # Until these are dealt with, a step for a node would fail or do harm.
@@ -47,12 +48,6 @@ _ACCESS_PROBLEMS = (
     FindingCode.HOST_UNREACHABLE,
     Cause.NOT_READ,
 )
-_WAIT_SECONDS_BY_CODE = {
-    **dict.fromkeys((FindingCode.OPERATOR_PROGRESSING, FindingCode.ROLLOUT_DUE), ROLLOUT_OVERDUE_SECONDS),
-    **dict.fromkeys((FindingCode.LOCK_HELD, FindingCode.NODE_LEAVING, FindingCode.VERSIONS_DIFFER), 3600.0),
-    FindingCode.MEMBER_LAGS: 600.0,
-    FindingCode.LEADERS_DIFFER: 30.0,
-}
 # These follow everything else, in this order, and only once all members vote and no rollout is running.
 _LAST_COMMANDS = {
     FindingCode.QUORUM_GUARD_OFF: (NextStepKind.GUARD, WriteKey.QUORUM_GUARD),
@@ -79,7 +74,7 @@ def list_next_steps(
     rest.sort(
         key=lambda finding: (
             finding.code is not FindingCode.CSRS_PENDING,
-            finding.code not in _WAIT_SECONDS_BY_CODE,
+            finding.wait is None and finding.code is not FindingCode.NODE_LEAVING,
         )
     )
     is_rollout_stuck = any(finding.code is FindingCode.ROLLOUT_STUCK for finding in findings)
@@ -110,7 +105,8 @@ def _may_replace(step: NextStep) -> bool:
 
 
 def _changes_nothing(step: NextStep) -> bool:
-    return step.kind in (NextStepKind.WAIT, NextStepKind.DIAGNOSE) or step.problem in _ACCESS_PROBLEMS
+    is_passive = step.kind in (NextStepKind.WAIT, NextStepKind.DIAGNOSE)
+    return is_passive or step.problem in (*_ACCESS_PROBLEMS, FindingCode.LOCK_HELD)
 
 
 def _derive_step(view: ClusterView, finding: Finding) -> NextStep | None:
@@ -135,9 +131,10 @@ def _derive_step(view: ClusterView, finding: Finding) -> NextStep | None:
         return replace(step, kind=kind, command=view.hints.format_command(key))
     if finding.code is FindingCode.NODE_LEAVING and not finding.is_routine:
         return step if finding.next_step else None
-    if seconds := _WAIT_SECONDS_BY_CODE.get(finding.code):
-        message = f"{finding.summary} Wait up to {format_duration(seconds)}, and do not reboot other nodes."
-        return replace(step, kind=NextStepKind.WAIT, message=message, wait_seconds=seconds)
+    if wait := finding.wait:
+        advice = f"Wait up to {format_duration(wait.seconds)}, and do not reboot other nodes."
+        message = f"{finding.summary} {advice} {wait.later_step}".rstrip()
+        return replace(step, kind=NextStepKind.WAIT, message=message, wait_seconds=wait.seconds)
     is_only_caution = finding.code in (
         FindingCode.NO_TOLERANCE,
         FindingCode.LOCK_LEFT,
@@ -163,4 +160,14 @@ def _may_be_outdated(view: ClusterView, operator: str) -> bool:
         return False
     report = facts.seen_etcd_operator.member_report if operator == "etcd" else None
     counts_too_few = report is not None and report.available < assess_cluster_health(view).quorum.healthy
-    return counts_too_few or facts.may_operators_lag(view.now)
+    return (counts_too_few and not _has_api_shown_recovery(facts)) or facts.may_operators_lag(view.now)
+
+
+def _has_api_shown_recovery(facts: PlatformFacts) -> bool:
+    """Return whether the pods of all members that the operator calls failed have become ready since then."""
+    operator = facts.seen_etcd_operator
+    report, degraded = operator.member_report, operator.find_condition("EtcdMembersDegraded")
+    if report is None or degraded is None or degraded.status != "True" or not degraded.changed_at:
+        return False
+    pods = [pod for pod in get_seen(facts.pods, ()) if report.is_name_reported_failed(pod.node)]
+    return bool(pods) and all(pod.is_ready and pod.ready_changed_at > degraded.changed_at for pod in pods)

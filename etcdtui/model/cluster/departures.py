@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
+from functools import partial
 
-from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS, NodeFacts, NodeUpdate
+from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS, NodeFacts, NodeUpdate, PoolFacts
 from etcdtui.text import sanitize
 
 DELETION_OVERDUE_SECONDS = 2 * 3600.0  # its successor has to join first
+UPDATE_OVERDUE_SECONDS = 3600.0  # a node takes 5 to 15 minutes, and its drain is given up after an hour
+_UPDATE_LOG_COMMAND = "oc logs -n openshift-machine-config-operator deploy/machine-config-controller"
 
 
 @dataclass(frozen=True, slots=True)
@@ -18,37 +21,72 @@ class Departure:
     node: str
     reason: str
     next_step: str
-    ends_by_itself: bool
+    wait_seconds: float = 0.0  # how long it may take to end by itself
     is_overdue: bool = False
+    report: str = ""  # what the machine-config operator last said, as a sentence
+    later_step: str = ""  # what to do if it lasts, where the cluster has not recorded its start
+
+    @property
+    def ends_by_itself(self) -> bool:
+        return self.wait_seconds > 0
 
 
-def find_departures(nodes: Iterable[NodeFacts], now: float = 0.0) -> tuple[Departure, ...]:
+def find_departures(
+    nodes: Iterable[NodeFacts], now: float = 0.0, pools: Sequence[PoolFacts] = ()
+) -> tuple[Departure, ...]:
     """Return the nodes that are going down."""
-    departures = (_find_departure(node, now) for node in nodes)
+    nodes = tuple(nodes)
+    departures = (_find_departure(node, nodes, pools, now) for node in nodes)
     return tuple(departure for departure in departures if departure is not None)
 
 
-def _find_departure(node: NodeFacts, now: float) -> Departure | None:
+def _find_departure(
+    node: NodeFacts, nodes: Sequence[NodeFacts], pools: Sequence[PoolFacts], now: float
+) -> Departure | None:
     """Return why the node is going down and what to do about it, or None if it is not going down."""
     name = sanitize(node.name, 100)
-    if node.update and not node.deleting and node.count_unready_seconds(now) > REBOOT_OVERDUE_SECONDS:
-        next_step = f"To see why, run: oc describe node {name}"
-        return Departure(node.name, f"The update of {name} is stuck.", next_step, False, is_overdue=True)
     if node.deleting and now - (node.changed_at or now) > DELETION_OVERDUE_SECONDS:
         next_step = "To see what holds it up, run: oc describe machines -n openshift-machine-api"
-        return Departure(node.name, f"The deletion of {name} is stuck.", next_step, False, is_overdue=True)
+        return Departure(node.name, f"The deletion of {name} is stuck.", next_step, is_overdue=True)
     if node.deleting:
-        reason = f"{name} is being deleted."
         next_step = "Wait until another node has taken its place."
-    elif node.update is NodeUpdate.FAILED:
-        reason = f"{name} could not be updated and may be drained again."
-        next_step = "Fix the update first."
-    elif node.update is NodeUpdate.RUNNING:
-        reason = f"{name} is being updated by the machine-config operator."
-        next_step = "Wait until it is back."
-    elif node.cordoned:
-        reason = f"{name} is cordoned."
+        return Departure(node.name, f"{name} is being deleted.", next_step, DELETION_OVERDUE_SECONDS)
+    if node.update:
+        return _describe_update(node, _find_update_progress_time(node, nodes, pools), pools, now)
+    if node.cordoned:
         next_step = f"Finish its maintenance, then run `oc adm uncordon {name}`."
-    else:
-        return None
-    return Departure(node.name, reason, next_step, node.deleting or node.update is NodeUpdate.RUNNING)
+        return Departure(node.name, f"{name} is cordoned.", next_step)
+    return None
+
+
+def _describe_update(node: NodeFacts, since: float, pools: Sequence[PoolFacts], now: float) -> Departure:
+    name = sanitize(node.name, 100)
+    message = node.update_report or next((pool.report for pool in pools if pool.report), "")
+    report = f"The machine-config operator reports: {sanitize(message, 300).rstrip('.')}." if message else ""
+    describe = partial(Departure, node.name, report=report)
+    stuck = f"The update of {name} is stuck."
+    if node.count_unready_seconds(now) > REBOOT_OVERDUE_SECONDS:
+        return describe(stuck, f"To see why, run: oc describe node {name}", is_overdue=True)
+    if since and now - since > UPDATE_OVERDUE_SECONDS:
+        return describe(stuck, f"To see why, run: {_UPDATE_LOG_COMMAND}", is_overdue=True)
+    if node.update is NodeUpdate.FAILED:
+        return describe(f"{name} could not be updated and may be drained again.", "Fix the update first.")
+    return describe(
+        f"{name} is being updated by the machine-config operator.",
+        "Wait until it is back.",
+        UPDATE_OVERDUE_SECONDS,
+        later_step="" if since else f"If it lasts longer, run: {_UPDATE_LOG_COMMAND}",
+    )
+
+
+def _find_update_progress_time(
+    node: NodeFacts, nodes: Sequence[NodeFacts], pools: Sequence[PoolFacts]
+) -> float:
+    """Return when the node's update last advanced, or 0 if nothing records that it has started.
+
+    Its annotations have no time. Before it is cordoned, its turn came when the previous node was back.
+    """
+    pool_started_at = max((pool.updating_since for pool in pools), default=0.0)
+    if node.cordoned_at:
+        return max(node.cordoned_at, node.ready_changed_at, pool_started_at)
+    return max(pool_started_at, *(other.ready_changed_at for other in nodes)) if pool_started_at else 0.0

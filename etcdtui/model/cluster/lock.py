@@ -12,6 +12,8 @@ LOCK_REFRESH_INTERVAL = 30.0  # seconds between refreshes by the lock's owner
 LOCK_INACTIVE_SECONDS = 2 * LOCK_REFRESH_INTERVAL
 # After this long without a refresh, others may break the lock. A connection can be down for that long.
 LOCK_STALE_SECONDS = 300.0
+# On bare metal, a run may take 90 minutes to inspect and install a server. Several rollouts follow.
+LOCK_OVERDUE_SECONDS = 3 * 3600.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -37,6 +39,10 @@ class Lock:
     def is_stale(self) -> bool:
         """Whether others may break the lock."""
         return self.seconds_since_refresh > LOCK_STALE_SECONDS
+
+    @property
+    def is_overdue(self) -> bool:
+        return self.age > LOCK_OVERDUE_SECONDS
 
     def advance_by(self, seconds: float) -> Lock:
         """Return the lock as it would be ``seconds`` after it was read."""

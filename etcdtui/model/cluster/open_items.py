@@ -141,12 +141,13 @@ def describe_blocked_rollout(view: ClusterView) -> OpenItem | None:
     facts = view.platform.seen_etcd_operator
     node = get_seen(view.platform.find_node(facts.installing_node), None)
     if node is None or node.ready:
-        return _describe_overdue_rollout(view, facts)
+        return describe_overdue_rollout(view)
     state = f"the rollout is waiting for {sanitize(node.name, 100)}, which is not Ready"
     return OpenItem(state, advise_on_unready_node(view, node.name))
 
 
-def _describe_overdue_rollout(view: ClusterView, facts: EtcdOperatorFacts) -> OpenItem | None:
+def describe_overdue_rollout(view: ClusterView) -> OpenItem | None:
+    facts = view.platform.seen_etcd_operator
     condition = facts.find_condition("NodeInstallerProgressing")
     since = condition.changed_at if condition and condition.status == "True" else None
     if facts.nodes_behind and since is not None:

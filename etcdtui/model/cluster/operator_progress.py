@@ -10,10 +10,12 @@ from collections.abc import Sequence
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import OperatorCondition
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.text import sanitize
 
 MAX_CONDITIONS_SHOWN = 2
+_METRICS_MAX_AGE_SECONDS = 30.0
 RESTART_OPERATOR_COMMAND = "oc delete pod -n openshift-etcd-operator -l app=etcd-operator"
 # These stop a rollout. All other conditions only describe members and nodes that it has not reached yet.
 _BLOCKING_CONDITION_PREFIXES = (
@@ -54,6 +56,26 @@ def count_quiet_seconds(view: ClusterView) -> float:
         return 0.0
     times += [node.changed_at or 0.0 for node in get_seen(facts.nodes, ())]
     return view.now - max(*times, find_last_member_start(view))
+
+
+def count_seconds_without_change(view: ClusterView) -> float:
+    """Like ``count_quiet_seconds``, but go by the members' starts alone if no operator is seen."""
+    if seconds := count_quiet_seconds(view):
+        return seconds
+    endpoints = (row.endpoint for row in assess_cluster_health(view).members if row.is_voting)
+    # Older metrics may be those of the process before a restart.
+    readings = (endpoint.metrics if endpoint else Reading() for endpoint in endpoints)
+    metrics = (
+        None if item.problem else item.get_if_fresh(view.now, _METRICS_MAX_AGE_SECONDS) for item in readings
+    )
+    starts = [(item.started or 0.0) if item else 0.0 for item in metrics]
+    return view.now - max(starts) if starts and all(starts) else 0.0
+
+
+def count_pod_unready_seconds(view: ClusterView, node: str) -> float:
+    """Return how long the API has shown the node's etcd pod as not ready, or 0 if it does not."""
+    pod = get_seen(view.platform.find_pod_on_node(node), None)
+    return view.now - pod.ready_changed_at if pod and pod.ready_changed_at and not pod.is_ready else 0.0
 
 
 def find_last_member_start(view: ClusterView) -> float:

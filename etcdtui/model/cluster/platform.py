@@ -210,6 +210,9 @@ class NodeFacts:
     changed_at: float | None = None  # when its deletion began, or else when it was created
     ready_changed_at: float = field(default=0.0, compare=False)
     created_at: float = field(default=0.0, compare=False)
+    cordoned_at: float = field(default=0.0, compare=False)
+    uid: str = field(default="", compare=False)
+    update_report: str = ""  # why its update fails, according to the machine-config operator
 
     @property
     def is_kubelet_silent(self) -> bool:
@@ -238,10 +241,20 @@ class MachineFacts:
     report: str = ""  # what its controllers say is wrong
     unbound_claims: tuple[str, ...] = ()  # IPAddressClaims that wait for an administrator
     created_at: float = field(default=0.0, compare=False)
+    is_linked: bool = False  # it has a nodeRef, which may outlive the Node
+    addresses: tuple[str, ...] = ()
 
     @property
     def is_usable(self) -> bool:
         return not (self.deleting or self.failed)
+
+
+@dataclass(frozen=True, slots=True)
+class MachineSetFacts:
+    """An active ControlPlaneMachineSet. ``fault`` is a sentence that says why it creates no Machine."""
+
+    replicas: int
+    fault: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -258,6 +271,8 @@ class PoolFacts:
     updating: bool = False
     paused: bool = False
     degraded: bool = False
+    updating_since: float = field(default=0.0, compare=False)
+    report: str = field(default="", compare=False)  # the message of its most serious condition
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,6 +12,7 @@ from etcdtui.model.cluster.platform import (
     CONTROL_PLANE_OPERATORS,
     OPERATOR_LAG_SECONDS,
     MachineFacts,
+    MachineSetFacts,
     NodeFacts,
     OperatorCondition,
     OperatorFacts,
@@ -47,6 +48,7 @@ class ApiPart(StrEnum):
     REVISION_VOTERS = "latest-revision", "the members of the etcd operator's latest revision"
     LEASE_RENEWED = "operator-lease", "the etcd operator's lease"
     TOPOLOGY = "topology", "the control plane topology"
+    MACHINE_SET = "machine-set", "the control plane machine set"
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +101,7 @@ class PlatformFacts:
     revision_voters: frozenset[int] | Unknown | None
     lease_renewed: float | Unknown | None  # by the etcd operator, in epoch seconds by its own clock
     topology: str | Unknown | None  # such as HighlyAvailable, DualReplica or External
+    machine_set: MachineSetFacts | Unknown | None = None  # None also if it is inactive
     authenticated: bool = True  # the server's TLS certificate was verified
     # When each part was last read, and its problem since. A part without an entry is as old as the whole.
     readings: Mapping[ApiPart, Reading[Any]] = field(default_factory=dict, compare=False, repr=False)

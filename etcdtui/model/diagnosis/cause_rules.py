@@ -16,6 +16,7 @@ from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.operator_progress import (
     RESTART_OPERATOR_COMMAND,
     count_quiet_seconds,
+    count_seconds_without_change,
     quote_conditions,
 )
 from etcdtui.model.cluster.probe import ConnectionAttempt, Port
@@ -396,8 +397,13 @@ def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
     role = "a learner " if is_learner else ""
     summary = f"{evidence.name} is {role}catching up with the leader"
     reasons = (f"{lag} behind the leader",)
-    if not is_learner or count_quiet_seconds(evidence.view) < WAIT_SECONDS[Cause.CATCHING_UP]:
+    count_seconds = count_seconds_without_change if is_lagging else count_quiet_seconds
+    if count_seconds(evidence.view) < WAIT_SECONDS[Cause.CATCHING_UP]:
         return Diagnosis(Cause.CATCHING_UP, summary, reasons)
+    if not is_learner:
+        summary = f"{evidence.name} is behind the leader, and no recent restart explains it"
+        step = "If it stays behind, check its disk and its network. Do not remove it"
+        return Diagnosis(Cause.CATCHING_UP, summary, reasons, step=step, advice=RecommendedAction.REPAIR)
     if is_lagging:
         summary, step = (
             f"{evidence.name} is a learner that does not catch up",

@@ -173,7 +173,9 @@ REMEDIES: dict[Cause, Remedy] = {
         runs_anywhere=True,
     ),
     Cause.CATCHING_UP: Remedy(
-        RecommendedAction.WAIT, "Wait up to 10 minutes for it to catch up", runs_anywhere=True
+        RecommendedAction.WAIT,
+        "Wait up to 10 minutes for it to catch up, then check its disk and network",
+        runs_anywhere=True,
     ),
     Cause.NO_QUORUM: Remedy(RecommendedAction.LEAVE, "Start the other members first"),
     Cause.CUT_OFF: Remedy(
@@ -332,9 +334,12 @@ REMEDIES: dict[Cause, Remedy] = {
     Cause.LARGE_READS: Remedy(RecommendedAction.REPAIR, _CHECK_AUDIT_LOG_STEP),
     Cause.WRITE_LOAD: Remedy(RecommendedAction.REPAIR, _CHECK_AUDIT_LOG_STEP),
     Cause.COMPACTING: Remedy(
-        RecommendedAction.WAIT, "Wait for it to finish. To see what changes most: {space}"
+        RecommendedAction.WAIT,
+        "Wait up to 10 minutes. If it lasts or returns, see what changes most: {space}",
     ),
-    Cause.SENDING_SNAPSHOT: Remedy(RecommendedAction.WAIT, "Wait for the backup to finish"),
+    Cause.SENDING_SNAPSHOT: Remedy(
+        RecommendedAction.WAIT, "Wait up to 10 minutes for the backup, then find the job that is taking it"
+    ),
     Cause.WAITING_FOR_MEMBER: Remedy(RecommendedAction.LEAVE, "Diagnose the slow member first"),
     Cause.SLOW: Remedy(
         RecommendedAction.REPAIR, "Check if its machine is paused or migrating. Do not remove it"

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.member_state import MemberState
+from etcdtui.model.cluster.operator_progress import count_pod_unready_seconds
 from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate
 from etcdtui.model.cluster.platform_facts import ApiPart, EtcdOperatorFacts, PlatformFacts
 from etcdtui.model.cluster.probe import StartupPhase
@@ -83,7 +84,9 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
             is_expected = is_booting or seconds_away < SHUTDOWN_SECONDS
         else:
             is_expected = apparent_cause in _REBOOT_CAUSES
-        if is_expected and not node.deleting and seconds_away < WAIT_SECONDS[Cause.NODE_UPDATE]:
+        # While the Node is Ready, only the pod records since when the member has been away.
+        seconds_waited = max(seconds_away, count_pod_unready_seconds(evidence.view, node.name))
+        if is_expected and not node.deleting and seconds_waited < WAIT_SECONDS[Cause.NODE_UPDATE]:
             purpose = "an update" if node.update else "maintenance"
             reason = "the machine-config operator is updating it" if node.update else "its node is cordoned"
             return Diagnosis(Cause.NODE_UPDATE, f"{name} is down for {purpose}", (reason,))

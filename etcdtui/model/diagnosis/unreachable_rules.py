@@ -10,6 +10,11 @@ from dataclasses import replace
 
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import HealthLevel, describe_member_state
+from etcdtui.model.cluster.operator_progress import (
+    count_pod_unready_seconds,
+    count_quiet_seconds,
+    quote_conditions,
+)
 from etcdtui.model.cluster.probe import ConnectionAttempt, MachineInfo, StartupPhase
 from etcdtui.model.diagnosis.causes import (
     WAIT_SECONDS,
@@ -186,8 +191,19 @@ def diagnose_waiting_to_join(evidence: Evidence) -> Diagnosis | None:
         return None
     cause = Cause.NOT_ADDED_YET if log_entry.name == "unlisted" else Cause.STARTING
     summary = f"etcd on {evidence.name} is waiting to join: {log_entry.description}"
-    return Diagnosis(
+    diagnosis = Diagnosis(
         cause, summary, (f"its log: {log_entry.line}",), Confidence.CERTAIN, log_entries=(log_entry,)
+    )
+    view = evidence.view
+    seconds_waited = min(count_quiet_seconds(view), count_pod_unready_seconds(view, evidence.row.member.name))
+    if seconds_waited <= WAIT_SECONDS[cause]:
+        return diagnosis
+    quote = quote_conditions(view.platform.seen_etcd_operator.conditions)
+    return replace(
+        diagnosis,
+        reasons=(*diagnosis.reasons, quote) if quote else diagnosis.reasons,
+        step="Read its log, and that of the etcd operator",
+        advice=RecommendedAction.REPAIR,
     )
 
 

@@ -68,6 +68,8 @@ class FindingCode(StrEnum):
     NODE_NOT_READY = "node-not-ready", 3
     NODE_DISK_PRESSURE = "node-disk-pressure", 3
     NODE_LEAVING = "node-leaving", 5
+    MACHINE_SET_STUCK = "machine-set-stuck", 2
+    MACHINE_UNLINKED = "machine-unlinked", 4
     HOST_SHARED = "host-shared", 4
     POD_MISSING = "pod-missing", 3
     POD_WAITING = "pod-waiting", 3

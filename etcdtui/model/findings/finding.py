@@ -37,6 +37,17 @@ URGENT_SEVERITIES = (Severity.CRITICAL, Severity.WARNING)
 
 
 @dataclass(frozen=True, slots=True)
+class Wait:
+    """How long a finding may take to end by itself. Once it is overdue, its rule gives it no wait.
+
+    ``later_step`` is for a wait whose start is not recorded, so that only the user can time it.
+    """
+
+    seconds: float
+    later_step: str = ""
+
+
+@dataclass(frozen=True, slots=True)
 class Finding:
     """Something noteworthy about the cluster. ``summary`` states it, and ``next_step`` says what to do.
 
@@ -64,6 +75,7 @@ class Finding:
     harms_clients: bool = False  # even as mere advice, it rules out the label HEALTHY
     effect_keys: tuple[str, ...] = ()
     is_routine: bool = False  # work in progress, whose expected effects are not warnings
+    wait: Wait | None = None
 
 
 Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]

@@ -9,11 +9,11 @@ from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_STALE_SECONDS, Lock
+from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_OVERDUE_SECONDS, LOCK_STALE_SECONDS, Lock
 from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.findings.finding import Finding, Rule, Severity, Wait
 
 
 def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -57,12 +57,13 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         yield Finding(
             FindingCode.LOCK_LEFT if is_abandoned else FindingCode.LOCK_HELD,
             f"lock-{run}",
-            Severity.WARNING if is_abandoned else Severity.ADVICE,
+            Severity.WARNING if is_abandoned or lock.is_overdue else Severity.ADVICE,
             _summarize_lock(lock),
             f"{lock.description} The lock is on {text.join_with_and(host_names)}. "
             "While it is held, other procedures that change the cluster are refused.",
             step,
             action=action,
+            wait=None if is_abandoned or lock.is_overdue else Wait(LOCK_OVERDUE_SECONDS),
         )
 
 
@@ -97,6 +98,9 @@ def _advise_on_lock(lock: Lock, read_only: bool, hints: HintStyle) -> str:
             "Contact its owner. The lock can be broken after "
             f"{text.format_duration(LOCK_STALE_SECONDS)} of inactivity."
         )
+    if lock.is_overdue:
+        owner = text.sanitize(lock.owner, 60)
+        return f"Ask {owner} to continue or stop the run, which may be waiting for an answer."
     return "Wait until it has finished."
 
 

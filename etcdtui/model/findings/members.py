@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
 from etcdtui import text
 from etcdtui.guidance.hints import HintStyle
@@ -12,6 +13,8 @@ from etcdtui.model.cluster.etcd_versions import list_known_defects
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES
+from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
+from etcdtui.model.cluster.operator_progress import count_seconds_without_change, quote_conditions
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES, Cause, RecommendedAction
 from etcdtui.model.diagnosis.exchange_rules import is_exchange_running
@@ -25,6 +28,7 @@ from etcdtui.model.findings.finding import (
     Finding,
     Rule,
     Severity,
+    Wait,
     is_only_missing_leader,
     list_failed_members,
     make_failed_member_key,
@@ -233,14 +237,33 @@ def check_version_skew(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         members_by_version = "; ".join(
             f"{version}: {text.join_with_and(names)}" for version, names in sorted(by_version.items())
         )
-        yield Finding(
+        finding = Finding(
             FindingCode.VERSIONS_DIFFER,
             "versions",
             Severity.ADVICE if view.last_platform.seen_etcd_operator.nodes_behind else Severity.WARNING,
             "Members run different versions of etcd.",
             members_by_version,
             "Wait: this is normal during an update. Make no other changes meanwhile.",
+            effect_of=("rollout-stuck",),
         )
+        yield _limit_version_wait(view, finding)
+
+
+def _limit_version_wait(view: ClusterView, finding: Finding) -> Finding:
+    step = "finish the update, so that all members run the same version."
+    if view.last_platform.has_etcd_operator is True:
+        step = "find out why the update has stopped: oc describe clusteroperator etcd"
+    seconds = count_seconds_without_change(view)
+    if seconds <= ROLLOUT_OVERDUE_SECONDS:
+        return replace(finding, wait=Wait(ROLLOUT_OVERDUE_SECONDS, "" if seconds else f"After that, {step}"))
+    quote = quote_conditions(view.platform.seen_etcd_operator.conditions)
+    note = f"Nothing has changed for {text.format_duration(seconds)}."
+    return replace(
+        finding,
+        severity=Severity.WARNING,
+        evidence=f"{finding.evidence}. {note} {quote}".rstrip(),
+        next_step=f"{step[0].upper()}{step[1:]}",
+    )
 
 
 def check_known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -282,6 +305,7 @@ def check_leaders(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             ", ".join(f"{leader:x}" for leader in sorted(leaders)),
             "Wait a few seconds for the election. If this persists, check the network.",
             effect_of=(SPLIT_CLUSTER_FINDING_KEY,),
+            wait=Wait(30.0, "If this persists, check the network."),
         )
 
 

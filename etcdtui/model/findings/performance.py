@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 from itertools import pairwise
 
 from etcdtui import text
@@ -24,13 +25,16 @@ from etcdtui.model.cluster.measurements.slowness import (
     has_slow_fsyncs,
     is_cpu_starved,
 )
+from etcdtui.model.cluster.operator_progress import count_seconds_without_change, quote_conditions
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     Finding,
     Rule,
     Severity,
+    Wait,
     make_slow_member_key,
 )
 
@@ -86,7 +90,7 @@ def check_lag(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     for row in health.members:
         name = row.member.label
         if row.lag is not None and row.lag > SNAPSHOT_CATCH_UP_ENTRIES:
-            yield Finding(
+            finding = Finding(
                 FindingCode.MEMBER_LAGS,
                 f"lag-{row.member.hex_id}",
                 Severity.WARNING,
@@ -96,6 +100,21 @@ def check_lag(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 "Wait until it has caught up. Do not reboot or remove any member.",
                 name,
             )
+            yield _limit_lag_wait(view, finding)
+
+
+def _limit_lag_wait(view: ClusterView, finding: Finding) -> Finding:
+    """etcd does not record when a member fell behind, but only a recent change makes that routine."""
+    seconds, limit = count_seconds_without_change(view), WAIT_SECONDS[Cause.CATCHING_UP]
+    if seconds <= limit:
+        later_step = "" if seconds else "After that, check its disk and its network."
+        return replace(finding, wait=Wait(limit, later_step))
+    quote = quote_conditions(view.platform.seen_etcd_operator.conditions)
+    return replace(
+        finding,
+        evidence=f"{finding.evidence} No recent restart explains it. {quote}".rstrip(),
+        next_step=f"Check the disk and the network of {finding.subject}. Do not reboot or remove any member.",
+    )
 
 
 def check_database_sizes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:

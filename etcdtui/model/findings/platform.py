@@ -9,7 +9,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.nodes import join_nodes
-from etcdtui.model.cluster.open_items import advise_enabling_quorum_guard
+from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS, advise_enabling_quorum_guard
 from etcdtui.model.cluster.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.platform import (
     CONTROL_PLANE_OPERATORS,
@@ -25,6 +25,7 @@ from etcdtui.model.findings.finding import (
     Finding,
     Rule,
     Severity,
+    Wait,
     list_failed_members,
     make_failed_member_key,
 )
@@ -99,6 +100,7 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
                 "because the parts of a backup might not match.".strip(),
                 "Wait until it has finished before you back up or reboot.",
                 operator.name,
+                wait=Wait(ROLLOUT_OVERDUE_SECONDS),
             )
     yield from _check_rollouts_of_degraded_operators(operators)
     if facts.quorum_guard_off:
@@ -135,6 +137,7 @@ def _check_rollouts_of_degraded_operators(operators: Sequence[OperatorFacts]) ->
         f"Progressing, but also degraded or not available: {text.join_with_and(names)}. "
         "cluster-backup.sh refuses to run during a rollout.",
         "The rollout may not finish until the other findings are resolved.",
+        wait=Wait(ROLLOUT_OVERDUE_SECONDS),
     )
 
 
@@ -223,20 +226,24 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             )
     causes = (Cause.NODE_UPDATE, Cause.EXCHANGE_UNFINISHED, Cause.NODE_LOST)
     explained = {problem.node.name for problem in list_problems(view) if problem.cause in causes}
-    for departure in find_departures(nodes, view.now):
+    for departure in find_departures(nodes, view.now, get_seen(view.platform.pools, ())):
         if departure.node in explained:
             continue  # the finding about its member says so
         # The deletion of a Machine also cordons its node, which must then stay so.
         may_be_deleted = isinstance(view.platform.machines, Unknown) and not departure.ends_by_itself
+        machine = get_seen(view.platform.find_machine(departure.node), None)
+        machine_report = f"Its Machine reports: {machine.report}." if machine and machine.report else ""
+        caution = "Do not take another control plane node down in the meantime."
         yield Finding(
             FindingCode.NODE_LEAVING,
             f"leaving-{departure.node}",
             Severity.WARNING if departure.is_overdue else Severity.ADVICE,
             departure.reason,
-            "Do not take another control plane node down in the meantime.",
+            " ".join(filter(None, (departure.report, machine_report, caution))),
             "" if may_be_deleted else departure.next_step,
             departure.node,
             is_routine=departure.ends_by_itself,
+            wait=Wait(departure.wait_seconds, departure.later_step) if departure.ends_by_itself else None,
         )
     for pod in get_seen(view.platform.pods, ()):
         is_recent = view.now - pod.ready_changed_at < WAIT_SECONDS[Cause.STARTING]

@@ -15,6 +15,7 @@ from etcdtui.model.cluster.health import (
 )
 from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.open_items import describe_blocked_rollout
+from etcdtui.model.cluster.operator_progress import count_pod_unready_seconds
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, WAIT_SECONDS, Cause
@@ -161,7 +162,8 @@ def _find_node_in_reported_rollout(view: ClusterView, health: ClusterHealth) -> 
         return ""
     # The installer also waits for a member that has failed.
     is_failing = (pod is not None and bool(pod.etcd_error and pod.waiting)) or describe_blocked_rollout(view)
-    return name if report.is_name_reported_failed(name) and not is_failing else ""
+    is_overdue = count_pod_unready_seconds(view, name) > WAIT_SECONDS[Cause.ROLLOUT]
+    return name if report.is_name_reported_failed(name) and not (is_failing or is_overdue) else ""
 
 
 def check_missing_members(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:

@@ -14,7 +14,7 @@ from etcdtui.model.cluster.open_items import (
     format_redeployment_command,
     is_rollout_due,
 )
-from etcdtui.model.cluster.operator_progress import quote_conditions
+from etcdtui.model.cluster.operator_progress import find_last_member_start, quote_conditions
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.unread_sources import (
@@ -23,7 +23,7 @@ from etcdtui.model.cluster.unread_sources import (
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.findings.finding import Finding, Rule, Severity, Wait
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import format_duration, join_with_and, sanitize
@@ -86,6 +86,7 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             "Wait for the rollout before you reboot a node.",
             "etcd",
             effect_of=("operator-etcd",),
+            wait=Wait(ROLLOUT_OVERDUE_SECONDS),
         )
     elif not facts.nodes_behind and is_rollout_due(view) is True:
         yield Finding(
@@ -97,15 +98,23 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             "Its next revision will restart them all.",
             "Wait until it has finished before you back up or reboot.",
             effect_of=("voters", "tolerance"),
+            wait=Wait(ROLLOUT_OVERDUE_SECONDS),
         )
 
 
 def check_other_rollouts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Report an overdue rollout of the pods beside etcd."""
+    """Report an overdue rollout that only a ClusterOperator shows."""
     for operator in get_seen(view.platform.operators, ()):
         seconds = view.now - (operator.progressing_since or view.now)
-        is_beside_etcd = operator.name in CONTROL_PLANE_OPERATORS and operator.name != "etcd"
-        if is_beside_etcd and seconds > ROLLOUT_OVERDUE_SECONDS and health.level is HealthLevel.HEALTHY:
+        if operator.name == "etcd":
+            if is_rollout_due(view) is True:
+                continue  # the operator's own status says more
+            seconds = min(seconds, view.now - find_last_member_start(view))
+        if (
+            operator.name in CONTROL_PLANE_OPERATORS
+            and seconds > ROLLOUT_OVERDUE_SECONDS
+            and health.level is HealthLevel.HEALTHY
+        ):
             # The installer waits for a pod whose manifest was moved away, until there is a newer revision.
             is_missing = _is_healthy_and_idle(view, health) and _list_hosts_without_pod(view, operator.name)
             action = _make_redeployment_step(operator.name) if is_missing else None

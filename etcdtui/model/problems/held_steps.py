@@ -9,6 +9,7 @@ from collections.abc import Sequence
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.lock import LOCK_OVERDUE_SECONDS
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.unread_sources import (
     SourceKind,
@@ -22,7 +23,6 @@ from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause
 from etcdtui.model.diagnosis.routine_rules import list_unread_routine_facts
 from etcdtui.model.diagnosis.unread_rules import advise_waiting_for_answer, describe_missing_evidence
 
-PROCEDURE_SECONDS = 3600.0  # after this long, a wait for a procedure is overdue
 LOCK_HELD_PROBLEM = "lock-held"  # the code of the finding about that procedure
 _MEMBERSHIP_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
 _MEMBERSHIP_CAUSES = (
@@ -54,7 +54,7 @@ def wait_for_late_facts(view: ClusterView, step: NextStep, facts: Sequence[objec
 
 def make_procedure_wait(step: NextStep) -> NextStep:
     message = "Wait for the running procedure, which may be dealing with this."
-    return _make_wait(step, message, LOCK_HELD_PROBLEM, PROCEDURE_SECONDS)
+    return _make_wait(step, message, LOCK_HELD_PROBLEM, LOCK_OVERDUE_SECONDS)
 
 
 def make_answer_wait(view: ClusterView, step: NextStep, lead_in: str = "") -> NextStep:

@@ -10,7 +10,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.nodes import ClusterNode
-from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
+from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS, describe_overdue_rollout
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
 from etcdtui.model.cluster.platform_facts import VersionFacts
 from etcdtui.model.cluster.topology import find_external_manager
@@ -137,6 +137,9 @@ def _check_operator_can_issue(view: ClusterView, renewal: NextStep) -> NextStep:
         return renewal
     if renewal.problem != Cause.CERTIFICATE_EXPIRING:  # the rollout would wait for this member forever
         return make_manual_repair(view, renewal)
+    if overdue := describe_overdue_rollout(view):
+        message = f"The operator issues no certificates, because {overdue.state}. {overdue.next_step}"
+        return replace(renewal, kind=NextStepKind.MANUAL, message=message, command="")
     message = "Wait up to an hour for the rollout. Until it ends, the operator issues no certificates."
     return replace(
         renewal, kind=NextStepKind.WAIT, message=message, command="", wait_seconds=ROLLOUT_OVERDUE_SECONDS

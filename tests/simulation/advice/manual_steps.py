@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import shlex
 
 from etcdtui.lab.hosts.fleet import PowerState
@@ -177,6 +178,23 @@ def _delete_lost_node(cluster, step):
     return names
 
 
+def _unblock_machine_set(cluster, step):
+    if "Restart the kubelet" in step.message:
+        host = cluster.hosts[step.node]
+        return host.is_on and _restart_kubelet(cluster, host, step)
+    host, name = cluster.hosts.get(step.node), step.command.rpartition(" ")[2]
+    if is_needed := not (host and host.is_on) and cluster.store.find(MACHINES, name) is not None:
+        cluster.delete_object(MACHINES, name)
+    return is_needed
+
+
+def _link_machine(cluster, step):
+    _, _, _, _, _, name, *_, patch = shlex.split(step.command)
+    if is_needed := not cluster.store.find(MACHINES, name)["status"].get("nodeRef"):
+        cluster.store.patch(MACHINES, name, json.loads(patch))
+    return is_needed
+
+
 def _approve_requests(cluster, step):
     pending = by_hand.list_pending_requests(cluster)
     by_hand.approve_requests(cluster)
@@ -211,4 +229,6 @@ _CLUSTER_CURES = {
     Cause.GUARD_BLOCKS: _turn_guard_off,
     Cause.POD_MISSING: _redeploy,
     Cause.NODE_LOST: _delete_lost_node,
+    FindingCode.MACHINE_SET_STUCK: _unblock_machine_set,
+    FindingCode.MACHINE_UNLINKED: _link_machine,
 }

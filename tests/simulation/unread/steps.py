@@ -40,6 +40,8 @@ _READING_PROBLEMS = (
     Cause.NETWORK,
     Cause.TLS,
     Cause.NO_QUORUM,
+    FindingCode.LOCK_HELD,
+    FindingCode.MEMBER_LAGS,
     FindingCode.MEMBERS_MISSING,
     FindingCode.OPERATOR_DEGRADED,
     FindingCode.POD_WAITING,

@@ -1,0 +1,121 @@
+"""Rules about the Machine API: a machine set that creates no successor, and a Machine without its Node."""
+
+from __future__ import annotations
+
+import json
+import shlex
+from collections.abc import Iterator, Sequence
+from functools import partial
+
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.platform import MachineFacts, NodeFacts
+from etcdtui.model.cluster.shared_hosts import find_shared_hosts
+from etcdtui.model.cluster.unread_sources import may_procedure_be_running
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.text import sanitize
+
+LINK_OVERDUE_SECONDS = 600.0  # the node-link controller takes seconds, but is restarted in an update
+_NAMESPACE_OPTION = "-n openshift-machine-api"
+
+
+def check_machine_set(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report an active machine set that lacks a Machine and says that it will not create one."""
+    platform = view.platform
+    machine_set, machines = get_seen(platform.machine_set, None), platform.machines
+    if isinstance(machines, Unknown) or isinstance(platform.nodes, Unknown):
+        return
+    if not (machine_set and machine_set.fault) or sum(m.is_usable for m in machines) >= machine_set.replicas:
+        return
+    action = _choose_machine_set_cure(view, health, machines)
+    yield Finding(
+        FindingCode.MACHINE_SET_STUCK,
+        "machine-set",
+        Severity.WARNING,
+        "The control plane machine set is not creating the missing Machine.",
+        machine_set.fault,
+        action.message,
+        action=action,
+    )
+
+
+def _choose_machine_set_cure(
+    view: ClusterView, health: ClusterHealth, machines: Sequence[MachineFacts]
+) -> NextStep:
+    make_step = partial(NextStep, NextStepKind.MANUAL, problem=FindingCode.MACHINE_SET_STUCK)
+    without_node = [m for m in machines if m.is_linked and view.platform.find_node(m.node) is None]
+    failed = [m for m in machines if m.failed and not (m.is_linked or m.deleting)]
+    machine = min(without_node or failed, key=lambda candidate: candidate.deleting, default=None)
+    if machine is None:
+        return make_step(f"To see why, run: oc describe controlplanemachineset {_NAMESPACE_OPTION}")
+    name, node = sanitize(machine.name, 253), sanitize(machine.node, 253)
+    arguments = f"machine {_NAMESPACE_OPTION} {shlex.quote(name)}"
+    reason = f"The Node of {name} is missing." if without_node else f"The machine {name} has failed."
+    row = next((row for row in health.members if row.member.name == machine.node != ""), None)
+    command = ""
+    if row and row.is_voting and without_node and not machine.deleting:
+        advice = f"Restart the kubelet on {node}, which registers it again."
+    elif row and not row.is_voting and health.is_confirmed_by_etcd:
+        key = view.hints.format_write_key(WriteKey.REPLACE, view.read_only)
+        advice = f"Bring {node} back, or replace its member ({key})."
+    # A member may still run on it, and on bare metal the deletion erases the server.
+    elif row or not health.is_confirmed_by_etcd or machine.deleting or machine.is_bare_metal:
+        advice = f"To see its state, run: oc describe {arguments}"
+    else:
+        command = f"oc delete {arguments}"
+        advice = f"If its host is gone for good, run: {command}" if without_node else f"Delete it: {command}"
+    return make_step(f"{reason} {advice}", node=machine.node, command=command)
+
+
+def check_machine_links(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report a voter's Machine that has no nodeRef. The node-link controller can overlook a namesake Node."""
+    if not health.is_confirmed_by_etcd or may_procedure_be_running(view):
+        return
+    machines = get_seen(view.platform.machines, ())
+    voter_names = {row.member.name for row in health.members if row.is_voting}
+    for node in get_seen(view.platform.nodes, ()):
+        machine = _find_unlinked_machine(node, machines) if node.name in voter_names else None
+        if machine is None or not (node.created_at and machine.created_at):
+            continue
+        if view.now - max(node.created_at, node.ready_changed_at, machine.created_at) < LINK_OVERDUE_SECONDS:
+            continue
+        name, node_name = sanitize(machine.name, 253), sanitize(node.name, 253)
+        reference = {"kind": "Node", "name": node_name, "uid": sanitize(node.uid)}
+        command = (
+            f"oc patch machine {_NAMESPACE_OPTION} {shlex.quote(name)} --subresource=status --type=merge "
+            f"-p {shlex.quote(json.dumps({'status': {'nodeRef': reference}}))}"
+        )
+        message = f"Link it: {command}"
+        yield Finding(
+            FindingCode.MACHINE_UNLINKED,
+            f"unlinked-{machine.name}",
+            Severity.WARNING,
+            f"The machine {name} is not linked to its node {node_name}.",
+            "It has the node's address, but no nodeRef. If it were deleted, the etcd operator's hook would "
+            "not protect the member.",
+            message,
+            node.name,
+            action=NextStep(
+                NextStepKind.MANUAL,
+                message,
+                node=node.name,
+                command=command,
+                problem=FindingCode.MACHINE_UNLINKED,
+            ),
+        )
+
+
+def _find_unlinked_machine(node: NodeFacts, machines: Sequence[MachineFacts]) -> MachineFacts | None:
+    """Deleting a Machine deletes the Node that it refers to, so no other Machine may be this node's."""
+    matches = [m for m in machines if node.address in m.addresses or (m.is_linked and m.node == node.name)]
+    if len(matches) != 1 or not node.ready or node.deleting:
+        return None
+    is_shared = any(matches[0] in host.machines for host in find_shared_hosts(machines))
+    return matches[0] if matches[0].provisioning and not is_shared else None
+
+
+RULES: tuple[Rule, ...] = (check_machine_set, check_machine_links)
