@@ -14,6 +14,7 @@ from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import CRASH_LINES, inject
 from tests.sim.fixtures import SHORT_DELAYS
+from tests.simulation.advice.manual_steps import take_manual_step
 from tests.support.procedures.replacements import (
     CRASHING,
     GONE,
@@ -216,3 +217,18 @@ def test_joint_plan_is_refused_while_the_other_lost_nodes_host_answers(simulate)
     cluster.store.delete(NODES, NODE_2)
     etcdtui.wait(120)
     assert "its host is running" in get_refusal(etcdtui, REQUEST).message
+
+
+@ALL
+def test_machine_set_that_a_deleted_node_blocks_is_a_finding_whose_step_cures_it(simulate):
+    cluster, etcdtui = simulate(size=5, machines="set", delays=SHORT_DELAYS)
+    for name in (NODE_2, NODE_3):
+        cluster.remove_member(name)
+        cluster.hosts[name].power_off()
+        cluster.delete_object(NODES, name)
+    cluster.delete_object(MACHINES, "prod-master-2")
+    findings = assess_cluster(etcdtui.wait(900)).findings
+    (finding,) = (finding for finding in findings if finding.code == "machine-set-stuck")
+    assert f'Node "{NODE_2}" not found' in finding.evidence
+    assert take_manual_step(cluster, finding.action)
+    assert "machine-set-stuck" not in [other.code for other in assess_cluster(etcdtui.wait(900)).findings]
