@@ -26,7 +26,7 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.stores.directory import DirectorySettings
 from tests.live.lab_monitor import LabMonitor
 from tests.live.labs import Lab
-from tests.support.waiting import WAIT_TIMEOUT
+from tests.support.waiting import PROCEDURE_TIMEOUT, WAIT_TIMEOUT
 
 ROOT = Path(__file__).parents[2]
 HOST = "masternode2"
@@ -95,7 +95,7 @@ class BackupLab:
             cwd=ROOT,
             capture_output=True,
             text=True,
-            timeout=120,
+            timeout=PROCEDURE_TIMEOUT,
             check=False,
             **options,
         )

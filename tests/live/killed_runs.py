@@ -18,7 +18,7 @@ from etcdtui.procedures.replace.bare_metal.secret_steps import supply_secrets
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice
 from tests.live.lab_monitor import LabMonitor
 from tests.live.replacement_runs import AutoAnsweredRun
-from tests.support.waiting import WAIT_TIMEOUT, poll_until
+from tests.support.waiting import PROCEDURE_TIMEOUT, WAIT_TIMEOUT, poll_until
 
 
 def run_until_killed(
@@ -44,7 +44,7 @@ def run_until_killed(
     with subprocess.Popen(argv, cwd=Path(__file__).parents[2], env=make_python_environment()) as child:
         try:
             poll_until(
-                lambda: has_entry() or child.poll() is not None, timeout=3 * WAIT_TIMEOUT, interval=0.2
+                lambda: has_entry() or child.poll() is not None, timeout=PROCEDURE_TIMEOUT, interval=0.2
             )
         finally:
             child.kill()

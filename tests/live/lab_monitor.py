@@ -6,23 +6,30 @@ import json
 import os
 import subprocess
 import sys
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import cached_property
 from pathlib import Path
 from typing import Any
 
 from etcdtui.config import clusters
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth
 from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.unread_sources import SourceKind, describe_unread_sources, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.finding import Finding
+from etcdtui.model.sources.unknown import UnknownReason
 from etcdtui.monitoring import Cluster
+from etcdtui.monitoring.readiness import are_invariants_checked, are_logins_finished
 from tests.live.labs import Lab
-from tests.support.waiting import WAIT_TIMEOUT, poll_until
+from tests.support.waiting import PROCEDURE_TIMEOUT, poll_until
 
 MIN_ROW_UPDATES = 3  # updates of a row until it counts as monitored
+OBSERVE_INTERVAL = 0.05  # seconds; each observation assesses the cluster, and holds up the watchers
+REFRESH_INTERVAL = 3.0  # seconds; each refresh probes all hosts in full
 
 
 @dataclass(frozen=True)
@@ -31,7 +38,23 @@ class ObservedState:
 
     view: ClusterView
     health: ClusterHealth
-    findings: tuple[Finding, ...]
+
+    @cached_property
+    def findings(self) -> tuple[Finding, ...]:
+        return collect_findings(self.view, self.health)
+
+    @property
+    def is_fully_read(self) -> bool:
+        """Whether every source has a current answer, or is one that this login or configuration lacks.
+
+        A backup location may also have failed, which does not pass by itself.
+        """
+        is_awaited = (
+            source.unknown.is_late
+            or (source.unknown.reason is UnknownReason.FAILED and source.kind is not SourceKind.LOCATION)
+            for source in list_unread_sources(self.view)
+        )
+        return not any(is_awaited) and are_logins_finished(self.view) and are_invariants_checked(self.view)
 
     def member(self, name: str) -> MemberHealth:
         return next(row for row in self.health.members if row.member.name == name)
@@ -48,43 +71,69 @@ class LabMonitor:
 
     def observe(self) -> ObservedState:
         view = self.cluster.view()
-        health = assess_cluster_health(view)
-        return ObservedState(view, health, collect_findings(view, health))
+        return ObservedState(view, assess_cluster_health(view))
 
     def wait_until(self, condition: Callable[[ObservedState], bool]) -> ObservedState:
         """Wait for the first state that meets the condition, and return it."""
         return poll_until(
-            lambda: observed if condition(observed := self.observe()) else None, self._describe_timeout
+            lambda: observed if condition(observed := self.observe()) else None,
+            self._describe_timeout,
+            interval=OBSERVE_INTERVAL,
         )
+
+    def wait_until_read(self, condition: Callable[[ObservedState], bool] = lambda _: True) -> ObservedState:
+        """Wait for a state that is fully read and meets the condition. Slow sources are polled meanwhile."""
+        refresh_at = time.monotonic() + REFRESH_INTERVAL
+
+        def is_met(observed: ObservedState) -> bool:
+            nonlocal refresh_at
+            if observed.is_fully_read and condition(observed):
+                return True
+            if time.monotonic() >= refresh_at:
+                self.cluster.refresh()
+                refresh_at = time.monotonic() + REFRESH_INTERVAL
+            return False
+
+        return self.wait_until(is_met)
 
     def _describe_timeout(self) -> str:
         observed = self.observe()
         return (
             f"it did not come true: {observed.health.level.label} {observed.health.summary} "
             f"{[(r.member.name, r.state.value, str(r.problem)) for r in observed.health.members]} "
-            f"{[(h.name, str(h.link.problem)) for h in observed.view.hosts]} {observed.view.api.problem}"
+            f"{[(h.name, str(h.link.problem)) for h in observed.view.hosts]} {observed.view.api.problem} "
+            f"not read: {describe_unread_sources(observed.view) or 'nothing'}"
         )
 
-    def wait_until_healthy(self) -> ObservedState:
-        """Wait until everything is healthy, including the operator's report, based on current data."""
-        tries = iter(range(10_000))
+    def wait_until_healthy(
+        self, condition: Callable[[ObservedState], bool] = lambda _: True
+    ) -> ObservedState:
+        """Wait until everything is read and healthy, including the operator's report, and there is a leader.
+
+        Use the state that this returns. On a busy machine, a later one may have an outdated source.
+        """
 
         def is_healthy(observed: ObservedState) -> bool:
-            if next(tries) % 30 == 29:
-                self.cluster.refresh()
             api = observed.view.api
             report = api.value.seen_etcd_operator.member_report if api.value and api.problem is None else None
             return (
                 observed.health.level is HealthLevel.HEALTHY
                 and observed.health.source == "etcd"
+                and observed.health.leader is not None
                 and len(observed.health.members) == self.voters
+                and all(row.is_current for row in observed.health.members)
                 and all(host.link.problem is None for host in observed.view.hosts)
                 and all(host.facts.value is not None for host in observed.view.hosts)
                 and report is not None
                 and report.available == self.voters
+                and condition(observed)
             )
 
-        return self.wait_until(is_healthy)
+        return self.wait_until_read(is_healthy)
+
+    def wait_for_leader(self) -> str:
+        """Return the name of the leader, once one is known."""
+        return self.wait_until(lambda observed: observed.health.leader is not None).health.leader.member.name
 
     def wait_for_row_updates(self, names: set[str]) -> None:
         """Wait until the rows of these members have been updated repeatedly."""
@@ -100,12 +149,12 @@ class LabMonitor:
 
     def run_status_command(self) -> tuple[int, dict[str, Any]]:
         """Exit code and output of ``etcdtui status --json`` in a separate process."""
-        args = ["status", "--json", "--config", str(self.lab.config), "--timeout", "15"]
+        args = ["status", "--json", "--config", str(self.lab.config), "--timeout", "45"]
         result = subprocess.run(
             [sys.executable, "-m", "etcdtui", *args],
             capture_output=True,
             text=True,
-            timeout=WAIT_TIMEOUT,
+            timeout=PROCEDURE_TIMEOUT,
             env={**os.environ, "XDG_STATE_HOME": str(self.state)},
             check=False,
         )

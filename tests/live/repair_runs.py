@@ -19,7 +19,7 @@ from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from tests.live.lab_monitor import LabMonitor
 from tests.live.labs import Lab
-from tests.support.waiting import WAIT_TIMEOUT, poll_until
+from tests.support.waiting import PROCEDURE_TIMEOUT, WAIT_TIMEOUT, poll_until
 
 
 class RepairRun:
@@ -98,6 +98,6 @@ def kill_at_first_command(lab: Lab, *args: str) -> None:
 def resume_run(lab: Lab) -> str:
     """Output of ``etcdtui resume``, which must succeed."""
     argv = [sys.executable, "-m", "etcdtui", "resume", "--yes", "--config", str(lab.config)]
-    result = subprocess.run(argv, capture_output=True, text=True, timeout=WAIT_TIMEOUT, check=False)
+    result = subprocess.run(argv, capture_output=True, text=True, timeout=PROCEDURE_TIMEOUT, check=False)
     assert result.returncode == 0, result.stdout + result.stderr
     return result.stdout

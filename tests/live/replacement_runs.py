@@ -11,6 +11,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.open_items import list_open_items
+from etcdtui.model.sources.unknown import list_unknown
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.operator_activity import LEASE_PATH
@@ -115,6 +116,9 @@ class AutoAnsweredRun:
 
 def read_key_revisions(monitor: LabMonitor) -> set[tuple[bytes, int]]:
     """Return all keys with their last revision, except the leases that the cluster renews constantly."""
+    monitor.wait_until(
+        lambda observed: bool(observed.view.query_host and observed.view.choose_best_endpoint())
+    )
     with monitor.cluster.open_contents(lambda *_: None, lambda: False) as contents:
         return {
             (entry.key, entry.revision[0])
@@ -136,7 +140,10 @@ def plan_replacement_once_down(
 ) -> Procedure:
     """Wait until two sources report the member as down, then plan its replacement."""
     member = monitor.observe().member(name).member.id
-    monitor.wait_until(lambda observed: is_reported_down(monitor, member))
+    # If the member was the leader, the others have to elect a new one first.
+    monitor.wait_until(
+        lambda observed: observed.health.leader is not None and is_reported_down(monitor, member)
+    )
     return plan_replacement(monitor, operations, member)
 
 
@@ -230,7 +237,14 @@ def assert_settled(monitor: LabMonitor) -> None:
     poll_until(lambda: count_renewals() > STEADY_RENEWALS)
     rollout = parse_rollout(api.get(ETCD_PATH))
     assert rollout.is_complete and rollout.latest == revision, rollout
-    assert list_open_items(monitor.cluster.refresh_view(WAIT_TIMEOUT)) == ()
+    monitor.cluster.refresh_view(WAIT_TIMEOUT)
+    # A part of the API that was not read has no open items.
+    observed = monitor.wait_until(
+        lambda observed: (
+            not list_unknown(observed.view.platform.etcd_operator, observed.view.platform.revision_voters)
+        )
+    )
+    assert list_open_items(observed.view) == ()
 
 
 def _get_data_directory(monitor: LabMonitor, host: str) -> Path:

@@ -34,7 +34,7 @@ from etcdtui.remote.host_download import HostFileSpec, download_from_host
 from tests.live.lab_client import LabClient, list_debug_pod_namespaces
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
-from tests.support.waiting import WAIT_TIMEOUT, poll_until
+from tests.support.waiting import PROCEDURE_TIMEOUT, WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
@@ -58,14 +58,14 @@ def monitor(lab: Lab, tmp_path: Path) -> Iterator[LabMonitor]:
 def run_backup(operations: Operations, monitor: LabMonitor) -> Finished:
     """Run a backup on HOST and return its final event."""
     events: list[Event] = []
-    operations.run(operations.plan(BackupRequest(HOST), monitor.observe().view), events.append)
-    poll_until(lambda: any(isinstance(event, Finished) for event in events))
+    operations.run(operations.plan(BackupRequest(HOST), monitor.wait_until_healthy().view), events.append)
+    poll_until(lambda: any(isinstance(event, Finished) for event in events), timeout=PROCEDURE_TIMEOUT)
     return next(event for event in events if isinstance(event, Finished))
 
 
 @pytest.mark.tier("ci")
 def test_monitoring_through_the_api_measures_latency_without_creating_pods(monitor: LabMonitor) -> None:
-    observed = monitor.wait_until(
+    observed = monitor.wait_until_healthy(
         lambda observed: all(e.linearizable.samples for e in observed.view.endpoints)
     )
     assert [host.access_method for host in observed.view.hosts] == [AccessMethod.API] * 3
@@ -81,7 +81,7 @@ def test_backup_through_a_debug_pod_is_downloaded_and_the_pod_is_deleted(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
     operations = Operations(monitor.cluster, tmp_path)
-    plan = operations.plan(BackupRequest(HOST), monitor.observe().view)
+    plan = operations.plan(BackupRequest(HOST), monitor.wait_until_healthy().view)
     assert (plan.steps[0].title, plan.steps[0].argv[:2]) == (f"Start a debug pod on {HOST}", ("oc", "debug"))
     finished = run_backup(operations, monitor)
     assert finished.ending is Ending.DONE, finished.message

@@ -98,7 +98,11 @@ def list_backup_sets(monitor: LabMonitor, procedure: Procedure) -> list[BackupSe
     names = [path.name for path in Path(procedure.decision.directory).glob("*")]
     files = [name for name in names if not name.endswith(MANIFEST_SUFFIX)]
     assert str(Path(layout.root)) in procedure.decision.directory
-    view = monitor.cluster.refresh_view(WAIT_TIMEOUT)
+    asked_at = monitor.cluster.now()
+    monitor.cluster.refresh_view(WAIT_TIMEOUT)  # this does not wait for a host that has just missed a ping
+    view = monitor.wait_until(
+        lambda observed: observed.view.find_host(procedure.decision.host).facts.read_at > asked_at
+    ).view
     backup_sets = [s for s in view.backups if s.host == procedure.decision.host]
     assert sum(len(s.files) for s in backup_sets) == len(files)
     return backup_sets

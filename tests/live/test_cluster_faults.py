@@ -14,14 +14,13 @@ import pytest
 
 from etcdtui.config import clusters
 from etcdtui.model.cluster.health import HealthLevel, MemberState
-from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.findings.finding import Severity
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.watchers import host_watchers
 from tests.live.lab_monitor import LabMonitor, ObservedState, monitor_lab
 from tests.live.labs import Lab
-from tests.support.waiting import WAIT_TIMEOUT, assert_does_not_hang
+from tests.support.waiting import assert_does_not_hang
 
 pytestmark = pytest.mark.live
 
@@ -70,10 +69,15 @@ def get_other_nodes(*names: str) -> set[str]:
 @pytest.mark.tier("ci")
 def test_stopped_member_is_down_with_connection_refused(monitor: LabMonitor) -> None:
     monitor.lab.run_action("stop", M3)
-    observed = monitor.wait_until(lambda observed: observed.member(M3).state is MemberState.DOWN)
+    observed = monitor.wait_until(  # the others may have to elect a leader first
+        lambda observed: (
+            observed.health.level is HealthLevel.DEGRADED
+            and observed.member(M3).state is MemberState.DOWN
+            and all(observed.member(name).state is MemberState.HEALTHY for name in get_other_nodes(M3))
+        )
+    )
     problem = observed.member(M3).problem
     assert problem is not None and problem.fault is Fault.REFUSED
-    observed = monitor.wait_until(lambda observed: observed.health.level is HealthLevel.DEGRADED)
     assert observed.health.quorum.fault_tolerance == 0
     assert "connection refused" in observed.get_finding("member").summary
     assert "One more failure will lose quorum." in observed.get_finding("member").evidence
@@ -85,7 +89,7 @@ def test_stopped_member_is_down_with_connection_refused(monitor: LabMonitor) -> 
 
 @on_new_lab
 def test_frozen_leader_is_unresponsive_and_the_new_leader_is_reported(monitor: LabMonitor) -> None:
-    frozen = get_leader_name(monitor.observe())
+    frozen = monitor.wait_for_leader()
     monitor.lab.run_action("freeze", frozen)
     observed = monitor.wait_until(lambda observed: observed.member(frozen).state is MemberState.UNRESPONSIVE)
     # The other members may briefly have findings too.
@@ -162,7 +166,7 @@ def test_api_outage_is_reported_while_etcd_is_still_shown_as_healthy(monitor: La
 
 @on_both_labs
 def test_two_stopped_members_mean_no_quorum_and_the_third_is_still_read(monitor: LabMonitor) -> None:
-    stopped = sorted(get_other_nodes(get_leader_name(monitor.observe())))
+    stopped = sorted(get_other_nodes(monitor.wait_for_leader()))
     survivor = get_other_nodes(*stopped).pop()
     for node in stopped:
         monitor.lab.run_action("stop", node)
@@ -197,7 +201,7 @@ def test_wrong_certificate_is_reported_as_a_tls_error(monitor: LabMonitor) -> No
 @on_new_lab
 @pytest.mark.slowness
 def test_slow_member_is_reported_and_the_cluster_stays_healthy(monitor: LabMonitor) -> None:
-    slow = sorted(get_other_nodes(get_leader_name(monitor.observe())))[0]
+    slow = sorted(get_other_nodes(monitor.wait_for_leader()))[0]
     monitor.lab.run_action("slow", slow)
     # A member that has just started is expected to be slow at first, so the finding may follow the state.
     observed = monitor.wait_until(
@@ -237,9 +241,8 @@ def test_monitoring_falls_back_to_etcdctl_when_openssl_is_missing(
         host_watchers, "parse_access", lambda out, host: replace(parse(out, host), openssl="")
     )
     with monitor_lab(monitor.lab, monitor.state / "other") as other:
-        observed = other.wait_until(lambda observed: all(r.is_current for r in observed.health.members))
+        observed = other.wait_until_healthy()
         assert {e.transport.value for e in observed.view.endpoints} == {"etcdctl"}
-        assert observed.health.level is HealthLevel.HEALTHY and observed.health.leader is not None
 
 
 @pytest.mark.tier("ci")
@@ -249,26 +252,21 @@ def test_hosts_with_unknown_keys_are_refused_until_the_keys_are_trusted(lab: Lab
     known = tmp_path / "ssh" / "known_hosts"
     untrusting_cluster = Cluster(replace(config, ssh=replace(config.ssh, known_hosts=str(known))), tmp_path)
     untrusting_cluster.start()
+    monitor = LabMonitor(lab, untrusting_cluster, tmp_path)
     try:
-        view = untrusting_cluster.wait(
-            lambda _: len(untrusting_cluster.unknown_host_keys()) == 3, WAIT_TIMEOUT
+        # A host's key is listed a moment before its failure is in the view.
+        monitor.wait_until(
+            lambda observed: (
+                len(untrusting_cluster.unknown_host_keys()) == 3
+                and all(
+                    h.link.problem and h.link.problem.fault is Fault.HOST_KEY for h in observed.view.hosts
+                )
+            )
         )
-        assert all(h.link.problem and h.link.problem.fault is Fault.HOST_KEY for h in view.hosts)
         for key in untrusting_cluster.unknown_host_keys():
             assert key.fingerprint.startswith("SHA256:")
             untrusting_cluster.trust(key)
-        view = untrusting_cluster.wait(
-            lambda v: all(h.link.read_at and not h.link.problem for h in v.hosts), WAIT_TIMEOUT
-        )
-        assert not untrusting_cluster.unknown_host_keys(), [str(h.link.problem) for h in view.hosts]
-        view = untrusting_cluster.wait(
-            lambda v: (
-                assess_cluster_health(v).level is HealthLevel.HEALTHY
-                and assess_cluster_health(v).source == "etcd"
-            ),
-            WAIT_TIMEOUT,
-        )
-        assert assess_cluster_health(view).level is HealthLevel.HEALTHY
+        monitor.wait_until_healthy(lambda _: not untrusting_cluster.unknown_host_keys())
         assert known.stat().st_mode & 0o777 == 0o600
     finally:
         untrusting_cluster.close()

@@ -14,7 +14,7 @@ from etcdtui.procedures.journal.writer import Journal
 from tests.bench.launch import make_environment
 from tests.bench.terminal import TerminalProgram
 from tests.live.labs import Lab, acquire_lab_slot
-from tests.support.waiting import WAIT_TIMEOUT, poll_until
+from tests.support.waiting import PROCEDURE_TIMEOUT, WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
@@ -24,7 +24,7 @@ def test_drill_runs_in_a_terminal_from_briefing_to_debrief_and_cleans_up(tmp_pat
     home = {**make_environment(tmp_path), "TMPDIR": str(tmp_path)}
     args = [sys.executable, "-m", "etcdtui", "demo", "--era", "4.12", "--drill", "refused-tokens"]
     with acquire_lab_slot(), TerminalProgram(args, home, columns=80, lines=24) as program:
-        assert program.wait_for_text("Press Enter", timeout=WAIT_TIMEOUT), program.get_output_tail()
+        assert program.wait_for_text("Press Enter", timeout=PROCEDURE_TIMEOUT), program.get_output_tail()
         program.send("\n")
         for args in ("OpenShift 4.12", "WARNING  3/3 healthy", "clock on masternode3 is"):
             assert program.wait_for_text(args, timeout=WAIT_TIMEOUT), (args, program.get_output_tail())

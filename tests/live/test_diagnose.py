@@ -9,7 +9,7 @@ import pytest
 
 from etcdtui.lab import runaway
 from tests.live.labs import Lab
-from tests.support.waiting import poll_until
+from tests.support.waiting import PROCEDURE_TIMEOUT, poll_until
 
 pytestmark = [pytest.mark.live, pytest.mark.slowness]
 
@@ -41,7 +41,7 @@ def test_diagnosis_names_the_resource_and_account_of_a_controller_that_floods_et
 
     with Lab(keys=100) as lab:
         lab.run_action("runaway", "masternode2")
-        code, diagnosis = poll_until(diagnose, lambda: "\n".join(summaries))
+        code, diagnosis = poll_until(diagnose, lambda: "\n".join(summaries), timeout=PROCEDURE_TIMEOUT)
     assert (code, diagnosis["member"]) == (1, "masternode2")
     assert diagnosis["culprits"] == [
         {"kind": "resource", "name": f"configmaps in {runaway.NAMESPACE}"},

@@ -9,12 +9,12 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.model.advice.node_maintenance import check_take_down, check_take_down_any
+from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down, check_take_down_any
 from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.backups.file_names import format_backup_directory_name
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
-from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.manifests import encode_manifest
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
@@ -25,7 +25,7 @@ from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.live.lab_monitor import LabMonitor, ObservedState, monitor_lab
 from tests.live.labs import Lab
-from tests.support.waiting import WAIT_TIMEOUT
+from tests.support.waiting import PROCEDURE_TIMEOUT, WAIT_TIMEOUT
 
 pytestmark = pytest.mark.live
 
@@ -65,8 +65,13 @@ def write_verified_backup(monitor: LabMonitor) -> None:
     (directory / f"snapshot_{stamp}.manifest.json").write_bytes(encode_manifest(manifest))
 
 
-def get_leader_name(observed: ObservedState) -> str:
-    return observed.health.leader.member.name if observed.health.leader else ""
+def check_leader(observed: ObservedState) -> MaintenanceVerdict:
+    return check_take_down(observed.view, observed.health.leader.member.id)
+
+
+def read_again(monitor: LabMonitor) -> ClusterView:
+    monitor.cluster.refresh_backup_listings(WAIT_TIMEOUT)
+    return monitor.wait_until_read().view
 
 
 class TriggeredRun:
@@ -74,7 +79,7 @@ class TriggeredRun:
 
     def __init__(self, monitor: LabMonitor, procedure: Procedure, journal: Journal) -> None:
         self.engine = Engine(procedure, monitor.cluster, journal, self._emit)
-        self._deadline = time.monotonic() + WAIT_TIMEOUT
+        self._deadline = time.monotonic() + PROCEDURE_TIMEOUT
         self._failure: Exception | None = None
         self.events: list[Event] = []
         self.triggers: list[tuple[Callable[[Event], bool], Callable[[], object]]] = []
@@ -115,15 +120,16 @@ class TriggeredRun:
 def test_leader_hands_over_before_maintenance_and_returns_as_a_follower(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:
-    leader = get_leader_name(monitor.wait_until_healthy())
-    member = monitor.wait_until_healthy().member(leader).member.id
-    without_backup = check_take_down(monitor.observe().view, member)
-    assert (
-        not without_backup.allowed
-        and "No verified backup is stored off the cluster" in without_backup.get_messages(Weight.BLOCKER)[0]
-    )
+    def has_one_objection(observed: ObservedState) -> bool:
+        verdict = check_leader(observed)
+        assert not verdict.allowed
+        return len(verdict.get_messages(Weight.BLOCKER)) == 1  # a member that lags for a moment is another
+
+    (objection,) = check_leader(monitor.wait_until_healthy(has_one_objection)).get_messages(Weight.BLOCKER)
+    assert "No verified backup is stored off the cluster" in objection
     write_verified_backup(monitor)
-    observed = monitor.wait_until(lambda observed: check_take_down(observed.view, member).allowed)
+    observed = monitor.wait_until_healthy(lambda observed: check_leader(observed).allowed)
+    leader, member = observed.health.leader.member.name, observed.health.leader.member.id
 
     plan = Operations(monitor.cluster, tmp_path).plan(MaintenanceRequest(member), observed.view)
     assert plan.get_step("move"), "the leadership is moved first"
@@ -135,7 +141,7 @@ def test_leader_hands_over_before_maintenance_and_returns_as_a_follower(
 
     def take_down() -> None:
         # The leadership has moved before the member goes.
-        assert get_leader_name(monitor.observe()) not in {"", leader}
+        assert monitor.wait_for_leader() != leader
         monitor.lab.run_action("stop", leader)
 
     def bring_back() -> None:
@@ -159,8 +165,7 @@ def test_leader_hands_over_before_maintenance_and_returns_as_a_follower(
         e for e in run.events if isinstance(e, StepChanged) and e.step == "back" and e.state is StepState.DONE
     )
     assert "pod 4/4" in back.message and "node Ready" in back.message and "It was down for" in back.message
-    after = assess_cluster_health(monitor.observe().view)
-    assert after.leader is not None and after.leader.member.name != leader
+    assert monitor.wait_for_leader() != leader
     command = next(e for e in journal.read_run(plan.id).entries if e.kind == "command")
     assert command.facts["argv"][-2] == "move-leader"
 
@@ -179,12 +184,12 @@ def test_member_must_not_go_down_while_another_node_is_being_drained(
     )
     monitor.wait_until(lambda observed: check_take_down(observed.view, first.id).allowed)
     monitor.lab.run_action(start_action, second.name)
-    view = monitor.cluster.refresh_backup_listings(20)
+    view = read_again(monitor)
     forbidden = check_take_down(view, first.id)
     assert forbidden.message.startswith(f"Do not take {first.name} down: {second.name} is ")
     assert check_take_down(view, second.id).allowed
     monitor.lab.run_action(end_action, *([second.name] if end_action == "uncordon" else []))
-    assert check_take_down(monitor.cluster.refresh_backup_listings(20), first.id).allowed
+    assert check_take_down(read_again(monitor), first.id).allowed
 
 
 def test_maintenance_is_allowed_with_a_warning_when_machine_config_pools_cannot_be_read(
@@ -197,7 +202,7 @@ def test_maintenance_is_allowed_with_a_warning_when_machine_config_pools_cannot_
     monitor.wait_until(lambda observed: check_take_down(observed.view, follower.id).allowed)
     monitor.lab.run_action("forbid-pools")
     try:
-        answer = check_take_down(monitor.cluster.refresh_backup_listings(20), follower.id)
+        answer = check_take_down(read_again(monitor), follower.id)
     finally:
         monitor.lab.run_action("allow-pools")
     assert answer.allowed and "unknown whether the machine-config operator" in " ".join(

@@ -11,6 +11,7 @@ import pytest
 
 from etcdtui.model.cluster.health import MemberState
 from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.diagnosis.causes import SLOW_CAUSES
 from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.diagnosis.report import (
     Cause,
@@ -28,6 +29,7 @@ pytestmark = pytest.mark.live
 M1, M2, M3 = "masternode1", "masternode2", "masternode3"
 ETCD_3_4_DIRECTORY = Path("/usr/bin")
 CI_ACTIONS = {"stop", "expire-cert", "damage-data"}
+ANSWERED = (LayerStatus.OK, LayerStatus.BAD)
 LOG_BASED_ACTIONS = {"expire-peer-cert", "damage-data", "wipe-data"}  # their diagnosis depends on etcd's log
 
 
@@ -83,6 +85,11 @@ def diagnose_until(
 
 def get_layer_status(report: DiagnosisReport, layer: str) -> LayerStatus:
     return next(candidate.status for candidate in report.layers if candidate.name == layer)
+
+
+def is_conclusive(report: DiagnosisReport) -> bool:
+    """Whether neither a restart nor a busy machine explains the report."""
+    return report.confidence is Confidence.CERTAIN and report.cause not in {Cause.STARTING, *SLOW_CAUSES}
 
 
 def match_member_state(*wanted: MemberState) -> Callable[[ObservedState], bool]:
@@ -233,7 +240,7 @@ def _assert_fault_is_diagnosed(monitor: LabMonitor, fault: FaultCase) -> None:
         diagnosis = diagnose_until(
             monitor,
             M3,
-            lambda report: report.confidence is Confidence.CERTAIN and report.cause is not Cause.STARTING,
+            lambda report: is_conclusive(report) and get_layer_status(report, fault.bad_layer) in ANSWERED,
         )
         assert (diagnosis.cause, diagnosis.confidence, diagnosis.advice) == (
             fault.cause,
@@ -250,7 +257,11 @@ def _assert_fault_is_diagnosed(monitor: LabMonitor, fault: FaultCase) -> None:
 
 @pytest.mark.tier("ci")
 def test_healthy_member_passes_every_check_of_the_diagnosis(monitor: LabMonitor) -> None:
-    diagnosis = diagnose_until(monitor, M2, lambda report: report.confidence is Confidence.CERTAIN)
+    diagnosis = diagnose_until(
+        monitor,
+        M2,
+        lambda report: is_conclusive(report) and all(layer.status in ANSWERED for layer in report.layers),
+    )
     assert (diagnosis.cause, diagnosis.advice) == (Cause.HEALTHY, RecommendedAction.LEAVE), (
         diagnosis.one_line_text
     )

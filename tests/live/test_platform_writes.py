@@ -12,19 +12,21 @@ from etcdtui.errors import AlreadyExists, Conflict, InvalidObject, NotFound, Unr
 from etcdtui.openshift import machine_api, operators, quorum_guard
 from etcdtui.openshift.operators import OPERATOR_PATHS, parse_rollout
 from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending
 from etcdtui.remote import lock
 from etcdtui.remote.lock import LockClaim, LockResult
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
-from tests.support.procedures.fakes import FAST_INTERVALS, make_command_step, make_procedure, run_procedure
+from tests.support.procedures.fakes import make_command_step, make_procedure, run_procedure
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
 
 ETCD = OPERATOR_PATHS["etcd"]
 NODE = "masternode3"
-INTERVALS = replace(FAST_INTERVALS, request_timeout=10.0)
+INTERVALS = Intervals(rollout_timeout=0.0)
 
 
 @pytest.fixture(scope="module")
@@ -99,7 +101,7 @@ def test_forced_redeployment_reports_progress_until_it_completes(monitor: LabMon
         descriptions.append(rollout.description)
         return rollout.is_complete and rollout.latest > before.latest
 
-    monitor.wait_until(lambda observed: is_rolled_out())
+    poll_until(is_rolled_out)
     assert descriptions[-1] == f"All 3 nodes are at revision {before.latest + 1}."
     assert any(s.startswith(("0 of 3", "1 of 3", "2 of 3")) for s in descriptions)
 
@@ -119,7 +121,7 @@ def test_lock_of_another_user_is_reported_and_blocks_procedures_until_it_is_rele
 ) -> None:
     layout, runner = monitor.cluster.get_layout(NODE), monitor.cluster.runner(NODE)
     john = LockClaim("replace-of-john", "john@desk", "Replace masternode1", monitor.cluster.name)
-    assert lock.acquire_lock(runner, layout, john, 10).result is LockResult.TAKEN
+    assert lock.acquire_lock(runner, layout, john, WAIT_TIMEOUT).result is LockResult.TAKEN
     monitor.cluster.refresh()
     observed = monitor.wait_until(lambda s: any(f.key.startswith("lock-") for f in s.findings))
     finding = observed.get_finding("lock-replace-of-john")
@@ -129,7 +131,7 @@ def test_lock_of_another_user_is_reported_and_blocks_procedures_until_it_is_rele
         make_locking_procedure(monitor, "jane-1"), journal, context=monitor.cluster, intervals=INTERVALS
     )  # type: ignore[arg-type]
     assert finished.ending is Ending.REFUSED and "john@desk" in finished.message
-    assert lock.release_lock(runner, layout, john.run, 10).result is LockResult.GONE
+    assert lock.release_lock(runner, layout, john.run, WAIT_TIMEOUT).result is LockResult.GONE
     finished, _ = run_procedure(
         make_locking_procedure(monitor, "jane-2"), journal, context=monitor.cluster, intervals=INTERVALS
     )  # type: ignore[arg-type]

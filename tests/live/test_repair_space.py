@@ -102,8 +102,7 @@ def test_defragmentation_shrinks_every_member_and_does_the_leader_last(
 ) -> None:
     monitor.lab.run_action("fragment")
     before = read_key_revisions(monitor)
-    observed = monitor.wait_until(lambda observed: all(map(is_fragmented, observed.health.members)))
-    assert observed.health.leader is not None
+    observed = monitor.wait_until_healthy(lambda observed: all(map(is_fragmented, observed.health.members)))
     old_leader = observed.health.leader.member
     plan = Operations(monitor.cluster, tmp_path).plan(DefragmentRequest(), observed.view)
     defragment_steps = [step.key for step in plan.steps if step.key.startswith("defragment ")]
@@ -124,7 +123,9 @@ def test_full_database_accepts_writes_again_after_the_repair(tmp_path: Path) -> 
         lab.run_action("fill-database", timeout=300)
         lab.run_action("deny-pods")  # a genuine API cannot store one now
         observed = monitor.wait_until(
-            lambda observed: all(r.status and r.status.alarms for r in observed.health.members)
+            lambda observed: all(
+                r.is_current and r.status and r.status.alarms for r in observed.health.members
+            )
         )
         before = read_key_revisions(monitor)
         plan = Operations(monitor.cluster, tmp_path).plan(

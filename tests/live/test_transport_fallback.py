@@ -47,7 +47,7 @@ def test_backup_and_probes_over_ssh_send_only_read_requests_to_the_api(lab: Lab,
         monitor.cluster.probe_member(monitor.observe().member(HOST).member.id, lambda probe: None)
         monitor.cluster.run_etcdctl_health()
         operations = Operations(monitor.cluster, tmp_path)
-        operations.run(operations.plan(BackupRequest(HOST), monitor.observe().view), on_event)
+        operations.run(operations.plan(BackupRequest(HOST), monitor.wait_until_healthy().view), on_event)
         poll_until(lambda: results)
         operations.close()
     assert results[0].ending is Ending.DONE, results[0].message
@@ -60,7 +60,7 @@ def test_backup_and_probes_over_ssh_send_only_read_requests_to_the_api(lab: Lab,
 
 def test_host_falls_back_to_the_api_and_returns_to_ssh(lab: Lab, tmp_path: Path) -> None:
     with monitor_lab(lab, tmp_path) as monitor:
-        observed = monitor.observe()
+        observed = monitor.wait_until_healthy()
         assert {host.access_method for host in observed.view.hosts} == {AccessMethod.SSH}
         assert not [record for record in monitor.cluster.command_log() if record.command.startswith("oc ")]
         lab.run_action("stop-ssh", HOST)

@@ -10,6 +10,7 @@ from typing import TypeVar
 T = TypeVar("T")
 
 WAIT_TIMEOUT = 120.0  # seconds to wait for an expected event
+PROCEDURE_TIMEOUT = 3 * WAIT_TIMEOUT  # for work that takes up to a minute on an idle machine
 HANG_SECONDS = 600  # how long a simulated hang lasts
 NO_HANG_SECONDS = 60.0  # code that does not hang finishes within this time even on the slowest machine
 

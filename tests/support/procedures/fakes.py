@@ -39,6 +39,7 @@ from etcdtui.runtime import THREADED_RUNTIME
 from etcdtui.stores.backup_locations import BackupLocations
 from tests.support.clusters.views import NOW, make_healthy_view
 from tests.support.procedures.unchecked import UncheckedProcedure
+from tests.support.waiting import NO_HANG_SECONDS
 
 FAST_INTERVALS = Intervals(
     progress_interval=0.02,
@@ -53,7 +54,7 @@ FAST_INTERVALS = Intervals(
     rollout_timeout=0.0,
     outage_timeout=0.0,
 )
-RUN_TIMEOUT = 10.0  # seconds after which a test fails
+RUN_TIMEOUT = NO_HANG_SECONDS  # seconds after which a test fails
 
 
 class Killed(BaseException):
