@@ -23,9 +23,10 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from etcdtui.lab.paths import find_free_ports
 from tests.bench.launch import compare_memory
 from tests.bench.report import Result, describe_load
-from tests.data.record import find_etcd_binaries, find_free_ports
+from tests.data.record import find_etcd_binaries
 
 CASES = {"large": (10_000, 100 << 10), "small": (500_000, 200)}  # number of keys, bytes of each value
 MAX_SLOWDOWN, MAX_MEMORY_RATIO = 1.5, 4.5

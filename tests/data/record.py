@@ -30,8 +30,9 @@ from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
+from etcdtui.lab.paths import find_free_ports
+
 DATA_DIRECTORY = Path(__file__).parent
-PORTS = range(26000, 31000)
 
 
 @functools.cache
@@ -125,22 +126,6 @@ def _make_san(name: str) -> x509.GeneralName:
         return x509.IPAddress(ipaddress.ip_address(name))
     except ValueError:
         return x509.DNSName(name)
-
-
-def find_free_ports(count: int) -> list[int]:
-    """Free ports below the ephemeral range; each process starts at another one."""
-    ports: list[int] = []
-    port = PORTS.start + os.getpid() * 37 % (len(PORTS) - 200)
-    while len(ports) < count:
-        port += 1
-        with socket.socket() as probe:
-            probe.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-        ports.append(port)
-    return ports
 
 
 class EtcdCluster:

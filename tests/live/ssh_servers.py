@@ -19,6 +19,7 @@ from etcdtui.lab.hosts.certificates import generate_ssh_key, write_private_file
 from etcdtui.remote.ssh.config import SshTarget, resolve_target
 from etcdtui.remote.ssh.connection import ConnectTimeouts
 from etcdtui.remote.ssh.ssh_runner import SshRunner
+from tests.support.ports import find_free_port
 from tests.support.proc import read_proc_files
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
@@ -28,12 +29,6 @@ LONG_TIMEOUTS = ConnectTimeouts(
 )
 SHORT_TIMEOUTS = ConnectTimeouts(tcp=2.0, banner=2.0, login=4.0, channel=2.0)
 """For servers that hang. Other tests use the long timeouts, which a slow machine needs."""
-
-
-def find_free_port() -> int:
-    with socket.socket() as sock:
-        sock.bind(("127.0.0.1", 0))
-        return int(sock.getsockname()[1])
 
 
 def make_key(path: Path, *, kind: str = "ed25519", passphrase: str = "") -> Path:

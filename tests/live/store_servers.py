@@ -12,7 +12,6 @@ import socket
 import ssl
 import subprocess
 import threading
-import time
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
@@ -20,6 +19,7 @@ from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
 from etcdtui.local_files import BLOCK_BYTES
+from tests.support.ports import find_free_port
 from tests.support.waiting import poll_until
 
 NGINX = shutil.which("nginx", path="/usr/sbin:" + os.environ.get("PATH", ""))
@@ -40,12 +40,6 @@ http {{
   }}
 }}
 """
-
-
-def find_free_port() -> int:
-    with socket.socket() as sock:
-        sock.bind(("127.0.0.1", 0))
-        return int(sock.getsockname()[1])
 
 
 def make_certificate(directory: Path) -> Path:
@@ -97,6 +91,7 @@ class FakeNexus(BaseHTTPRequestHandler):
     disable_nagle_algorithm = True
     objects: dict[str, bytes]
     faults: dict[str, object]
+    stopping: threading.Event  # ends every stall
     size: int = 0  # wrong size reported with the fault "lie"
 
     def log_message(self, *_: object) -> None:
@@ -128,7 +123,7 @@ class FakeNexus(BaseHTTPRequestHandler):
         if not self.check_login():
             return
         if "stall" in self.faults:
-            time.sleep(4)
+            self.stopping.wait()
         if "close" in self.faults:
             self.rfile.read(BLOCK_BYTES)
             self.close_connection = True  # else the rest of the body is read as the next request
@@ -197,7 +192,7 @@ class FakeNexus(BaseHTTPRequestHandler):
         self.wfile.write(rest[: int(str(cut))])
         self.wfile.flush()
         if "hang" in self.faults:
-            time.sleep(4)
+            self.stopping.wait()
         self.connection.close()
 
     def send_page(self, names: list[str], token: str | None) -> None:
@@ -227,7 +222,9 @@ class QuietServer(ThreadingHTTPServer):
 @contextmanager
 def serve_nexus(certificate: Path) -> Iterator[tuple[str, type[FakeNexus]]]:
     """Run an empty repository; returns its address and its handler with objects and faults."""
-    handler = type("Handler", (FakeNexus,), {"objects": {}, "faults": {}, "timeout": 5})
+    handler = type(
+        "Handler", (FakeNexus,), {"objects": {}, "faults": {}, "stopping": threading.Event(), "timeout": 5}
+    )
     server = QuietServer(("127.0.0.1", 0), handler)
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain(certificate / "crt", certificate / "key")
@@ -237,6 +234,7 @@ def serve_nexus(certificate: Path) -> Iterator[tuple[str, type[FakeNexus]]]:
     try:
         yield f"https://127.0.0.1:{server.server_port}/nexus/repository/etcd", handler
     finally:
+        handler.stopping.set()
         server.shutdown()
         server.server_close()
         thread.join()

@@ -24,7 +24,7 @@ from etcdtui.remote.background_jobs import (
 )
 from etcdtui.remote.local import LocalRunner
 from tests.live.ssh_servers import SSHD, Sshd, find_processes, is_connected, stop_on_exit
-from tests.support.waiting import poll_until
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
 
@@ -95,8 +95,8 @@ def test_job_reports_its_state_output_and_status_from_start_to_removal(runner, m
     start_time = int(time.time()) - 1
     job = make_job("sh", "-c", f"echo err >&2; echo one; cat {gate}; printf '\\0\\377'; exit 5")
     assert poll_job(runner, job).state == "absent"
-    assert start_job(runner, job, 10) == "started"
-    assert start_job(runner, job, 10) == "already"
+    assert start_job(runner, job, WAIT_TIMEOUT) == "started"
+    assert start_job(runner, job, WAIT_TIMEOUT) == "already"
     poll_until(lambda: poll_job(runner, job).stdout)
     first = poll_job(runner, job)
     assert (first.state, first.status, first.stdout, first.stderr) == ("running", None, b"one\n", b"err\n")
@@ -106,20 +106,20 @@ def test_job_reports_its_state_output_and_status_from_start_to_removal(runner, m
     assert (last.state, last.status, last.stdout, last.stderr) == ("ended", 5, b"\0\xff", b"")
     assert last.stdout_offset == 6
     assert 0 <= last.elapsed <= time.time() - start_time
-    assert abs(last.started - time.time()) < 20
-    assert start_job(runner, job, 10) == "already"
+    assert start_time <= last.started <= time.time()
+    assert start_job(runner, job, WAIT_TIMEOUT) == "already"
     assert Path(job.directory, job.id).stat().st_mode & 0o777 == 0o700
-    remove_job_record(runner, job, 10)
+    remove_job_record(runner, job, WAIT_TIMEOUT)
     assert poll_job(runner, job).state == "absent"
 
 
 def test_same_command_started_twice_at_once_runs_once(make_job):
     runner, jobs = LocalRunner(), [make_job("sleep", "600", id=name) for name in ("one", "other")]
     with ThreadPoolExecutor() as pool:
-        starts = [pool.submit(start_job, runner, job, 60) for job in jobs]
+        starts = [pool.submit(start_job, runner, job, WAIT_TIMEOUT) for job in jobs]
     states = sorted(poll_job(runner, job).state for job in jobs)
     for job in jobs:
-        cancel_job(runner, job, 60)
+        cancel_job(runner, job, WAIT_TIMEOUT)
     assert states == ["absent", "running"]
     assert [isinstance(start.exception(), CommandFailed) for start in starts].count(True) == 1
 
@@ -127,7 +127,7 @@ def test_same_command_started_twice_at_once_runs_once(make_job):
 def test_job_arguments_arrive_unchanged(runner, make_job):
     args = ("", "a b", "c'd\"e", "$HOME", "new\nline", "*", "ü")
     job = make_job("printf", "%s\\0", *args)
-    start_job(runner, job, 10)
+    start_job(runner, job, WAIT_TIMEOUT)
     assert wait_for_job_end(runner, job).stdout.decode().split("\0")[:-1] == list(args)
     record = Path(job.directory, job.id, "argv").read_bytes()
     assert tuple(record.decode().split("\0")[:-1]) == job.argv
@@ -135,7 +135,7 @@ def test_job_arguments_arrive_unchanged(runner, make_job):
 
 def test_large_job_output_is_returned_over_several_polls(runner, make_job):
     job = make_job("sh", "-c", "head -c 600000 /dev/zero; head -c 1000 /dev/zero >&2")
-    start_job(runner, job, 10)
+    start_job(runner, job, WAIT_TIMEOUT)
     wait_for_job_end(runner, job)
     out = err = polls = 0
     has_more = True
@@ -151,7 +151,7 @@ def test_polling_a_job_returns_the_total_size_of_the_files_with_a_given_prefix(r
     (tmp_path / "snapshot_b.tar").write_bytes(bytes(234))
     (tmp_path / "other").write_bytes(bytes(99))
     job = make_job("true")
-    start_job(runner, job, 10)
+    start_job(runner, job, WAIT_TIMEOUT)
     assert poll_job(runner, job, measure_prefix=str(tmp_path / "snapshot_")).measured_bytes == 1234
     assert poll_job(runner, job, measure_prefix=str(tmp_path / "none_")).measured_bytes == 0
     assert poll_job(runner, job).measured_bytes is None
@@ -167,23 +167,23 @@ def test_polling_a_job_returns_the_total_size_of_the_files_with_a_given_prefix(r
 def test_cancel_ends_the_job_and_all_its_children(runner, make_job):
     seconds = make_unique_seconds()
     job = make_job("sh", "-c", f"sleep {seconds} & sleep {seconds}")
-    start_job(runner, job, 10)
+    start_job(runner, job, WAIT_TIMEOUT)
     poll_until(lambda: len(find_processes("sleep", seconds)) == 2)
     with pytest.raises(NotAllowed, match="is still running"):
-        remove_job_record(runner, job, 10)
-    state = cancel_job(runner, job, 20)
+        remove_job_record(runner, job, WAIT_TIMEOUT)
+    state = cancel_job(runner, job, WAIT_TIMEOUT)
     assert (state.state, state.status) == ("ended", 143)
     poll_until(lambda: not find_processes("sleep", seconds))
-    assert cancel_job(runner, job, 20).status == 143
-    remove_job_record(runner, job, 10)
+    assert cancel_job(runner, job, WAIT_TIMEOUT).status == 143
+    remove_job_record(runner, job, WAIT_TIMEOUT)
 
 
 def test_cancel_kills_a_job_that_ignores_sigterm(runner, make_job):
     seconds = make_unique_seconds()
     job = make_job("sh", "-c", f"trap '' TERM; echo ready; sleep {seconds}; sleep {seconds}; sleep {seconds}")
-    start_job(runner, job, 10)
+    start_job(runner, job, WAIT_TIMEOUT)
     poll_until(lambda: poll_job(runner, job).stdout)
-    state = cancel_job(runner, job, 20, grace_seconds=1)
+    state = cancel_job(runner, job, WAIT_TIMEOUT, grace_seconds=1)
     assert (state.state, state.status) == ("ended", 137)
     poll_until(lambda: not find_processes("sleep", seconds))
 
@@ -191,7 +191,7 @@ def test_cancel_kills_a_job_that_ignores_sigterm(runner, make_job):
 def test_killed_job_is_reported_as_vanished_once_its_children_are_gone(runner, make_job):
     seconds = make_unique_seconds()
     job = make_job("sleep", seconds)
-    start_job(runner, job, 10)
+    start_job(runner, job, WAIT_TIMEOUT)
     poll_until(lambda: find_processes("sleep", seconds))
     wrapper = int(Path(job.directory, job.id, "pid").read_text().split()[0])
     os.kill(wrapper, signal.SIGKILL)
@@ -200,7 +200,7 @@ def test_killed_job_is_reported_as_vanished_once_its_children_are_gone(runner, m
     os.kill(find_processes("sleep", seconds)[0], signal.SIGKILL)
     poll_until(lambda: poll_job(runner, job).state == "vanished")
     assert poll_job(runner, job).status is None
-    remove_job_record(runner, job, 10)
+    remove_job_record(runner, job, WAIT_TIMEOUT)
 
 
 def test_just_started_job_counts_as_running_before_it_has_a_pid(runner, make_job):
@@ -217,18 +217,18 @@ def test_just_started_job_counts_as_running_before_it_has_a_pid(runner, make_job
 def test_job_from_before_a_reboot_is_reported_as_vanished(runner, make_job):
     """Its PID now belongs to another process, and its token to another boot."""
     job = make_job("sleep", make_unique_seconds())
-    start_job(runner, job, 10)
+    start_job(runner, job, WAIT_TIMEOUT)
     record = Path(job.directory, job.id, "pid")
     pid, token = record.read_text().split()
     record.write_text(f"{pid} 0000{token[4:]}\n")
     assert poll_job(runner, job).state == "vanished"
     record.write_text(f"{pid} {token}\n")
-    cancel_job(runner, job, 20)
+    cancel_job(runner, job, WAIT_TIMEOUT)
 
 
 def test_job_record_names_the_user_who_started_it(runner, make_job):
     job = make_job("true")
-    start_job(runner, job, 10, started_by="anna@laptop\nx")
+    start_job(runner, job, WAIT_TIMEOUT, started_by="anna@laptop\nx")
     assert Path(job.directory, job.id, "by").read_text() == "anna@laptop x\n"
     wait_for_job_end(runner, job)
 
@@ -237,13 +237,13 @@ def test_job_is_not_started_when_its_record_cannot_be_written(runner, make_job, 
     (tmp_path / "file").write_text("")
     job = Job("x", str(tmp_path / "file" / "jobs"), ("true",))
     with pytest.raises(CommandFailed, match=r"the job x was not started in .*directory"):
-        start_job(runner, job, 10)
+        start_job(runner, job, WAIT_TIMEOUT)
 
 
 def test_job_is_not_started_on_a_host_without_setsid_perl_or_python(tmp_path, make_job):
     runner = MinimalPathRunner(tmp_path / "bin")
     with pytest.raises(CommandFailed, match="without setsid, perl or python3"):
-        start_job(runner, make_job("true"), 10)
+        start_job(runner, make_job("true"), WAIT_TIMEOUT)
     assert not (tmp_path / "jobs").exists()
     runner.close()
 
@@ -266,7 +266,7 @@ def test_greeting_of_the_login_shell_is_not_part_of_the_job_output(make_job):
 
     runner = GreetingRunner()
     job = make_job("echo", "hello")
-    assert start_job(runner, job, 10) == "started"
+    assert start_job(runner, job, WAIT_TIMEOUT) == "started"
     assert wait_for_job_end(runner, job).stdout == b"hello\n"
     runner.close()
 
@@ -278,7 +278,7 @@ def test_job_survives_the_loss_of_its_connection(tmp_path, make_job):
         runner = server.runner()
         os.mkfifo(gate := tmp_path / "gate")
         job = make_job("sh", "-c", f"cat {gate}; echo survived")
-        start_job(runner, job, 10)
+        start_job(runner, job, WAIT_TIMEOUT)
         server.signal(signal.SIGKILL, *server.sessions())
         poll_until(lambda: not is_connected(runner))
         runner.close()
@@ -291,7 +291,7 @@ def test_job_survives_the_loss_of_its_connection(tmp_path, make_job):
 
 def test_jobs_directory_is_created_with_mode_700(runner, tmp_path):
     job = Job("job-1", str(tmp_path / "var" / "tmp" / "jobs") + "/", ("true",))
-    start_job(runner, job, 10)
+    start_job(runner, job, WAIT_TIMEOUT)
     wait_for_job_end(runner, job)
     assert (tmp_path / "var" / "tmp" / "jobs").stat().st_mode & 0o777 == 0o700
 
@@ -345,10 +345,10 @@ def test_jobs_directory_that_is_not_private_is_refused(tmp_path, make, message, 
     job = Job("job-1", f"{directory}{slash}", ("true",))
     try:
         for call in (
-            lambda: start_job(runner, job, 10),
+            lambda: start_job(runner, job, WAIT_TIMEOUT),
             lambda: poll_job(runner, job),
-            lambda: cancel_job(runner, job, 10),
-            lambda: remove_job_record(runner, job, 10),
+            lambda: cancel_job(runner, job, WAIT_TIMEOUT),
+            lambda: remove_job_record(runner, job, WAIT_TIMEOUT),
         ):
             with pytest.raises(CommandFailed, match=message) as caught:
                 call()

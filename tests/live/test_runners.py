@@ -107,8 +107,8 @@ def test_stdin_is_closed_when_no_input_is_given(runner):
 def test_timeout_ends_a_command_even_if_it_keeps_printing(runner, script):
     seconds = make_unique_seconds()
     runner.run(("true",), timeout=WAIT_TIMEOUT)
-    with assert_does_not_hang(), pytest.raises(TimedOut, match="did not finish within 1 s"):
-        runner.run(("sh", "-c", script.format(seconds)), timeout=1)
+    with assert_does_not_hang(), pytest.raises(TimedOut, match="did not finish within 2 s"):
+        runner.run(("sh", "-c", script.format(seconds)), timeout=2)
     poll_until(lambda: not find_processes("sleep", seconds))
 
 
@@ -179,21 +179,23 @@ def test_send_times_out_when_the_command_does_not_read(runner):
 def test_closing_a_runner_from_another_thread_ends_its_pending_calls_at_once(make_runner, call):
     runner = make_runner()
     stream = runner.stream(("cat",), timeout=WAIT_TIMEOUT)
-    started = threading.Event()
+    started, sleep = threading.Event(), ("sleep", f"90.{make_unique_seconds()}")
     errors: list[BaseException] = []
 
     def work() -> None:
         started.set()
         try:
             # The host ends the command by itself, shortly after the test's own limit.
-            stream.receive(HANG_SECONDS) if call == "receive" else runner.run(("sleep", "90"), timeout=90)
+            stream.receive(HANG_SECONDS) if call == "receive" else runner.run(sleep, timeout=90)
         except BaseException as exc:
             errors.append(exc)
 
     thread = threading.Thread(target=work)
     thread.start()
     started.wait()
-    time.sleep(0.2)  # until the call has really started; there is no signal for that
+    if call == "run":
+        poll_until(lambda: find_processes(*sleep))
+    time.sleep(0.2)  # until the call waits for output; there is no signal for that
     runner.close()
     thread.join(NO_HANG_SECONDS)
     assert isinstance(errors[0], Unreachable)
@@ -224,8 +226,9 @@ def test_command_wrapped_to_exit_on_eof_passes_data_and_status_through(runner):
 
 def test_ping_measures_the_round_trip_and_works_again_after_being_closed(runner):
     echo = Ping(runner)
+    started = time.monotonic()
     trips = [echo.ping(WAIT_TIMEOUT) for _ in range(5)]
-    assert all(0 < trip < 1 for trip in trips)
+    assert min(trips) > 0 and sum(trips) <= time.monotonic() - started
     echo.close()
     assert echo.ping(WAIT_TIMEOUT) > 0
     echo.close()

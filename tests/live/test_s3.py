@@ -37,8 +37,10 @@ from etcdtui.local_files import BLOCK_BYTES, TransferProgress
 from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull, UploadItem, upload_and_verify
 from etcdtui.stores.download import download_from_store
 from etcdtui.stores.s3 import PART_BYTES, S3Store
-from tests.live.store_servers import find_free_port, make_certificate
+from tests.live.store_servers import make_certificate
 from tests.support.aws import isolate_aws_environment
+from tests.support.ports import find_free_port
+from tests.support.waiting import WAIT_TIMEOUT
 
 LACKS_S3_LIBRARIES = not all(map(importlib.util.find_spec, ("boto3", "moto", "flask")))
 pytestmark = [
@@ -153,7 +155,7 @@ def make_store(url, **changes):
         "prefix": "prod",
         "endpoint": url,
         "plain": True,
-        "stall_timeout": 2.0,
+        "stall_timeout": WAIT_TIMEOUT,
     } | changes
     return S3Store("minio", **fields)
 
@@ -525,13 +527,13 @@ import resource, sys
 from pathlib import Path
 from etcdtui.stores.s3 import S3Store
 store, peaks = S3Store("m", "etcd", endpoint=sys.argv[1], plain=True), []
-for name in ("one", "eight"):
+for name in ("small", "large"):
     path = Path(sys.argv[2], name)
     store.put(path, name, '0' * 64)
     peaks.append(resource.getrusage(resource.RUSAGE_SELF).ru_maxrss)
 print(peaks[1] - peaks[0])
 """
-    for name, times in (("one", 2), ("eight", 16)):
+    for name, times in (("small", 2), ("large", 8)):
         with (tmp_path / name).open("wb") as file:
             file.truncate(times * PART_BYTES)
     result = subprocess.run(

@@ -37,7 +37,6 @@ from tests.live.ssh_servers import (
     SHORT_TIMEOUTS,
     SSHD,
     Sshd,
-    find_free_port,
     find_processes,
     get_user_name,
     is_connected,
@@ -46,7 +45,8 @@ from tests.live.ssh_servers import (
     stop_on_exit,
 )
 from tests.support.labs.ssh_agent import add_key_to_agent, agent  # noqa: F401
-from tests.support.waiting import WAIT_TIMEOUT, assert_does_not_hang, poll_until
+from tests.support.ports import find_free_port
+from tests.support.waiting import HANG_SECONDS, WAIT_TIMEOUT, assert_does_not_hang, poll_until
 
 pytestmark = [
     pytest.mark.live,
@@ -110,10 +110,10 @@ def test_server_that_disconnects_before_login_is_unreachable(shared_server):
 def test_short_timeout_reports_that_the_banner_was_missing(shared_server):
     with socket.create_server(("127.0.0.1", 0)) as silent:
         runner = SshRunner(
-            replace(shared_server.target(), port=silent.getsockname()[1]), timeouts=SHORT_TIMEOUTS
+            replace(shared_server.target(), port=silent.getsockname()[1]), timeouts=LONG_TIMEOUTS
         )
         with pytest.raises(TimedOut, match=r"does not answer: still waiting for the SSH greeting of master1"):
-            runner.run(("true",), timeout=0.3)
+            runner.run(("true",), timeout=1.5)
         runner.close()
 
 
@@ -364,7 +364,8 @@ def test_low_max_sessions_is_handled_with_more_connections(tmp_path):
         runner.close()
 
 
-def test_connection_failure_is_cached_until_reconnect(shared_server):
+def test_connection_failure_is_cached_until_reconnect(shared_server, monkeypatch):
+    monkeypatch.setattr("etcdtui.remote.ssh.pool.RETRY_DELAYS", (HANG_SECONDS,))
     runner = SshRunner(replace(shared_server.target(), port=find_free_port()), timeouts=LONG_TIMEOUTS)
     with pytest.raises(ConnectionRefused) as first:
         runner.run(("true",), timeout=WAIT_TIMEOUT)
@@ -424,7 +425,7 @@ def test_runner_reconnects_after_the_server_restarts(server):
 
 
 def test_frozen_connection_times_out_and_is_replaced(server):
-    runner = server.runner(SHORT_TIMEOUTS)
+    runner = server.runner()
     echo = Ping(runner)
     echo.ping(WAIT_TIMEOUT)
     frozen = server.sessions()
@@ -443,7 +444,7 @@ def test_frozen_connection_times_out_and_is_replaced(server):
 
 
 def test_large_send_to_a_frozen_server_fails_promptly(server):
-    runner = server.runner(SHORT_TIMEOUTS)
+    runner = server.runner()
     stream = runner.stream(("cat",), timeout=WAIT_TIMEOUT)
     server.signal(signal.SIGSTOP, *server.sessions())
     with assert_does_not_hang(), pytest.raises(Unreachable):

@@ -18,7 +18,7 @@ from etcdtui.stores.directory import DirectoryStore
 from etcdtui.stores.download import download_from_store
 from etcdtui.stores.nexus import NexusStore
 from tests.live.store_servers import LOGIN, NGINX, FakeNexus, make_certificate, serve_nexus, serve_nginx
-from tests.support.waiting import poll_until
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
 DATA = os.urandom(3 * BLOCK_BYTES + 77)
@@ -32,10 +32,15 @@ def certificate(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 @pytest.fixture
-def nexus(certificate: Path) -> Iterator[tuple[NexusStore, type[FakeNexus]]]:
+def nexus(certificate: Path, request: pytest.FixtureRequest) -> Iterator[tuple[NexusStore, type[FakeNexus]]]:
+    """The parameter is the store's stall timeout."""
+    seconds = getattr(request, "param", WAIT_TIMEOUT)
     with serve_nexus(certificate) as (url, handler):
         handler.objects[NAME] = DATA
-        yield NexusStore("nexus", url, login=LOGIN, ca=str(certificate / "crt"), stall_timeout=1.5), handler
+        yield (
+            NexusStore("nexus", url, login=LOGIN, ca=str(certificate / "crt"), stall_timeout=seconds),
+            handler,
+        )
 
 
 def download(
@@ -96,6 +101,7 @@ def test_download_restarts_with_a_note_when_the_store_ignores_ranges(
     assert handler.faults["range headers"] == [f"bytes={BLOCK_BYTES}-"]
 
 
+@pytest.mark.parametrize("nexus", [4.0], indirect=True)
 def test_stalled_download_times_out_and_keeps_the_partial_file(
     nexus: tuple[NexusStore, type[FakeNexus]], tmp_path: Path
 ) -> None:

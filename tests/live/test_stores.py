@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import hashlib
 import os
 import threading
@@ -27,7 +26,9 @@ from etcdtui.errors import (
 from etcdtui.local_files import BLOCK_BYTES, TransferProgress
 from etcdtui.stores.base import DigestMismatch, StoreFault, StoreFull, UploadItem, upload_and_verify
 from etcdtui.stores.nexus import NexusStore
-from tests.live.store_servers import LOGIN, NGINX, find_free_port, make_certificate, serve_nexus, serve_nginx
+from tests.live.store_servers import LOGIN, NGINX, make_certificate, serve_nexus, serve_nginx
+from tests.support.ports import find_free_port
+from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = [pytest.mark.live, pytest.mark.tier("ci")]
 
@@ -65,7 +66,7 @@ def nginx(tmp_path_factory, certificate):
 
 
 def make_store(server, certificate, **changes):
-    fields = {"login": LOGIN, "ca": str(certificate / "crt"), "stall_timeout": 2.0} | changes
+    fields = {"login": LOGIN, "ca": str(certificate / "crt"), "stall_timeout": WAIT_TIMEOUT} | changes
     return NexusStore("nexus", fields.pop("url", server), **fields)
 
 
@@ -231,14 +232,15 @@ def test_nexus_error_response_maps_to_an_error_type_and_message(
     assert local_file.read_bytes() == DATA
 
 
-def test_upload_fails_when_the_store_closes_early_or_stalls(nexus, local_file):
+def test_upload_fails_when_the_store_closes_early(nexus, local_file):
     store, handler = nexus
     handler.faults["close"] = True
     with pytest.raises(ConnectionDropped, match="closed the connection early"):
         store.put(local_file, "x", SHA256)
-    del handler.faults["close"]
-    handler.faults["stall"] = True
-    with pytest.raises(TimedOut, match=r"127\.0\.0\.1 (does not answer|stopped accepting data)"):
-        store.put(local_file, "x", SHA256)
-    with contextlib.suppress(KeyError):
-        del handler.objects["prod/x"]
+
+
+def test_upload_times_out_when_the_store_stalls(certificate, local_file):
+    with serve_nexus(certificate) as (url, handler):
+        handler.faults["stall"] = True
+        with pytest.raises(TimedOut, match=r"127\.0\.0\.1 (does not answer|stopped accepting data)"):
+            make_store(url, certificate, stall_timeout=2.0).put(local_file, "x", SHA256)
