@@ -95,7 +95,7 @@ def generate_cases():
         quick_kind = number % 2 if pairs else 0
         for kind, situations in enumerate((alone, pairs)):
             for index, situation in enumerate(situations):
-                tier = "all" if index > 1 else "quick" if (index, kind) == (0, quick_kind) else "ci"
+                tier = "all" if index else "quick" if kind == quick_kind else "ci"
                 marks = [pytest.mark.tier(tier)]
                 yield pytest.param(situation, marks=marks, id=str(situation))
 

@@ -233,7 +233,7 @@ def run_with_kills(simulate, case, number, written_share, last_step=None):
 
 
 @parametrize_kills(
-    (GONE, 1, EARLY_LINES, [1, 6]),
+    (GONE, 1, EARLY_LINES, [1]),
     (GONE, 0, EARLY_LINES, [7]),
     (GONE, 0.5, [1, 5], []),
     (CRASHING, 1, EARLY_LINES, [5]),

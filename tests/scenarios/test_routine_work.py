@@ -118,12 +118,19 @@ def start_work(cluster, work):
     return finished
 
 
-@pytest.mark.parametrize("read", [read_dashboard, pytest.param(run_status, marks=ci)])
 @pytest.mark.parametrize(
-    "work",
+    ("work", "read"),
     [
-        roll_out,
-        *(pytest.param(work, marks=ci) for work in (update_nodes, reboot_by_hand, defragment, exchange_node)),
+        (roll_out, read_dashboard),
+        *(
+            pytest.param(work, read_dashboard, marks=ci)
+            for work in (update_nodes, reboot_by_hand, defragment, exchange_node)
+        ),
+        *(pytest.param(work, run_status, marks=ci) for work in (roll_out, defragment)),
+        *(
+            pytest.param(work, run_status, marks=pytest.mark.tier("all"))
+            for work in (update_nodes, reboot_by_hand, exchange_node)
+        ),
     ],
 )
 def test_routine_work_raises_no_alarm_and_keeps_other_nodes_up(simulate, work, read):

@@ -16,7 +16,14 @@ from tests.simulation.scenes import SCENES
 from tests.simulation.starts import STARTS
 from tests.simulation.trial import Outcome
 
-SEEDS_BY_TIER = {"quick": range(10), "ci": range(10, 120), "all": range(120, 440)}
+SEEDS_BY_TIER = {"quick": range(10), "ci": range(10, 40), "all": range(40, 440)}
+# CI runs a start like each of these, or the same one in tests/scenarios.
+VARIANT_STARTS = {
+    *("replace-unreachable", "replace-metal-new", "replace-metal-spare", "replace-metal-dead-bmc"),
+    *("replace-external", "replace-two", "replace-half-set", "replace-half-none", "replace-half-agent"),
+    *("exchange-none", "exchange-agent", "exchange-metal-new", "restore-working", "restore-again"),
+    *("restore-survivor", "undo-quorum", "undo-outage"),
+}
 INTERRUPTED_EXCHANGES = {
     "old host had a debug pod": "exchange-api,4.16,3,api,resume,0,nothing:0:900:before:killed:0",
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
@@ -150,8 +157,13 @@ def test_undo_stops_if_the_restored_host_returns_after_it_was_confirmed_to_be_of
     assert any("not from the restored cluster" in line for line in result.timeline)
 
 
-@pytest.mark.tier("ci")
-@pytest.mark.parametrize("start", STARTS)
+@pytest.mark.parametrize(
+    "start",
+    [
+        pytest.param(start, marks=pytest.mark.tier("all" if start in VARIANT_STARTS else "ci"))
+        for start in STARTS
+    ],
+)
 def test_procedure_without_events_finishes(trials, start):
     """Refusing everything would be safe too. Some variants of a start have faults that stop the run."""
     cases = (Case(start, STARTS[start].releases[-1], STARTS[start].sizes[0], seed=seed) for seed in range(4))

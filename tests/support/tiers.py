@@ -14,6 +14,7 @@ from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, is_hypothesis_test, settings
+from hypothesis.internal.conjecture import providers
 
 EXAMPLES_PER_TIER = {"quick": 20, "ci": 100, "all": 500}
 TIERS = tuple(EXAMPLES_PER_TIER)
@@ -39,6 +40,10 @@ def pytest_configure(config: pytest.Config) -> None:
         suppress_health_check=[HealthCheck.too_slow],
     )
     settings.load_profile(tier)
+    if tier != "all":
+        # Hypothesis would parse every imported module for constants to try. That takes each worker many
+        # seconds, and the examples would depend on which files it has run before.
+        providers.is_local_module_file = lambda path: False
 
 
 def scale_examples(factor: float) -> settings:

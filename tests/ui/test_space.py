@@ -14,7 +14,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures import space
 from tests.support.sample_inventories import Revisions, make_ci_cluster, make_inventory
 from tests.support.ui import fake_backups
-from tests.support.ui.driver import AppDriver, Size, drive_app, send_key_burst
+from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier, send_key_burst
 from tests.support.ui.frames import assert_frame
 
 pytestmark = pytest.mark.tier("ci")
@@ -192,7 +192,7 @@ async def test_filter_that_is_wider_than_its_field_scrolls_to_its_end() -> None:
         await driver.wait_until(lambda: "xtail" in driver.text and "Nothing in this list" in driver.text)
 
 
-@pytest.mark.parametrize("size", [(80, 24), (120, 36), (200, 55)])
+@pytest.mark.parametrize("size", [(80, 24), in_tier("all", (120, 36)), in_tier("all", (200, 55))])
 async def test_partly_repainted_screen_equals_a_fresh_one_after_keys_and_a_resize(size: Size) -> None:
     async with open_explorer(make_ci_cluster(10), size) as driver:
         await driver.press("j", "enter")

@@ -102,7 +102,7 @@ def test_unit(): assert ask_here_and_in_a_child() == (True, True)
 """
 
 
-@pytest.mark.tier("ci")
+@pytest.mark.tier("all")
 def test_slowness_thresholds_are_relaxed_only_in_live_tests_that_do_not_test_slowness(pytester, run_pytest):
     pytester.makepyfile(slow_cluster=SLOW_CLUSTER, test_live=LIVE, test_unit=UNIT)
     assert run_pytest() == ({"test_wider", "test_slowness", "test_wider_again", "test_unit"}, set())

@@ -27,7 +27,7 @@ OTHERS = [name for name in STATES if name not in PAIRS]
 TIER_BY_STATE = (
     dict.fromkeys((*OTHERS, *sample_states(PAIRS, 200)), "all")
     | {"incident/unstarted-and-damaged/4.16": "ci"}
-    | dict.fromkeys((*sample_states(OTHERS, 25), *sample_states(PAIRS, 25)), "ci")
+    | dict.fromkeys((*sample_states(OTHERS, 14), *sample_states(PAIRS, 10)), "ci")
     | dict.fromkeys(QUICK_STATES, "quick")
 )
 POWER_ON = NextStep(NextStepKind.MANUAL, "", 0xA3, NODE_3, problem=Cause.NODE_DOWN)

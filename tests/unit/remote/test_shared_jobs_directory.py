@@ -29,6 +29,7 @@ if os.getuid() != 0 or len(OTHER_UIDS) < 3:
 pytestmark = pytest.mark.tier("ci")  # the README's command does not run as root
 
 USERS = {"debug pod": 0, "core": OTHER_UIDS[0], "second user": OTHER_UIDS[1]}
+CI_PAIRS = {("debug pod", "core"), ("core", "debug pod"), ("core", "second user")}
 UNPRIVILEGED_UID = OTHER_UIDS[2]
 JANE = LockClaim("replace-a", "jane@laptop", "Replace m3", "prod")
 JOHN = LockClaim("replace-b", "john@desk", "Replace m2", "prod")
@@ -78,7 +79,13 @@ def make_job(layout: Layout, name: str) -> Job:
 
 
 @pytest.mark.parametrize("sudo", [Layout().sudo, ()], ids=["as root", "as the login, like the releases"])
-@pytest.mark.parametrize(("first", "second"), list(permutations(USERS, 2)))
+@pytest.mark.parametrize(
+    ("first", "second"),
+    [
+        pytest.param(*pair, marks=() if pair in CI_PAIRS else pytest.mark.tier("all"))
+        for pair in permutations(USERS, 2)
+    ],
+)
 def test_job_and_lock_can_be_managed_by_a_user_other_than_their_creator(layout, first, second, sudo):
     first_user, second_user = UserRunner(layout, USERS[first]), UserRunner(layout, USERS[second])
     lock.acquire_lock(first_user, replace(layout, sudo=sudo), JANE, WAIT_TIMEOUT)

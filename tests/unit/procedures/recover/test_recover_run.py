@@ -184,7 +184,7 @@ def test_plan_is_refused_if_the_backup_or_the_cluster_is_unusable(cluster, fault
     assert cluster.get_refusal_code() is code
 
 
-@pytest.mark.parametrize("number", [124, pytest.param(5000, marks=pytest.mark.tier("ci"))])
+@pytest.mark.parametrize("number", [124, pytest.param(5000, marks=pytest.mark.tier("all"))])
 def test_plan_of_many_objects_fits_a_small_screen(cluster, number, capsys):
     kinds = ("Secret", "ConfigMap", "Service", "Deployment", "Role", "Widget", "RoleBinding", "Event")
     cluster.back_up([*SHOP, *(make_object(kinds[n % len(kinds)], f"object-{n}") for n in range(number))])
