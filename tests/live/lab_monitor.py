@@ -17,7 +17,12 @@ from typing import Any
 from etcdtui.config import clusters
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.unread_sources import SourceKind, describe_unread_sources, list_unread_sources
+from etcdtui.model.cluster.unread_sources import (
+    SourceKind,
+    UnreadSource,
+    describe_unread_sources,
+    list_unread_sources,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.finding import Finding
@@ -45,16 +50,18 @@ class ObservedState:
 
     @property
     def is_fully_read(self) -> bool:
-        """Whether every source has a current answer, or is one that this login or configuration lacks.
+        """Whether every source has a current answer, unless waiting would not bring one."""
+        view = self.view
+        is_awaited = any(map(self._is_awaited, list_unread_sources(view)))
+        return not is_awaited and are_logins_finished(view) and are_invariants_checked(view)
 
-        A backup location may also have failed, which does not pass by itself.
-        """
-        is_awaited = (
-            source.unknown.is_late
-            or (source.unknown.reason is UnknownReason.FAILED and source.kind is not SourceKind.LOCATION)
-            for source in list_unread_sources(self.view)
-        )
-        return not any(is_awaited) and are_logins_finished(self.view) and are_invariants_checked(self.view)
+    def _is_awaited(self, source: UnreadSource) -> bool:
+        if source.kind is SourceKind.CONTAINERS:  # only a probe reads them
+            return False
+        if source.kind is SourceKind.LOCATION:  # tests break stores, and delete debug pods
+            host = self.view.find_host(source.name)
+            return source.unknown.is_late and (host is None or host.access_method.has_host_access)
+        return source.unknown.is_late or source.unknown.reason is UnknownReason.FAILED
 
     def member(self, name: str) -> MemberHealth:
         return next(row for row in self.health.members if row.member.name == name)

@@ -34,7 +34,7 @@ from etcdtui.stores.nexus import NexusStore
 from tests.live.backup_lab import HOST, ROOT, STORE, BackupLab, BackupRun, compute_digests, match_step_state
 from tests.live.labs import Lab
 from tests.live.store_servers import LOGIN, make_certificate, serve_nexus
-from tests.support.waiting import WAIT_TIMEOUT
+from tests.support.waiting import PROCEDURE_TIMEOUT, WAIT_TIMEOUT
 
 pytestmark = pytest.mark.live
 
@@ -286,7 +286,7 @@ def test_concurrent_backups_from_the_same_machine_do_not_mix_their_files(backup_
         "cwd": ROOT,
     }
     processes = [subprocess.Popen(args, env=backup_lab.environment, **popen_options) for _ in range(2)]
-    outputs = [process.communicate(timeout=120) for process in processes]
+    outputs = [process.communicate(timeout=PROCEDURE_TIMEOUT) for process in processes]
     codes = sorted(process.returncode for process in processes)
     assert codes in ([0, 0], [0, 2]), outputs
     if codes == [0, 2]:

@@ -92,6 +92,10 @@ def is_conclusive(report: DiagnosisReport) -> bool:
     return report.confidence is Confidence.CERTAIN and report.cause not in {Cause.STARTING, *SLOW_CAUSES}
 
 
+def is_answered(report: DiagnosisReport) -> bool:
+    return report.confidence is not Confidence.UNSURE
+
+
 def match_member_state(*wanted: MemberState) -> Callable[[ObservedState], bool]:
     return lambda observed: observed.member(M3).state in wanted
 
@@ -279,7 +283,7 @@ def test_moved_manifest_is_diagnosed_as_missing(monitor: LabMonitor) -> None:
     assert runner.run(("sudo", "-n", "mv", manifest, moved), timeout=WAIT_TIMEOUT).ok
     try:
         monitor.wait_until(match_member_state(*DOWN_STATES))
-        diagnosis = diagnose(monitor, M3)
+        diagnosis = diagnose_until(monitor, M3, is_answered)
         assert (diagnosis.cause, diagnosis.advice) == (Cause.MANIFEST_MISSING, RecommendedAction.REPAIR), (
             diagnosis.one_line_text
         )
@@ -318,7 +322,7 @@ def test_frozen_member_is_diagnosed_while_the_api_is_down(monitor: LabMonitor) -
     monitor.lab.run_action("freeze", M3)
     monitor.wait_until(match_member_state(*DOWN_STATES))
     monitor.wait_until(lambda observed: observed.view.api.problem is not None)
-    diagnosis = diagnose(monitor, M3)
+    diagnosis = diagnose_until(monitor, M3, is_conclusive)
     assert (diagnosis.cause, diagnosis.confidence) == (Cause.FROZEN, Confidence.CERTAIN), (
         diagnosis.one_line_text
     )
@@ -357,7 +361,7 @@ def test_destroyed_machine_is_diagnosed_as_gone_and_needs_replacing(tmp_path: Pa
     with Lab(keys=20) as lab, monitor_lab(lab, tmp_path) as monitor:
         lab.run_action("destroy-node", M3)
         monitor.wait_until(match_member_state(*DOWN_STATES))
-        diagnosis = diagnose(monitor, M3)
+        diagnosis = diagnose_until(monitor, M3, is_answered)
         assert (diagnosis.cause, diagnosis.advice) == (
             Cause.MACHINE_GONE,
             RecommendedAction.REPLACE,

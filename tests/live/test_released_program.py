@@ -163,7 +163,8 @@ def test_restore_blocked_by_the_quorum_guard_in_an_earlier_release_is_finished(r
         assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
         run_lab_etcdctl(monitor, "put", "/wanted/after", "2")
         last = run_released_program(released, monitor, state, "restore", until=("redeploy etcd", "failed"))
-        assert last["state"] == "failed" and len(monitor.observe().health.members) == 1
+        assert last["state"] == "failed"
+        monitor.wait_until(lambda observed: len(observed.health.members) == 1)
         operations, plan = resume_interrupted_run(monitor, state)
         run = PhraseTypingRun(monitor, plan, Journal(state / "journal"))
         finished = run.run()

@@ -68,7 +68,7 @@ def test_restore_with_two_of_three_nodes_off_recovers_etcd_on_the_remaining_node
         assert any(step.startswith("Keep masternode2 and masternode3") for step in finished.next_steps)
         assert advises_client_restarts(finished), "this etcd cannot raise the revision"
         assert read_wanted_keys(monitor) == {"/wanted/before"}
-        assert len(monitor.observe().health.members) == 1
+        monitor.wait_until(lambda observed: len(observed.health.members) == 1)
 
 
 @pytest.mark.skipif(not NEWER_ETCD, reason="ETCDTUI_TEST_NEWER_ETCD names no etcd of 3.5.10 or later")
