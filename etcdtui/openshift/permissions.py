@@ -92,7 +92,6 @@ READ_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
         Permission("list", "clusteroperators", _CONFIG_GROUP),
         Permission("list", "machineconfigpools", "machineconfiguration.openshift.io"),
         *_list_machine_permissions("list"),
-        Permission("list", "controlplanemachinesets", "machine.openshift.io", machine_api.NAMESPACE),
     ),
 }
 WRITE_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
@@ -101,6 +100,7 @@ WRITE_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
         *_CERTIFICATE_RENEWAL,
         *_OPERATOR_ACTIVITY,
         *_list_machine_permissions("get create delete"),
+        Permission("list", "controlplanemachinesets", "machine.openshift.io", machine_api.NAMESPACE),
         *_expand_verbs("get delete", "nodes"),
         *_CSR_APPROVAL,
     ),

@@ -62,7 +62,8 @@ def count_seconds_without_change(view: ClusterView) -> float:
     """Like ``count_quiet_seconds``, but go by the members' starts alone if no operator is seen."""
     if seconds := count_quiet_seconds(view):
         return seconds
-    endpoints = (row.endpoint for row in assess_cluster_health(view).members if row.is_voting)
+    rows = assess_cluster_health(view).members
+    endpoints = (row.endpoint for row in rows if row.is_voting or row.member.learner)
     # Older metrics may be those of the process before a restart.
     readings = (endpoint.metrics if endpoint else Reading() for endpoint in endpoints)
     metrics = (

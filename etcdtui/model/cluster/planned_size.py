@@ -15,7 +15,7 @@ MAX_VOTERS = 9
 class PlannedSize:
     voters: int = 0
     cluster_id: int = 0  # etcd's
-    at: float = 0.0  # when the run was started or resumed
+    at: float = 0.0  # of the run's last change
 
     def count_voters(self, cluster_id: int, now: float) -> int:
         """Return 0 if the size is another cluster's, or so old that the user may have decided otherwise."""

@@ -114,9 +114,20 @@ class PlatformFacts:
         return replace(self, **_name_fields(unknowns)) if unknowns else self
 
     def iter_unknown_parts(self) -> Iterator[tuple[ApiPart, Unknown]]:
+        """Yield the unknown parts that matter. Some logins, such as cluster-reader, cannot list the set."""
         for part in ApiPart:
-            if isinstance(fact := getattr(self, part.name.lower()), Unknown):
+            is_needed = part is not ApiPart.MACHINE_SET or self._may_lack_machine
+            if isinstance(fact := getattr(self, part.name.lower()), Unknown) and is_needed:
                 yield part, fact
+
+    @property
+    def _may_lack_machine(self) -> bool:
+        """Whether there may be a place that a machine set would fill. A set has three or five."""
+        if isinstance(machines := self.machines, Unknown):
+            return True
+        usable_count = sum(machine.is_usable for machine in machines)
+        is_complete = usable_count in (3, 5) and usable_count >= self.seen_etcd_operator.replicas
+        return bool(machines) and not is_complete
 
     @property
     def has_etcd_operator(self) -> bool | Unknown:

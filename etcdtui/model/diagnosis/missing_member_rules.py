@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
+from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode, join_nodes
 from etcdtui.model.cluster.open_items import (
     GUARD_OFF_COMMAND,
     advise_binding_claim,
@@ -206,7 +206,7 @@ def _diagnose_absent_node(view: ClusterView, node: ClusterNode, name: str) -> Di
     if node.host is None or not node.host.link.read_at or node.host.link.problem:
         if node.api_node or node.machine:
             return _advise_plan(Cause.NODE_LOST, "its node is down", "Replace it, if it is gone for good")
-        return Diagnosis(Cause.NODE_MISSING, "its Node does not exist")
+        return Diagnosis(Cause.NODE_MISSING, "its Node does not exist", _explain_planned_size(view))
     host_facts = node.host.facts.value
     # A kubelet that has had a Node sends no CSR, and registers again only when it starts.
     has_been_node = host_facts and (host_facts.has_backup_script or "etcd-pod.yaml" in host_facts.manifests)
@@ -219,6 +219,15 @@ def _diagnose_absent_node(view: ClusterView, node: ClusterNode, name: str) -> Di
     if node.api_node:
         step = f"If {name} was reinstalled, delete its old Node first. Restart its kubelet"
     return Diagnosis(Cause.KUBELET_FAILING, summary, step=step, command="sudo systemctl restart kubelet")
+
+
+def _explain_planned_size(view: ClusterView) -> tuple[str, ...]:
+    if view.required_voters <= (view.platform.seen_etcd_operator.replicas or USUAL_NODE_COUNT):
+        return ()
+    return (
+        f"an unfinished replacement on this machine aimed at {view.required_voters} voters, which etcdtui "
+        "forgets after a day, or when you delete voters/ in its state directory",
+    )
 
 
 def _has_node_of_former_host(view: ClusterView, node: ClusterNode) -> bool:

@@ -8,7 +8,6 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.platform import MachineFacts, NodeFacts
 from etcdtui.model.cluster.shared_hosts import find_shared_hosts
@@ -16,6 +15,7 @@ from etcdtui.model.cluster.unread_sources import may_procedure_be_running
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import sanitize
 
@@ -52,16 +52,17 @@ def _choose_machine_set_cure(
     machine = min(without_node or failed, key=lambda candidate: candidate.deleting, default=None)
     if machine is None:
         return make_step(f"To see why, run: oc describe controlplanemachineset {_NAMESPACE_OPTION}")
-    name, node = sanitize(machine.name, 253), sanitize(machine.node, 253)
+    name = sanitize(machine.name, 253)
     arguments = f"machine {_NAMESPACE_OPTION} {shlex.quote(name)}"
     reason = f"The Node of {name} is missing." if without_node else f"The machine {name} has failed."
-    row = next((row for row in health.members if row.member.name == machine.node != ""), None)
+    row = next((row for row in health.members if _may_run_on(row.member, machine)), None)
     command = ""
-    if row and row.is_voting and without_node and not machine.deleting:
-        advice = f"Restart the kubelet on {node}, which registers it again."
+    if may_procedure_be_running(view):
+        advice = "A running procedure may be dealing with this."
+    elif row and row.is_voting and without_node and not machine.deleting:
+        advice = f"Restart the kubelet on {sanitize(row.member.label)}, which registers it again."
     elif row and not row.is_voting and health.is_confirmed_by_etcd:
-        key = view.hints.format_write_key(WriteKey.REPLACE, view.read_only)
-        advice = f"Bring {node} back, or replace its member ({key})."
+        advice = f"Diagnose {sanitize(row.member.label)} first."
     # A member may still run on it, and on bare metal the deletion erases the server.
     elif row or not health.is_confirmed_by_etcd or machine.deleting or machine.is_bare_metal:
         advice = f"To see its state, run: oc describe {arguments}"
@@ -69,6 +70,11 @@ def _choose_machine_set_cure(
         command = f"oc delete {arguments}"
         advice = f"If its host is gone for good, run: {command}" if without_node else f"Delete it: {command}"
     return make_step(f"{reason} {advice}", node=machine.node, command=command)
+
+
+def _may_run_on(member: Member, machine: MachineFacts) -> bool:
+    """A Machine that was never linked has only its addresses to go by."""
+    return member.name == machine.node != "" or member.host_address in filter(None, machine.addresses)
 
 
 def check_machine_links(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:

@@ -483,7 +483,7 @@ class Procedure:
     conditions: tuple[Condition, ...] = field(default=(), compare=False)  # besides the lock
     lockless: bool = False  # its kind normally locks the hosts, but none can be locked
     retired_hosts: tuple[str, ...] = ()  # gone once it is done, so that their locks do not matter
-    planned_size: PlannedSize | None = None  # remembered when the run starts
+    planned_size: PlannedSize | None = None  # remembered before each step that has effects
     debug_pods: Mapping[str, str] = field(default_factory=dict)  # host -> node
     # Describes what an early end leaves changed, and how to undo it.
     describe_changes: Callable[[Procedure, RunHistory], str] | None = field(default=None, compare=False)

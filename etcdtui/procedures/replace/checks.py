@@ -373,7 +373,7 @@ def check_removed_everywhere(context: StepContext, decision: ReplaceDecision) ->
         if any(member.id == decision.target.id for member in listing.members):
             return CheckResult(False, f"{decision.name} is still in the member list of {name}.")
         checked_names.append(name)
-    if failures and 2 * len(checked_names) <= len(queryable):
+    if failures and 2 * len(checked_names) <= sum(not row.member.learner for row in remaining):
         return CheckResult(False, failures[0])
     names = join_with_and(checked_names)
     if failures:

@@ -71,6 +71,7 @@ class PlatformDecision:
     successor: Mapping[str, Any] = field(default_factory=dict)
     node_uid: str | None = None
     size: int = 0  # the intended number of voters; older records have none
+    lasting_size: int = 0  # one less than ``size`` while another node's exchange is half done
     minimum_size: int = 0  # the install-config's number, above which the operator removes members
     enables_guard: bool = False  # it is already off, and has to be turned on
     template: str = ""  # the Machine that ``successor`` is a copy of

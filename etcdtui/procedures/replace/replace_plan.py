@@ -552,7 +552,7 @@ def _plan_backup(
 def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple[str, ...] = ()) -> Procedure:
     decisions = decision.members
     steps = list_steps(procedure_id, cluster, decision)
-    size = decisions[0].platform.size
+    size = decisions[0].platform.lasting_size
     verb, noun = "Replace", "replacement"
     if not decisions[0].needs_successor:
         verb, noun = "Remove", "removal"

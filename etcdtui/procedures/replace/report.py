@@ -29,7 +29,7 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
 
     def write_report(context: StepContext, report: Reporter) -> CheckResult:
         context.refresh_view(REFRESH_TIMEOUT)  # after a resume the view may still be empty
-        if decisions[0].platform.size and not decisions[-1].missing_voter_count:
+        if decisions[0].platform.lasting_size and not decisions[-1].missing_voter_count:
             context.remember_size(PlannedSize())
         for line in _format_report_lines(decisions, context):
             report.log(line)

@@ -230,6 +230,7 @@ def _decide_with_operator(
         secrets=secrets,
         csrs=features.csr_path or V1_PATH,
         size=inventory.control_plane.size,
+        lasting_size=min(inventory.control_plane.size, max(decide_size(view).intended, parse_replicas(etcd))),
         minimum_size=parse_replicas(etcd) or USUAL_NODE_COUNT,
         unrelated_nodes=tuple(host.name for host in inventory.unrelated),
         blocking_nodes={

@@ -19,6 +19,7 @@ FIRST, SECOND, THIRD = (
     for index, node in enumerate(NODES)
 )
 UNLINKED = replace(THIRD, node="", provisioning=True, is_linked=False)
+FAILED_WITH_VOTER = MachineFacts("m-2", failed=True, addresses=(make_member(3).host_address,))
 
 
 def find(view, code):
@@ -48,6 +49,7 @@ def make_view(machines, node_count=3, member_count=3, condition="Error", state="
         (make_view((FIRST, replace(SECOND, is_bare_metal=True)), 1, 1), "oc describe machine "),
         (make_view((FIRST, SECOND, MachineFacts("new", failed=True)), 2, 2, "Degraded"), "Delete it"),
         (make_view((FIRST, SECOND), 2, 2, "Degraded"), "oc describe controlplanemachineset"),
+        (make_view((FIRST, SECOND, FAILED_WITH_VOTER), 3, 3, "Degraded"), "oc describe machine "),
     ],
 )
 def test_stuck_machine_set_is_quoted_with_its_cure(view, cure):
@@ -66,6 +68,12 @@ def test_stuck_machine_set_is_quoted_with_its_cure(view, cure):
 )
 def test_machine_set_is_no_finding_unless_it_is_seen_to_withhold_a_machine(view):
     assert find(view, "machine-set-stuck") is None
+
+
+@pytest.mark.parametrize(("machines", "is_named"), [((FIRST, SECOND, THIRD), False), ((FIRST, SECOND), True)])
+def test_unread_machine_set_is_named_only_while_a_machine_is_missing(machines, is_named):
+    view = without_parts(make_view(machines), ApiPart.MACHINE_SET)
+    assert bool(find(view, "api-incomplete")) == is_named
 
 
 def test_unlinked_machine_of_a_voter_is_a_finding_with_the_patch():

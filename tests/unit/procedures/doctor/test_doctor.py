@@ -154,7 +154,7 @@ def test_missing_permission_names_the_procedures_that_need_it():
     ("missing", "procedures"),
     [
         ("delete nodes", ("replace",)),
-        ("list controlplanemachinesets -n openshift-machine-api", ("status",)),
+        ("list controlplanemachinesets -n openshift-machine-api", ("replace",)),
         ("get infrastructures/cluster", ("status",)),
         ("list *", ("recover",)),
         ("patch persistentvolumes", ("recover",)),
