@@ -28,8 +28,9 @@ KEY_COUNT = 45
 @pytest.fixture(scope="module", params=VERSIONS)
 def cluster(request: pytest.FixtureRequest) -> Iterator[EtcdCluster]:
     with run_etcd_cluster(ETCD_DIRECTORIES[request.param], members=1) as started:
-        for number in range(KEY_COUNT):
-            put_key(started, f"/kubernetes.io/pods/prod/web-{number:03}")
+        put_keys_at_once(
+            started, *(f"/kubernetes.io/pods/prod/web-{number:03}" for number in range(KEY_COUNT))
+        )
         yield started
 
 
@@ -40,14 +41,24 @@ def runner() -> Iterator[LocalRunner]:
     local.close()
 
 
-def run_etcdctl(cluster: EtcdCluster, *args: str) -> None:
+def run_etcdctl(cluster: EtcdCluster, *args: str, stdin: str = "") -> None:
     subprocess.run(
-        cluster.make_etcdctl_command(*args), check=True, capture_output=True, env={"ETCDCTL_API": "3"}
+        cluster.make_etcdctl_command(*args),
+        input=stdin.encode(),
+        check=True,
+        capture_output=True,
+        env={"ETCDCTL_API": "3"},
     )
 
 
 def put_key(cluster: EtcdCluster, key: str) -> None:
     run_etcdctl(cluster, "put", "--", key, "value")
+
+
+def put_keys_at_once(cluster: EtcdCluster, *keys: str) -> None:
+    """Write the keys in one transaction, so that they share a revision."""
+    puts = "".join(f"put {key} value\n" for key in keys)
+    run_etcdctl(cluster, "txn", stdin=f"\n{puts}\n\n")
 
 
 def open_keys(
@@ -75,13 +86,7 @@ def test_comparison_with_live_keys_finds_the_changes_since_a_snapshot(
     snapshot = tmp_path / "snapshot.db"
     run_etcdctl(cluster, "del", "/later")
     run_etcdctl(cluster, "del", "/new")
-    subprocess.run(
-        cluster.make_etcdctl_command("txn"),
-        input=b"\nput /b 1\nput /a 2\n\n\n",
-        check=True,
-        capture_output=True,
-        env={"ETCDCTL_API": "3"},
-    )
+    put_keys_at_once(cluster, "/b", "/a")
     put_key(cluster, "/gone")
     run_etcdctl(cluster, "snapshot", "save", str(snapshot))
     put_key(cluster, "/kubernetes.io/pods/prod/web-007")
