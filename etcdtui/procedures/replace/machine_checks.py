@@ -90,6 +90,8 @@ def add_machine_progress(context: StepContext, decision: ReplaceDecision, result
         messages.append(f"{advise_binding_claim(obstacles[0], context.view().hints)}.")
     if decision.platform.rebuild is MachineReplacement.MACHINE_SET:
         messages.append(describe_machine_set(list_if_supported(api, machine_api.MACHINE_SETS_PATH)))
+        if not machines:  # the set fails on a deleted Machine without a Node, but says so only much later
+            messages += [machine.description for machine in _list_machines(api) if machine.deleting]
         blockers = {} if machines else _explain_machine_set_blockers(context)
         messages += blockers.values()
         obstacles += blockers
@@ -190,8 +192,12 @@ def _is_unusable(decision: ReplaceDecision, machine: Machine) -> bool:
 
 
 def _list_live_machines(api: KubernetesApi) -> list[Machine]:
+    return [machine for machine in _list_machines(api) if not machine.deleting]
+
+
+def _list_machines(api: KubernetesApi) -> list[Machine]:
     machines = map(machine_api.parse_machine, api.get_list(machine_api.MACHINES_PATH))
-    return [machine for machine in machines if machine and machine.control_plane and not machine.deleting]
+    return [machine for machine in machines if machine and machine.control_plane]
 
 
 def _fetch_machine(api: KubernetesApi, name: str) -> Machine | None:

@@ -72,10 +72,9 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
         steps += _make_replacement_steps(decisions)
     for decision in decisions:
         if decision.platform.machine:
-            step = machine_steps.make_machine_gone_step(decision)
-            key = decision.format_step_key(step.key)
-            if all(other.key != key for other in steps):
-                steps.append(replace(step, key=key, phase=FINAL_PHASE))
+            (step,) = _label_steps_for_member(decision, [machine_steps.make_machine_gone_step(decision)], "")
+            if all(other.key != step.key for other in steps):
+                steps.append(replace(step, phase=FINAL_PHASE))
     deleted_secrets = {name for decision in decisions for name in decision.platform.secrets}
     steps += rejoin_steps.make_health_steps(last, deleted_secrets)
     steps += node_steps.make_static_pods_steps(decisions)
