@@ -10,11 +10,12 @@ from __future__ import annotations
 import functools
 import re
 from collections.abc import Container, Iterable
+from contextlib import suppress
+from importlib import import_module
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, is_hypothesis_test, settings
-from hypothesis.internal.conjecture import providers
 
 EXAMPLES_PER_TIER = {"quick": 20, "ci": 100, "all": 500}
 TIERS = tuple(EXAMPLES_PER_TIER)
@@ -43,7 +44,8 @@ def pytest_configure(config: pytest.Config) -> None:
     if tier != "all":
         # Hypothesis would parse every imported module for constants to try. That takes each worker many
         # seconds, and the examples would depend on which files it has run before.
-        providers.is_local_module_file = lambda path: False
+        with suppress(ImportError):  # the module is private, so a later version may not have it
+            import_module("hypothesis.internal.conjecture.providers").is_local_module_file = lambda _: False
 
 
 def scale_examples(factor: float) -> settings:
