@@ -83,7 +83,7 @@ def test_machine_set_replaces_a_failed_member_together_with_a_node_that_has_none
 def test_wait_for_a_machine_set_shows_its_error_and_what_cures_it(simulate):
     cluster, etcdtui = simulate(planned(GONE), machines="set", delays=SHORT_DELAYS)
     user = make_user().answers("host", UserChoice.WAIT)
-    user.at("machine old", StepState.DONE, lambda: cluster.store.delete(NODES, NODE_2))
+    user.at("remove", StepState.DONE, lambda: cluster.store.delete(NODES, NODE_2))  # the first error stays
     etcdtui.run(etcdtui.prepared, user)
     first, last = (question.message for question in user.questions if question.step == "host")
     assert f"Restart the kubelet on {NODE_2}" in first and "oc delete" not in first

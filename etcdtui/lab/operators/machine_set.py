@@ -27,6 +27,7 @@ from etcdtui.lab.operators.machines import build_machine, get_node_name, is_mast
 
 MACHINE_SET_NAME = "cluster"
 MAX_CONTINUOUS_ERRORS = 15
+MIN_RETRY_SECONDS, MAX_RETRY_SECONDS = 0.005, 1000.0  # controller-runtime's default back-off
 NOT_READY_GRACE_SECONDS = 1200.0
 _MASTER_NODE_LABEL = "node-role.kubernetes.io/master"
 _TEMPLATE_TYPE = "machines_v1beta1_machine_openshift_io"
@@ -54,6 +55,7 @@ class MachineSetController:
         self._store, self._is_node_ready = store, is_node_ready
         self._make_token, self._clock = make_token, clock
         self._error, self._error_count = "", 0
+        self._retry_at, self._retry_seconds = 0.0, MIN_RETRY_SECONDS
         self._ready_at: dict[str, float] = {}  # by node: when it was last Ready, or first seen
 
     def step(self) -> None:
@@ -87,9 +89,19 @@ class MachineSetController:
         return ""
 
     def _track_error(self, error: str) -> ConditionReport:
-        """getErrorCondition: only an error that keeps recurring is reported."""
-        self._error_count = self._error_count + 1 if error == self._error else 1
-        self._error = error
+        """getErrorCondition: only an error that keeps recurring is reported.
+
+        Another error restarts the count but not the back-off, so the condition can take hours.
+        """
+        now = self._clock()
+        if not error:
+            self._retry_seconds = MIN_RETRY_SECONDS
+        if error != self._error:
+            self._error, self._error_count, self._retry_at = error, 0, now
+        while error and self._retry_at <= now:
+            self._error_count += 1
+            self._retry_at += self._retry_seconds
+            self._retry_seconds = min(2 * self._retry_seconds, MAX_RETRY_SECONDS)
         if not error or self._error_count < MAX_CONTINUOUS_ERRORS:
             return ConditionReport("Error", False, "AsExpected", "")
         message = f"The control plane machine set has had this error {MAX_CONTINUOUS_ERRORS} times: {error}"

@@ -24,12 +24,19 @@ _NAMESPACE_OPTION = "-n openshift-machine-api"
 
 
 def check_machine_set(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Report an active machine set that lacks a Machine and says that it will not create one."""
+    """Report an active machine set that lacks a Machine and will not create one."""
     platform = view.platform
     machine_set, machines = get_seen(platform.machine_set, None), platform.machines
-    if isinstance(machines, Unknown) or isinstance(platform.nodes, Unknown):
+    if isinstance(machines, Unknown) or isinstance(platform.nodes, Unknown) or machine_set is None:
         return
-    if not (machine_set and machine_set.fault) or sum(m.is_usable for m in machines) >= machine_set.replicas:
+    if sum(machine.is_usable for machine in machines) >= machine_set.replicas:
+        return
+    # The set can take hours to report this as its error. A run deletes a Node just before its Machine.
+    is_blocked = not may_procedure_be_running(view) and any(
+        machine.is_linked and not machine.deleting and platform.find_node(machine.node) is None
+        for machine in machines
+    )
+    if not (machine_set.fault or is_blocked):
         return
     action = _choose_machine_set_cure(view, health, machines)
     yield Finding(
@@ -37,7 +44,7 @@ def check_machine_set(view: ClusterView, health: ClusterHealth) -> Iterator[Find
         "machine-set",
         Severity.WARNING,
         "The control plane machine set is not creating the missing Machine.",
-        machine_set.fault,
+        machine_set.fault or "It creates nothing while the Node of any Machine is missing.",
         action.message,
         action=action,
     )

@@ -27,10 +27,13 @@ def make_store(phases, **spec):
     return store
 
 
-def run_set(store, rounds=1):
-    """Return the Machines that it has created."""
-    controller = machine_set.MachineSetController(store, lambda node: True, lambda: "token", time.time)
-    for _ in range(rounds):
+def run_set(store, seconds=0, meanwhile=lambda second: None):
+    """Run a round each second, and return the Machines that it has created."""
+    now = start = time.time()
+    controller = machine_set.MachineSetController(store, lambda node: True, lambda: "token", lambda: now)
+    for second in range(seconds + 1):
+        now = start + second
+        meanwhile(second)
         controller.step()
     return [machine for machine in store.list(MACHINES) if "token" in machine["metadata"]["name"]]
 
@@ -81,14 +84,21 @@ def test_degraded_set_reports_why_and_creates_nothing(phases, reason):
     assert read_true_reasons(store) == {"Degraded": reason}
 
 
-@pytest.mark.parametrize(("rounds", "reasons"), [(14, {}), (15, {"Error": "ContinuousErrors"})])
-def test_set_creates_nothing_while_a_machine_refers_to_a_missing_node(rounds, reasons):
+@pytest.mark.parametrize(("seconds", "reasons"), [(81, {}), (82, {"Error": "ContinuousErrors"})])
+def test_set_creates_nothing_while_a_machine_refers_to_a_missing_node(seconds, reasons):
     store = make_store({"1": "Running"})
     store.delete(NODES, "node-1")
-    assert not run_set(store, rounds)
+    assert not run_set(store, seconds)
     assert read_true_reasons(store) == reasons
     store.delete(MACHINES, "prod-master-1")
     assert len(run_set(store)) == 2 and not read_true_reasons(store)
+
+
+def test_error_that_changes_is_counted_again_at_the_longer_intervals():
+    store = make_store({"1": "Running", "2": "Running"})
+    store.delete(NODES, "node-2")
+    run_set(store, 600, lambda second: second == 60 and store.delete(NODES, "node-1"))
+    assert not read_true_reasons(store)
 
 
 def test_rolling_update_deletes_one_of_two_ready_machines_with_the_same_index():

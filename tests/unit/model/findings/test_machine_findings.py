@@ -70,6 +70,11 @@ def test_machine_set_is_no_finding_unless_it_is_seen_to_withhold_a_machine(view)
     assert find(view, "machine-set-stuck") is None
 
 
+def test_missing_node_is_a_finding_before_the_machine_set_reports_an_error():
+    finding = find(make_view((FIRST, SECOND), 1, 1, "Progressing"), "machine-set-stuck")
+    assert "oc delete machine -n openshift-machine-api m-1" in finding.next_step
+
+
 @pytest.mark.parametrize(("machines", "is_named"), [((FIRST, SECOND, THIRD), False), ((FIRST, SECOND), True)])
 def test_unread_machine_set_is_named_only_while_a_machine_is_missing(machines, is_named):
     view = without_parts(make_view(machines), ApiPart.MACHINE_SET)
