@@ -81,6 +81,10 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "crash loop that keeps a condition changing": "replace-half-metal,4.14,3,ssh,abandon,658906685,any-fault,"
+    "skips,ipv6,wrong-inspection,member-crashes:2:873:change:killed:0",
+    "restore of a cluster that lacks a member": "replace-machine,4.19,3,ssh,undo,658906942,any-fault,"
+    "fault-diverged:2:563:wait:left:0,api-hangs:0:563:wait:away:20,ssh-refused:3:563:wait:away:0",
     "second failure after an abandoned replacement in a grown cluster": "replace-unreachable,4.12,5,ssh,"
     "undo,403927998,misleading-names,grown,fault-wiped:2:592:before:left:0",
     "lost successor in a cluster of four": "exchange-api,4.14,4,api,resume,740343114,grown,"

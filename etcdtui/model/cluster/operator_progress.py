@@ -51,7 +51,9 @@ def _reports_pending_work(condition: OperatorCondition) -> bool:
 def count_quiet_seconds(view: ClusterView) -> float:
     """Return how long no condition of the operator, Node or etcd process has changed, or 0 if unknown."""
     facts = view.platform
-    times = [c.changed_at for c in facts.seen_etcd_operator.conditions if c.changed_at]
+    # This one changes with every restart of a pod that keeps crashing, which is no progress.
+    conditions = (c for c in facts.seen_etcd_operator.conditions if c.type != "StaticPodsDegraded")
+    times = [condition.changed_at for condition in conditions if condition.changed_at]
     if not times:
         return 0.0
     times += [node.changed_at or 0.0 for node in get_seen(facts.nodes, ())]

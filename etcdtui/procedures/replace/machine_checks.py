@@ -113,7 +113,7 @@ def _explain_machine_set_blockers(context: StepContext) -> dict[str, str]:
         if member_list is None or not machine.node or machine.node in node_names:
             continue
         name, node = sanitize(machine.name), sanitize(machine.node)
-        step = f"If its host is gone for good, run: oc delete machine -n {machine_api.NAMESPACE} {name}"
+        step = f"If its host is gone for good, run “oc delete machine -n {machine_api.NAMESPACE} {name}”."
         if any(member.name == machine.node for member in member_list.members):
             step = f"Restart the kubelet on {node}, which registers it again."
         advice[machine.name] = f"The machine set creates nothing while the Node of {name} is missing. {step}"

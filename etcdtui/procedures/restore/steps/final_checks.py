@@ -22,6 +22,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, describe_unknown, get_seen
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
+    INCOMPLETE_FACT,
     NEXT_STEPS_FACT,
     Check,
     Gate,
@@ -322,6 +323,11 @@ def report_remaining_tasks(decision: RestoreTargets, context: StepContext, *advi
     )
     if rebuild_steps := _list_rebuild_steps(decision, view):
         return {NEXT_STEPS_FACT: [*rebuild_steps, *later_tasks]}
+    voter_count = assess_cluster(view).health.quorum.voters
+    if 0 < voter_count < view.required_voters:  # a node had no member before the restore, either
+        step = f"Replace the node that has no member ({format_key(WriteKey.REPLACE)})."
+        missing = f"only {voter_count} of {view.required_voters} members vote"
+        return {INCOMPLETE_FACT: missing} | build_open_item_facts(view, step, *later_tasks)
     return build_open_item_facts(view, *later_tasks)
 
 
