@@ -81,6 +81,10 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "Machine that an abandoned retirement has left": "replace-half-agent,4.16,3,ssh,resume,658907327,"
+    "any-fault,slow-learner,failing-installer,machine-created:0:711:command:away:200,"
+    "disk-space-freed:1:577:command:paused:200,voter-removed:0:577:command:paused:0,"
+    "fault-untrusted:2:396:wait:left:200",
     "crash loop that keeps a condition changing": "replace-half-metal,4.14,3,ssh,abandon,658906685,any-fault,"
     "skips,ipv6,wrong-inspection,member-crashes:2:873:change:killed:0",
     "restore of a cluster that lacks a member": "replace-machine,4.19,3,ssh,undo,658906942,any-fault,"

@@ -144,6 +144,7 @@ def _list_lost_successors(
     """Return the Machines of failed hosts that hold the only free place.
 
     They were made for it, or they are left over because the old Machine's successor has filled theirs.
+    An older one counts only if neither its instance nor its Node exists.
     """
     machines = [host.machine for host in lost if host.machine and host is not old]
     if old.machine and old.machine.deleting:
@@ -151,7 +152,8 @@ def _list_lost_successors(
     newest = max(
         (other.created_at for other in filter(None, (old.machine, *kept_machines))), default=math.inf
     )
-    return [machine for machine in machines if machine.created_at > newest]
+    empty = [h.machine for h in lost if h.machine and h.machine.phase is MachinePhase.FAILED and not h.node]
+    return [machine for machine in machines if machine.created_at > newest or machine in empty]
 
 
 def count_node_members(members: Iterable[Member]) -> int:
