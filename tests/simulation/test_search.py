@@ -81,6 +81,8 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "Machine of a host that nobody has installed": "replace-half-agent,4.19,3,api,resume,658908381,skips,"
+    "ipv6,members-return:0:818:decision:paused:0",
     "Machine that an abandoned retirement has left": "replace-half-agent,4.16,3,ssh,resume,658907327,"
     "any-fault,slow-learner,failing-installer,machine-created:0:711:command:away:200,"
     "disk-space-freed:1:577:command:paused:200,voter-removed:0:577:command:paused:0,"

@@ -216,6 +216,17 @@ class HostProvision:
 
     def make_manual_boot_step(self) -> Step:
         (step,) = ManualProvider(self.decision).make_provide_steps()
+        if self.decision.platform.existing_host == self.new.machine and step.goal:
+            # Its Machine says nothing about the server, which only the user can install.
+            step = replace(
+                step,
+                title="Install the new host, unless it is running",
+                explanation=f"Metal3 does not install the host of {self.new.machine}. "
+                "Boot it with empty disks and the control plane's Ignition config.",
+                action=ManualTask(),
+                may_need_no_input=True,
+                already_done=step.goal.check,
+            )
         if step.action != ManualTask():  # it is already installed
             return step
         command = f"oc extract -n {NAMESPACE} secret/master-user-data-managed --keys=userData"
