@@ -124,7 +124,10 @@ class Etcd:
                 is_alone = host.is_partitioned or not host.has_valid_certificate("peer")
                 groups.setdefault((host.etcd.data.state.origin, is_alone and host.name), []).append(host)
         quorums = filter(None, map(self._form_quorum, groups.values()))
-        self.quorums = sorted(quorums, key=lambda quorum: -len(quorum.hosts))
+        # The API servers cannot reach a host that is cut off, even if it is a cluster on its own.
+        self.quorums = sorted(
+            quorums, key=lambda quorum: (quorum.hosts[0].is_partitioned, -len(quorum.hosts))
+        )
 
     def _form_quorum(self, hosts):
         state = max(
