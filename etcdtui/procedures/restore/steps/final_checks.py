@@ -12,6 +12,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.key_hashes import HashVerdict
+from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
 from etcdtui.model.cluster.open_items import (
     describe_restore_pod,
     find_restore_pods,
@@ -324,9 +325,12 @@ def report_remaining_tasks(decision: RestoreTargets, context: StepContext, *advi
     if rebuild_steps := _list_rebuild_steps(decision, view):
         return {NEXT_STEPS_FACT: [*rebuild_steps, *later_tasks]}
     voter_count = assess_cluster(view).health.quorum.voters
-    if 0 < voter_count < view.required_voters:  # a node had no member before the restore, either
+    # Before 4.11 the operator records no size, but those releases have no clusters of two.
+    is_pair = voter_count == 2 and view.platform.has_etcd_operator is True
+    required_count = view.required_voters or (USUAL_NODE_COUNT if is_pair else 0)
+    if 0 < voter_count < required_count:  # a node had no member before the restore, either
         step = f"Replace the node that has no member ({format_key(WriteKey.REPLACE)})."
-        missing = f"only {voter_count} of {view.required_voters} members vote"
+        missing = f"only {voter_count} of {required_count} members vote"
         return {INCOMPLETE_FACT: missing} | build_open_item_facts(view, step, *later_tasks)
     return build_open_item_facts(view, *later_tasks)
 
