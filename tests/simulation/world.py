@@ -128,7 +128,7 @@ class World:
 
     def _has_successor(self, decision):
         """Unlike etcdtui, the user knows how many nodes the cluster is meant to have."""
-        voters = self.cluster.last_agreed_state.voters
+        voters = (self.cluster.state or self.cluster.last_agreed_state).voters
         return sum(voter.id != decision.target.id for voter in voters) >= self.size
 
     def read(self, text):

@@ -410,10 +410,28 @@ def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
             "Check its disk and its network",
         )
         return Diagnosis(Cause.CATCHING_UP, summary, reasons, step=step, advice=RecommendedAction.REPAIR)
+    return _diagnose_unpromoted_learner(evidence, reasons)
+
+
+def _diagnose_unpromoted_learner(evidence: Evidence, reasons: tuple[str, ...]) -> Diagnosis:
+    """A failed voter is not removed beside a learner, and the operator promotes none beside that voter."""
+    row, health = evidence.row, evidence.health
+    summary = f"{evidence.name} is a learner that the operator does not promote"
+    voters = (other for other in health.members if not other.member.learner)
+    failed = [v.member.label for v in voters if v.state in (MemberState.DOWN, MemberState.UNRESPONSIVE)]
+    if failed and health.quorum.has_majority and row.lag is not None:
+        return Diagnosis(
+            Cause.CATCHING_UP,
+            f"{summary} while {failed[0]} is unhealthy",
+            reasons,
+            step="Promote it yourself, which adds a healthy vote",
+            command=f"etcdctl member promote {row.member.hex_id}",
+            advice=RecommendedAction.REPAIR,
+        )
     quote = quote_conditions(evidence.view.platform.seen_etcd_operator.conditions)
     return Diagnosis(
         Cause.CATCHING_UP,
-        f"{evidence.name} is a learner that the operator does not promote",
+        summary,
         (*reasons, quote) if quote else reasons,
         step="Once all other members are healthy, restart the etcd operator",
         command=RESTART_OPERATOR_COMMAND,

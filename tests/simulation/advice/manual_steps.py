@@ -195,6 +195,12 @@ def _link_machine(cluster, step):
     return is_needed
 
 
+def _promote_learner(cluster, step):
+    if is_advised := "member promote" in step.command:
+        _get_quorum(cluster).promote_member(step.member_id)
+    return is_advised
+
+
 def _approve_requests(cluster, step):
     pending = by_hand.list_pending_requests(cluster)
     by_hand.approve_requests(cluster)
@@ -226,6 +232,7 @@ _CLUSTER_CURES = {
     FindingCode.NO_HOST_REACHABLE: _power_on_all,
     Cause.CSR_PENDING: _approve_requests,
     Cause.QUOTA: _free_database,
+    Cause.CATCHING_UP: _promote_learner,
     Cause.GUARD_BLOCKS: _turn_guard_off,
     Cause.POD_MISSING: _redeploy,
     Cause.NODE_LOST: _delete_lost_node,
