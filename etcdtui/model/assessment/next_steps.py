@@ -22,6 +22,8 @@ from etcdtui.model.problems.remedies import choose_remedy, make_operator_wait
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.text import format_duration
 
+# Far more than the operator's usual lag, because it cannot report while an alarm blocks writes.
+REPORT_OVERDUE_SECONDS = 1800.0
 # Until these are dealt with, a step for a node would fail or do harm.
 _FIRST_CODES = (
     FindingCode.HOSTED,
@@ -160,14 +162,15 @@ def _may_be_outdated(view: ClusterView, operator: str) -> bool:
         return False
     report = facts.seen_etcd_operator.member_report if operator == "etcd" else None
     counts_too_few = report is not None and report.available < assess_cluster_health(view).quorum.healthy
-    return (counts_too_few and not _has_api_shown_recovery(facts)) or facts.may_operators_lag(view.now)
+    return (counts_too_few and not _is_report_overdue(facts, view.now)) or facts.may_operators_lag(view.now)
 
 
-def _has_api_shown_recovery(facts: PlatformFacts) -> bool:
-    """Return whether the pods of all members that the operator calls failed have become ready since then."""
+def _is_report_overdue(facts: PlatformFacts, now: float) -> bool:
+    """Return whether the pods of all members that the operator calls failed became ready long ago."""
     operator = facts.seen_etcd_operator
     report, degraded = operator.member_report, operator.find_condition("EtcdMembersDegraded")
     if report is None or degraded is None or degraded.status != "True" or not degraded.changed_at:
         return False
     pods = [pod for pod in get_seen(facts.pods, ()) if report.is_name_reported_failed(pod.node)]
-    return bool(pods) and all(pod.is_ready and pod.ready_changed_at > degraded.changed_at for pod in pods)
+    limit = now - REPORT_OVERDUE_SECONDS
+    return bool(pods) and all(p.is_ready and degraded.changed_at < p.ready_changed_at < limit for p in pods)

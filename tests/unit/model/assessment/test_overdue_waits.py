@@ -136,14 +136,14 @@ def test_etcd_rollout_that_only_its_cluster_operator_shows_is_stuck_after_an_hou
     assert assess_cluster(view).next_steps[0].problem == problem
 
 
-@pytest.mark.parametrize(("minutes_ready", "kind"), [(5, WAIT), (7, MANUAL), (LONG_AGO, WAIT)])
-def test_operator_is_overdue_once_the_pod_has_shown_the_recovery_for_six_minutes(minutes_ready, kind):
+@pytest.mark.parametrize(("minutes_ready", "kind"), [(29, WAIT), (31, MANUAL), (LONG_AGO, WAIT)])
+def test_operator_is_overdue_once_the_pod_has_shown_the_recovery_for_half_an_hour(minutes_ready, kind):
     pod = PodFacts("etcd-3", "masternode3", 4, 4, "Running", ready_changed_at=NOW - minutes_ready * MINUTE)
     view = with_facts(
         make_healthy_view(),
         pods=(pod,),
         operators=(OperatorFacts("etcd", True, False, True),),
-        conditions=(OperatorCondition("EtcdMembersDegraded", "True", changed_at=NOW - 30 * MINUTE),),
+        conditions=(OperatorCondition("EtcdMembersDegraded", "True", changed_at=NOW - 40 * MINUTE),),
         member_report=OperatorMemberReport(2, 3, "2 of 3 members are available, masternode3 is unhealthy"),
     )
     assert assess(view, "operator-degraded")[1].kind is kind
