@@ -27,6 +27,7 @@ from etcdtui.model.cluster.view import (
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import format_duration, join_with_and, sanitize
 
+NODE_STARTUP_SECONDS = 600.0  # for a new Node to become Ready
 ROLLOUT_OVERDUE_SECONDS = 3600.0  # one takes about ten minutes, and several may follow each other
 _GUARD_REFUSALS = ("can't evaluate whether quorum is safe", "due to insufficient quorum")
 _GUARD_OFF_PATCH = json.dumps({"spec": {"unsupportedConfigOverrides": {QUORUM_GUARD_OVERRIDE: True}}})
@@ -142,6 +143,8 @@ def describe_blocked_rollout(view: ClusterView) -> OpenItem | None:
     node = get_seen(view.platform.find_node(facts.installing_node), None)
     if node is None or node.ready:
         return describe_overdue_rollout(view)
+    if not node.is_kubelet_silent and view.now - node.created_at < NODE_STARTUP_SECONDS:
+        return describe_overdue_rollout(view)  # it is joining, and must not be deleted
     state = f"the rollout is waiting for {sanitize(node.name, 100)}, which is not Ready"
     return OpenItem(state, advise_on_unready_node(view, node.name))
 

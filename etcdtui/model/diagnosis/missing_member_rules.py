@@ -9,6 +9,7 @@ from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode, join_nodes
 from etcdtui.model.cluster.open_items import (
     GUARD_OFF_COMMAND,
+    NODE_STARTUP_SECONDS,
     advise_binding_claim,
     format_redeployment_command,
     is_guard_blocking,
@@ -42,7 +43,6 @@ from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, get_seen, list_unknown
 from etcdtui.text import sanitize
 
-NODE_STARTUP_SECONDS = 600.0  # for a new Node to become Ready
 _UNKNOWN_SUMMARY = "the cause is unknown"
 _OPERATOR_LOG_COMMAND = REMEDIES[Cause.NOT_ADDED_YET].command
 

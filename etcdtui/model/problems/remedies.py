@@ -10,7 +10,11 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.nodes import ClusterNode
-from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS, describe_overdue_rollout
+from etcdtui.model.cluster.open_items import (
+    NODE_STARTUP_SECONDS,
+    ROLLOUT_OVERDUE_SECONDS,
+    describe_overdue_rollout,
+)
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
 from etcdtui.model.cluster.platform_facts import VersionFacts
 from etcdtui.model.cluster.topology import find_external_manager
@@ -23,7 +27,6 @@ from etcdtui.model.diagnosis.causes import (
     Cause,
     RecommendedAction,
 )
-from etcdtui.model.diagnosis.missing_member_rules import NODE_STARTUP_SECONDS
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
 from etcdtui.model.diagnosis.unreachable_rules import REBOOT_GRACE_SECONDS
