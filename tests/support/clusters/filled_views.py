@@ -1,0 +1,42 @@
+"""Makes a view from the declared types alone, so that it has a value in every field, also in a new one."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from enum import Enum
+from types import NoneType, UnionType
+from typing import Any, Literal, Union, get_args, get_origin
+
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.monitoring.gather.typed_json import list_fields
+from etcdtui.monitoring.gather.view_file import READER_FIELDS
+
+
+def make_filled_view(alternative=0, text="text"):
+    """``alternative`` selects among the types of a union and the members of an enum."""
+    scalars = {str: text, int: 7, float: 1.5, bool: True, datetime: datetime(2026, 1, 2, tzinfo=UTC)}
+
+    def fill(kind, parents):
+        origin, arguments = get_origin(kind) or kind, get_args(kind)
+        if kind is Any:
+            return None
+        if origin in (Union, UnionType):
+            choices = [argument for argument in arguments if argument is not NoneType]
+            return fill(choices[alternative % len(choices)], parents)
+        if dataclasses.is_dataclass(origin):
+            fields = list_fields(kind, READER_FIELDS if kind is ClusterView else ())
+            return origin(**{name: fill(declared, (*parents, kind)) for name, declared in fields.items()})
+        if origin in (Mapping, dict):
+            return {fill(arguments[0], parents): fill(arguments[1], parents)}
+        if origin in (tuple, frozenset):
+            if arguments[-1] is Ellipsis and len(set(parents)) < len(parents):  # it contains itself
+                return origin()
+            return origin(fill(argument, parents) for argument in arguments if argument is not Ellipsis)
+        if origin is Literal or issubclass(origin, Enum):
+            choices = arguments or list(origin)
+            return choices[alternative % len(choices)]
+        return scalars[origin]
+
+    return fill(ClusterView, ())

@@ -1,0 +1,108 @@
+"""The stored view: it comes back whole, and as outside input it is validated and sanitized."""
+
+import json
+import math
+from dataclasses import replace
+
+import pytest
+
+from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.hints import DASHBOARD_HINTS, HintStyle
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.measurements.history import GraphMetric, MetricHistory
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown
+from etcdtui.monitoring.gather.view_file import MAX_VIEW_BYTES, decode_view, encode_view
+from tests.support.clusters.filled_views import make_filled_view
+from tests.support.clusters.finding_helpers import make_faulty_views
+
+
+def decode_with(**fields):
+    return decode_view(json.dumps({"format": 1, "view": {"name": "prod", "now": 1.0, **fields}}).encode())
+
+
+@pytest.mark.parametrize("alternative", range(3))
+def test_every_field_of_a_view_comes_back(alternative):
+    """If this fails for a new field, give it a type that ``typed_json`` knows."""
+    view = make_filled_view(alternative)
+    decoded = decode_view(encode_view(view))
+    assert decoded == view
+    assert encode_view(decoded) == encode_view(view)  # also the fields that are not compared
+
+
+def test_decoded_view_gives_the_same_findings():
+    for view in make_faulty_views():
+        assert assess_cluster(decode_view(encode_view(view))).findings == assess_cluster(view).findings
+
+
+def test_failed_read_in_the_history_comes_back():
+    history = MetricHistory().add_sample(GraphMetric.READ, "node1", 10.0, math.inf)
+    assert decode_view(encode_view(ClusterView("prod", 10.0, history=history))).history == history
+
+
+def test_hints_and_read_only_belong_to_the_reader():
+    stored = encode_view(replace(ClusterView("prod", 1.0), read_only=True, hints=HintStyle(("--ssh", "x"))))
+    assert b"--ssh" not in stored and b"read_only" not in stored
+    view = decode_with(read_only=True, hints={"cluster_options": ["; reboot"]})
+    assert (view.read_only, view.hints) == (False, DASHBOARD_HINTS)
+
+
+def test_unknown_fields_are_ignored_and_missing_ones_get_their_defaults():
+    assert decode_with(added_later={"a": [1]}) == ClusterView("prod", 1.0)
+
+
+def test_missing_part_of_the_api_is_unknown_and_not_absent():
+    facts = decode_with(api={"value": {"version": None}}).api.value
+    assert facts.version is None
+    assert isinstance(facts.machine_set, Unknown) and isinstance(facts.nodes, Unknown)
+
+
+def test_text_is_sanitized_and_shortened():
+    view = decode_with(name="a\x1b[2J\r\u202eb", query_host="x" * 100_000)
+    assert view.name == "a\\x1b[2J b" and len(view.query_host) <= 20_000
+
+
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"name": 1}, "view.name is not of type str"),
+        ({"now": True}, "view.now is not of type float"),
+        ({"now": "inf"}, "view.now is not a time"),
+        ({"started": 1e300}, "view.started is out of range"),
+        ({"query_host_count": 1.5}, "view.query_host_count is not of type int"),
+        ({"hosts": {}}, "view.hosts is not a list"),
+        ({"hosts": [{"name": "a"}]}, "view.hosts.address is missing"),
+        ({"endpoints": [{"url": "u", "transport": ["x"]}]}, "view.endpoints.transport has a value"),
+        ({"probes": [[1]]}, "view.probes does not have 2 items"),
+        ({"profile": {"$unknown": {}}}, "view.profile cannot be unknown"),
+    ],
+)
+def test_value_of_the_wrong_type_is_refused_with_its_field(fields, message):
+    with pytest.raises(EtcdTuiError, match=message):
+        decode_with(**fields)
+
+
+def test_deep_nesting_is_refused():
+    metrics = json.loads(encode_view(make_filled_view()))["view"]["endpoints"][0]["metrics"]["value"]
+    for _ in range(50):
+        metrics = {**metrics, "intervals": [[1.0, metrics]]}
+    with pytest.raises(EtcdTuiError, match="nested too deeply"):
+        decode_with(endpoints=[{"url": "u", "metrics": {"value": metrics}}])
+
+
+@pytest.mark.parametrize(
+    ("data", "message"),
+    [
+        (b"", "not valid JSON"),
+        (b"\xff\xfe\x00", "not valid JSON"),
+        (b"[" * 100_000, "not valid JSON"),
+        (b"[]", "no format number"),
+        (b'{"format": 1}', "view is not an object"),
+        (b'{"format": 2, "etcdtui_version": "9.0"}', "written by etcdtui 9.0.*Upgrade etcdtui"),
+        (b" " * (MAX_VIEW_BYTES + 1), "is larger than"),
+    ],
+    ids=lambda value: value if isinstance(value, str) else "",
+)
+def test_unusable_file_is_refused(data, message):
+    with pytest.raises(EtcdTuiError, match=message):
+        decode_view(data)
