@@ -16,7 +16,7 @@ from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.unread_sources import describe_unread_sources
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES, SLOW_CAUSES, Cause, Confidence, RecommendedAction
+from etcdtui.model.diagnosis.causes import Cause, Confidence, RecommendedAction, Trait, has_trait, list_causes
 from etcdtui.model.diagnosis.check_names import INVARIANTS_CHECK, LOAD_CHECK, describe_checks
 from etcdtui.model.diagnosis.host_evidence_text import format_observations
 from etcdtui.model.diagnosis.report import DiagnosisReport
@@ -84,11 +84,14 @@ def _list_cluster_faults(assessment: Assessment) -> list[Finding]:
 def _choose_exit_code(assessment: Assessment, diagnoses: Sequence[DiagnosisReport]) -> int:
     """Return 1 if a problem was found, 3 if the state of a member is unknown, and 0 otherwise."""
     # Routine work counts while it costs a vote, because a script may be waiting to reboot the next node.
-    harmless = {Cause.HEALTHY, *(ROUTINE_CAUSES if assessment.health.level is HealthLevel.HEALTHY else ())}
+    harmless = {
+        Cause.HEALTHY,
+        *(list_causes(Trait.ROUTINE) if assessment.health.level is HealthLevel.HEALTHY else ()),
+    }
     causes = {diagnosis.cause for diagnosis in diagnoses} - harmless
     # Work that keeps being repeated does not end by itself.
     causes |= {diagnosis.cause for diagnosis in diagnoses if diagnosis.advice is RecommendedAction.REPAIR}
-    if causes - {Cause.STILL_PROBING, Cause.CANNOT_PROBE}:
+    if not all(has_trait(cause, Trait.UNEXAMINED) for cause in causes):
         return EXIT_PARTIAL
     if causes or any(diagnosis.confidence is Confidence.UNSURE for diagnosis in diagnoses):
         return EXIT_UNKNOWN
@@ -171,8 +174,8 @@ def _format_diagnosis(view: ClusterView, diagnosis: DiagnosisReport) -> Iterator
         else:
             yield f"● {diagnosis.headline}", Tone.GOOD
         return
-    tone = Tone.WARN if diagnosis.cause in SLOW_CAUSES | ROUTINE_CAUSES else Tone.BAD
-    symbol = "…" if diagnosis.cause in ROUTINE_CAUSES else "✗"
+    tone = Tone.WARN if has_trait(diagnosis.cause, Trait.SLOW | Trait.ROUTINE) else Tone.BAD
+    symbol = "…" if has_trait(diagnosis.cause, Trait.ROUTINE) else "✗"
     yield f"{symbol} {diagnosis.headline} ({diagnosis.confidence})", tone
     for problem in _list_node_problems(view, diagnosis):
         if problem.cause is not diagnosis.cause:
@@ -200,7 +203,7 @@ def print_first_result(view: ClusterView, diagnoses: Sequence[DiagnosisReport]) 
     for diagnosis in diagnoses:
         known.append(f"  {diagnosis.headline} ({diagnosis.confidence})")
         # Only for a member that still serves, because advice about a failed one needs all the evidence.
-        if diagnosis.cause in SLOW_CAUSES and diagnosis.next_leader_id is None:
+        if has_trait(diagnosis.cause, Trait.SLOW) and diagnosis.next_leader_id is None:
             known.append(f"    → {_describe_next_step(view, diagnosis)}")
     lines = ["Some checks are slow to finish. Known so far:", *(known or ["  No member has responded."])]
     for line in lines:

@@ -11,7 +11,7 @@ import pytest
 
 from etcdtui.model.cluster.health import MemberState
 from etcdtui.model.cluster.probe import MemberProbeResult
-from etcdtui.model.diagnosis.causes import SLOW_CAUSES
+from etcdtui.model.diagnosis.causes import Trait, list_causes
 from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.diagnosis.report import (
     Cause,
@@ -89,7 +89,10 @@ def get_layer_status(report: DiagnosisReport, layer: str) -> LayerStatus:
 
 def is_conclusive(report: DiagnosisReport) -> bool:
     """Whether neither a restart nor a busy machine explains the report."""
-    return report.confidence is Confidence.CERTAIN and report.cause not in {Cause.STARTING, *SLOW_CAUSES}
+    return report.confidence is Confidence.CERTAIN and report.cause not in {
+        Cause.STARTING,
+        *list_causes(Trait.SLOW),
+    }
 
 
 def is_answered(report: DiagnosisReport) -> bool:

@@ -20,7 +20,7 @@ from etcdtui.model.advice.restore_advice import AlternativeKind, RestoreNeed, ad
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
-from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
@@ -105,7 +105,7 @@ def bring_about(situation, simulate):
     hosts = cluster.hosts
     if situation.learner:
         cluster.etcd.quorum.add_member(LEARNER_ID, "https://192.168.50.18:2380", learner=True)
-        cluster.advance(WAIT_SECONDS[Cause.UNSTARTED] + SETTLE_SECONDS)  # a new one is given time
+        cluster.advance(Cause.UNSTARTED.info.wait_seconds + SETTLE_SECONDS)  # a new one is given time
     if situation.update == "rollout":
         cluster.operators.other_conditions.update(dict.fromkeys(CONTROL_PLANE_OPERATORS, "Progressing"))
     elif situation.update:

@@ -10,12 +10,12 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import SECRETS
 from etcdtui.model.cluster.platform import TimeSource
-from etcdtui.model.diagnosis.causes import CAUSES_NEEDING_SSH, REPAIR_GOALS, Cause
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift.operators import list_node_secret_names
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state
 from etcdtui.procedures.repair.member_checks import check_can_stop_etcd
-from etcdtui.procedures.repair.member_plan import REPAIR_BY_CAUSE, RepairRequest
+from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.states import Ending, GateKind, StepState
 from tests.live.repair_runs import is_temporary
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
@@ -114,7 +114,7 @@ def assert_repaired(cluster, etcdtui, fault):
 
 def test_every_repairable_cause_is_tested():
     causes = {MEMBER_FAULTS[fault].cause for fault in REPAIRS}
-    assert causes == set(REPAIR_GOALS) - {Cause.QUOTA} == set(REPAIR_BY_CAUSE)
+    assert causes == {cause for cause in Cause if cause.info.repair} - {Cause.QUOTA}
 
 
 @pytest.mark.parametrize(
@@ -242,7 +242,7 @@ def test_hung_container_is_not_stopped_if_quorum_may_depend_on_it(broken):
 
 
 @pytest.mark.parametrize(
-    "fault", [name for name in REPAIRS if MEMBER_FAULTS[name].cause in CAUSES_NEEDING_SSH]
+    "fault", [name for name in REPAIRS if has_trait(MEMBER_FAULTS[name].cause, Trait.NEEDS_SSH)]
 )
 def test_repair_that_needs_ssh_is_refused_on_a_host_reached_through_the_api(broken, monkeypatch, fault):
     probe = broken(fault)[1].monitor.probe_member(0xA3, None)  # the API alone does not reveal all causes

@@ -183,3 +183,34 @@ def test_source_code_never_formats_a_key_binding_without_a_hint_style(sources):
     """Such a key would appear as "WriteKey.RESUME", which the type checker does not notice."""
     assert len(list_keys_used_as_text(Source('f"{WriteKey.RESUME}", text.format(logs=ReadKey.LOGS)'))) == 2
     assert [(name, key) for name, source in sources.items() for key in list_keys_used_as_text(source)] == []
+
+
+def list_lines_with_several_causes(source: Source) -> list[int]:
+    """Return the lines of the collections, mappings, calls and chains of ``or`` that enumerate causes."""
+    groups = [(node, node.elts) for kind in (ast.Tuple, ast.List, ast.Set) for node in source.nodes[kind]]
+    groups += [(node, node.keys) for node in source.nodes[ast.Dict]]
+    groups += [(node, node.args) for node in source.nodes[ast.Call]]
+    groups += [
+        (node, [value.comparators[0] for value in node.values if isinstance(value, ast.Compare)])
+        for node in source.nodes[ast.BoolOp]
+        if isinstance(node.op, ast.Or)
+    ]
+    return [
+        node.lineno
+        for node, items in groups
+        if sum(isinstance(item, ast.Attribute) and get_name(item.value) == "Cause" for item in items) > 1
+    ]
+
+
+def test_source_code_outside_the_rules_and_drills_never_lists_causes(sources):
+    """Nothing would tell the author of a new cause to join such a list. Give the causes a ``Trait``."""
+    samples = (
+        "(Cause.A, Cause.B), {Cause.A: 1, Cause.B: 2}, f(Cause.A, Cause.B), c is Cause.A or c is Cause.B"
+    )
+    assert len(list_lines_with_several_causes(Source(samples))) == 4
+    assert [
+        (name, line)
+        for name, source in sources.items()
+        if not name.startswith(("model/diagnosis/", "drill/"))
+        for line in list_lines_with_several_causes(source)
+    ] == []

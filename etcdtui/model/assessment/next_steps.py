@@ -14,7 +14,7 @@ from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.unread_sources import may_procedure_be_running
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
 from etcdtui.model.problems.ordering import find_problem, list_problems
@@ -33,13 +33,6 @@ _FIRST_CODES = (
     FindingCode.CLUSTER_IDS_DIFFER,
     FindingCode.LOCK_LEFT,
     FindingCode.QUORUM_LOST,
-)
-_CLUSTER_WIDE_PROBLEMS = (
-    Cause.QUOTA,
-    Cause.CSR_PENDING,
-    Cause.POD_MISSING,
-    Cause.NOT_READ,
-    FindingCode.LOCK_HELD,
 )
 # Their steps only give etcdtui access to a source.
 _ACCESS_PROBLEMS = (
@@ -89,7 +82,7 @@ def list_next_steps(
         steps = [step for step in steps if step and (step in learner_steps or _changes_nothing(step))]
     unique_steps: dict[tuple[str, str], NextStep] = {}
     for step in filter(None, steps):
-        is_cluster_wide = step.problem in _CLUSTER_WIDE_PROBLEMS
+        is_cluster_wide = has_trait(step.problem, Trait.CLUSTER_WIDE) or step.problem == FindingCode.LOCK_HELD
         unique_steps.setdefault((step.problem, "" if is_cluster_wide else step.node), step)
     return _put_stale_api_before_replacements(list(unique_steps.values()))
 

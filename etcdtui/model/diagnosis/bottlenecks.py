@@ -16,12 +16,13 @@ from etcdtui.model.cluster.measurements.load import is_heavy_load
 from etcdtui.model.cluster.measurements.slowness import get_quorum_read_latency, may_be_running
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import (
-    CLIENT_LOAD_CAUSES,
     Cause,
     Confidence,
     Culprit,
     CulpritKind,
     Diagnosis,
+    Trait,
+    has_trait,
 )
 from etcdtui.model.diagnosis.client_rules import diagnose_client_load
 from etcdtui.model.diagnosis.link_rules import diagnose_slow_link
@@ -150,7 +151,7 @@ def _choose_diagnosis(member: ProfiledMember, candidates: Sequence[Diagnosis]) -
 
     def rank(diagnosis: Diagnosis) -> tuple[int, bool]:
         # Load explains more than a busy disk or CPU, but not a cause that has evidence of its own.
-        is_secondary = diagnosis.cause in CLIENT_LOAD_CAUSES or not _is_independent_cause(diagnosis)
+        is_secondary = has_trait(diagnosis.cause, Trait.CLIENT_LOAD) or not _is_independent_cause(diagnosis)
         if has_very_slow_disk:
             is_secondary |= diagnosis.cause is Cause.SHORT_OF_CPU  # it was too mild to explain the fsyncs
         elif diagnosis.cause is Cause.SLOW_DISK:
@@ -172,7 +173,7 @@ def _mark_indirectly_slowed(
     """
     updated = dict(diagnoses)
     diagnosed = [member for member in members if member.id in diagnoses]
-    loaded = [member for member in diagnosed if diagnoses[member.id].cause in CLIENT_LOAD_CAUSES]
+    loaded = [member for member in diagnosed if has_trait(diagnoses[member.id].cause, Trait.CLIENT_LOAD)]
     culprits = [
         member
         for member in diagnosed

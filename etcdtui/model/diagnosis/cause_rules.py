@@ -30,13 +30,13 @@ from etcdtui.model.diagnosis import (
     unreachable_rules,
 )
 from etcdtui.model.diagnosis.causes import (
-    FATAL_DATA_CAUSES,
     START_KUBELET_WITHOUT_API_STEP,
-    WAIT_SECONDS,
     Cause,
     Confidence,
     Diagnosis,
     RecommendedAction,
+    Trait,
+    has_trait,
 )
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
 from etcdtui.model.diagnosis.exchange_rules import needs_machine
@@ -366,7 +366,7 @@ def _diagnose_logged_failure(evidence: Evidence) -> Diagnosis | None:
     """While nothing restarts etcd, its log still names a fault of the host after that was repaired."""
     diagnosis, own_host = exit_rules.diagnose_fatal_log_message(evidence), evidence.probe.own_host
     is_restarted = not evidence.kubelet_problem and not (own_host and own_host.has_manifest is False)
-    return diagnosis if diagnosis and (is_restarted or diagnosis.cause in FATAL_DATA_CAUSES) else None
+    return diagnosis if diagnosis and (is_restarted or has_trait(diagnosis.cause, Trait.FATAL_DATA)) else None
 
 
 def _find_host_condition(cause: Cause, evidence: Evidence) -> Diagnosis | None:
@@ -398,7 +398,7 @@ def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
     summary = f"{evidence.name} is {role}catching up with the leader"
     reasons = (f"{lag} behind the leader",)
     count_seconds = count_seconds_without_change if is_lagging else count_quiet_seconds
-    if count_seconds(evidence.view) < WAIT_SECONDS[Cause.CATCHING_UP]:
+    if count_seconds(evidence.view) < Cause.CATCHING_UP.info.wait_seconds:
         return Diagnosis(Cause.CATCHING_UP, summary, reasons)
     if not is_learner:
         summary = f"{evidence.name} is behind the leader, and no recent restart explains it"

@@ -10,7 +10,7 @@ from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME, ClusterNode, join
 from etcdtui.model.cluster.platform_facts import VersionFacts
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause, Diagnosis
+from etcdtui.model.diagnosis.causes import Cause, Diagnosis
 from etcdtui.model.sources.unknown import Unknown, get_seen
 
 MACHINE_API_SECONDS = 120.0  # for a machine set to create a successor, or a Machine to be linked to its Node
@@ -34,7 +34,7 @@ def is_exchange_running(view: ClusterView, health: ClusterHealth) -> bool:
 
 
 def is_recent(view: ClusterView, node: ClusterNode) -> bool:
-    return view.now - node.changed_at < WAIT_SECONDS[Cause.EXCHANGE]
+    return view.now - node.changed_at < Cause.EXCHANGE.info.wait_seconds
 
 
 def needs_machine(view: ClusterView, node: ClusterNode) -> bool:

@@ -20,15 +20,14 @@ from etcdtui.model.diagnosis.cause_rules import (
     diagnose_stopped_kubelet,
 )
 from etcdtui.model.diagnosis.causes import (
-    CAUSES_NEEDING_SSH,
-    CERTIFICATE_CAUSES,
-    REMEDIES,
-    SLOW_CAUSES,
     Cause,
     Confidence,
     Diagnosis,
     RecommendedAction,
+    Trait,
     format_default_step,
+    has_trait,
+    list_causes,
 )
 from etcdtui.model.diagnosis.check_names import describe_checks
 from etcdtui.model.diagnosis.evidence import Evidence
@@ -39,9 +38,13 @@ from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import list_ruled_out_causes
 from etcdtui.text import sanitize
 
-# Their repair stops or restarts etcd, like that of any cause in its log.
-_CAUSES_NEEDING_KUBELET = (Cause.FROZEN, Cause.HUNG, Cause.DIVERGED, *CERTIFICATE_CAUSES)
-_CAUSES_A_PROFILE_MAY_CHANGE = SLOW_CAUSES | {Cause.HEALTHY, Cause.HUNG, Cause.NO_QUORUM, Cause.CATCHING_UP}
+_CAUSES_A_PROFILE_MAY_CHANGE = {
+    *list_causes(Trait.SLOW),
+    Cause.HEALTHY,
+    Cause.HUNG,
+    Cause.NO_QUORUM,
+    Cause.CATCHING_UP,
+}
 
 
 @cache_per_view
@@ -63,9 +66,9 @@ def diagnose_all_members(view: ClusterView) -> Mapping[int, tuple[DiagnosisRepor
             diagnosis = determine_cause_without_probe(evidence)
             main = _build_report(evidence, diagnosis) if diagnosis else None
         cause = main.cause if main else Cause.HEALTHY
-        covered = CERTIFICATE_CAUSES if cause in CERTIFICATE_CAUSES else (cause,)
+        covered = list_causes(Trait.CERTIFICATE) if has_trait(cause, Trait.CERTIFICATE) else (cause,)
         conditions = evidence.host_conditions
-        if main and (main.log_entries or cause in _CAUSES_NEEDING_KUBELET):
+        if main and (main.log_entries or has_trait(cause, Trait.NEEDS_KUBELET)):
             conditions = [*conditions, *filter(None, [diagnose_stopped_kubelet(evidence)])]
         others = (_build_report(evidence, other) for other in conditions if other.cause not in covered)
         reports[row.member.id] = (None if cause is Cause.HEALTHY else main, *others)
@@ -104,7 +107,7 @@ def diagnose_member(view: ClusterView, member_id: int, probe: MemberProbeResult)
     elif probe.unfinished and diagnosis.based_on_timeout and diagnosis.confidence is Confidence.CERTAIN:
         diagnosis = replace(diagnosis, confidence=Confidence.LIKELY)  # the responses may only be late
     report = _build_report(evidence, diagnosis)
-    if report.cause in SLOW_CAUSES and (next_leader := find_faster_leader(view, row)):
+    if has_trait(report.cause, Trait.SLOW) and (next_leader := find_faster_leader(view, row)):
         manual_command = ""
         if view.read_only:
             manual_command = f" ({WriteKey.LEADERSHIP.manual_command} {next_leader.member.hex_id})"
@@ -155,7 +158,7 @@ def _make_preliminary_diagnosis(evidence: Evidence) -> Diagnosis:
 
 def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
     """Combine the diagnosis with the default remedy for its cause, and add the checks of all layers."""
-    remedy = REMEDIES[diagnosis.cause]
+    remedy = diagnosis.cause.info
     advice = diagnosis.advice or remedy.advice
     command_template = remedy.command if diagnosis.command is None else diagnosis.command
     command = _fill_in_command(evidence, command_template)
@@ -175,7 +178,7 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
         host="" if remedy.runs_anywhere or not command else evidence.host_name,
         reasons=diagnosis.reasons,
         is_complete=evidence.probe.is_complete,
-        needs_ssh=evidence.is_accessed_via_api and diagnosis.cause in CAUSES_NEEDING_SSH,
+        needs_ssh=evidence.is_accessed_via_api and has_trait(diagnosis.cause, Trait.NEEDS_SSH),
         is_manual=diagnosis.is_manual,
         member_id=evidence.row.member.id,
         culprits=diagnosis.culprits,
@@ -195,11 +198,7 @@ def _describe_conditional_replacement(evidence: Evidence, diagnosis: Diagnosis) 
         return ""
     if not evidence.view.is_name_owner(evidence.row.member):
         return ""  # its host now belongs to another member
-    return {
-        Cause.NODE_DOWN: "Replace it only if its machine will not come back",
-        Cause.NOT_MOUNTED: "Replace it only if the disk is lost",
-        Cause.CRASH_LOOP: "Replace it only as a last resort",
-    }.get(diagnosis.cause, "If it cannot be repaired, replace it")
+    return diagnosis.cause.info.when_to_replace
 
 
 def _fill_in_command(evidence: Evidence, template: str) -> str:

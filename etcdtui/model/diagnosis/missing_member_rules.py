@@ -19,8 +19,6 @@ from etcdtui.model.cluster.operator_progress import count_quiet_seconds, quote_c
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import (
-    REMEDIES,
-    WAIT_SECONDS,
     Cause,
     Confidence,
     Diagnosis,
@@ -44,7 +42,7 @@ from etcdtui.model.sources.unknown import Unknown, get_seen, list_unknown
 from etcdtui.text import sanitize
 
 _UNKNOWN_SUMMARY = "the cause is unknown"
-_OPERATOR_LOG_COMMAND = REMEDIES[Cause.NOT_ADDED_YET].command
+_OPERATOR_LOG_COMMAND = Cause.NOT_ADDED_YET.info.command
 
 
 def diagnose_membership(view: ClusterView, health: ClusterHealth, node: ClusterNode) -> list[DiagnosisReport]:
@@ -65,7 +63,7 @@ def diagnose_membership(view: ClusterView, health: ClusterHealth, node: ClusterN
         obstacle.cause,
         obstacle.confidence,
         f"{name} {obstacle.summary}" if node.row else f"{name} has no member: {obstacle.summary}",
-        obstacle.advice or REMEDIES[obstacle.cause].advice,
+        obstacle.advice or obstacle.cause.info.advice,
         obstacle.step or format_default_step(obstacle.cause, view.hints),
         obstacle.command or "",
         reasons=obstacle.reasons,
@@ -105,7 +103,7 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
     if obstacle := diagnose_missing_pod(view, health, node):
         return replace(obstacle, advice=RecommendedAction.REPLACE, step="Give it a new member", command="")
     quote = quote_conditions(platform.seen_etcd_operator.conditions)
-    is_overdue = count_quiet_seconds(view) > WAIT_SECONDS[Cause.NOT_ADDED_YET]
+    is_overdue = count_quiet_seconds(view) > Cause.NOT_ADDED_YET.info.wait_seconds
     if is_overdue and not platform.may_operators_lag(view.now):
         diagnosis = _advise_plan(Cause.NO_MEMBER, "the operator is not adding one", "Give it a new member")
     else:
@@ -212,7 +210,7 @@ def _diagnose_absent_node(view: ClusterView, node: ClusterNode, name: str) -> Di
     has_been_node = host_facts and (host_facts.has_backup_script or "etcd-pod.yaml" in host_facts.manifests)
     booted_at = host_facts.booted_at if host_facts else None
     seconds_waited = min(count_quiet_seconds(view), view.now - (booted_at or 0.0))
-    if node.api_node is None and not has_been_node and seconds_waited < WAIT_SECONDS[Cause.NOT_ADDED_YET]:
+    if node.api_node is None and not has_been_node and seconds_waited < Cause.NOT_ADDED_YET.info.wait_seconds:
         step = f"Wait up to 30 minutes for a CSR from {name}, then restart its kubelet"
         return Diagnosis(Cause.NOT_ADDED_YET, "its new host has not registered yet", step=step)
     summary, step = "its host is up, but is not a Ready node", f"Restart the kubelet on {name}"

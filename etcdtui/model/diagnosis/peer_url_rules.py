@@ -10,13 +10,13 @@ from etcdtui.model.cluster.open_items import format_node_deletion_command
 from etcdtui.model.cluster.operator_progress import count_quiet_seconds
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.diagnosis.causes import (
-    FATAL_DATA_CAUSES,
-    WAIT_SECONDS,
     Cause,
     Confidence,
     Diagnosis,
     RecommendedAction,
+    Trait,
     format_default_step,
+    has_trait,
 )
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.exit_rules import diagnose_fatal_log_message
@@ -53,7 +53,11 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
     if member.started or is_surplus_member(evidence.view, member):
         return None
     node = find_member_node(evidence.view, member.id)
-    if node and (failure := diagnose_fatal_log_message(evidence)) and failure.cause not in FATAL_DATA_CAUSES:
+    if (
+        node
+        and (failure := diagnose_fatal_log_message(evidence))
+        and not has_trait(failure.cause, Trait.FATAL_DATA)
+    ):
         summary = f"the new member on {node.name} cannot start: {failure.log_entries[0].description}"
         return replace(failure, summary=summary, is_manual=True)  # a repair needs a member with a name
     summary = f"{evidence.name} was added, but never started"
@@ -74,10 +78,10 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
     unstarted = platform.seen_etcd_operator.find_condition("EtcdMembersProgressing")
     since = unstarted.changed_at if unstarted and unstarted.status == "True" else None
     seconds_waited = evidence.view.now - since if since else count_quiet_seconds(evidence.view)
-    if seconds_waited > WAIT_SECONDS[Cause.UNSTARTED] and (evidence.last_exited_container or error):
+    if seconds_waited > Cause.UNSTARTED.info.wait_seconds and (evidence.last_exited_container or error):
         step = format_default_step(Cause.CRASH_LOOP, evidence.view.hints)
         return replace(diagnosis, step=step, advice=RecommendedAction.REPAIR)
-    if count_quiet_seconds(evidence.view) > WAIT_SECONDS[Cause.UNSTARTED]:
+    if count_quiet_seconds(evidence.view) > Cause.UNSTARTED.info.wait_seconds:
         step = "Find out why its pod does not start (oc get pods -n openshift-etcd)"
         diagnosis = replace(diagnosis, step=step, advice=RecommendedAction.REPAIR, may_need_replacement=True)
     if node is not None and node.host and not evidence.probe.own_host_problem:
@@ -106,7 +110,7 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
     unknowns = list_unknown(platform.nodes, platform.machines, platform.etcd_operator)
     if unknowns and evidence.view.api_configured:
         return diagnose_unread(evidence.view, f"{summary}. Its node is unknown", unknowns)
-    if member.learner and since and evidence.view.now - since < WAIT_SECONDS[Cause.UNSTARTED]:
+    if member.learner and since and evidence.view.now - since < Cause.UNSTARTED.info.wait_seconds:
         return diagnosis  # it has just been added, and costs no vote
     return replace(
         diagnosis,

@@ -5,14 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 
 from etcdtui.model.cluster.probe import LogSignature
-from etcdtui.model.diagnosis.causes import (
-    REPAIR_GOALS,
-    Cause,
-    Confidence,
-    Culprit,
-    RecommendedAction,
-    capitalize_summary,
-)
+from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, RecommendedAction, capitalize_summary
 from etcdtui.model.diagnosis.host_evidence_text import HostObservation
 from etcdtui.model.diagnosis.layers import Layer, LayerStatus
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
@@ -65,7 +58,7 @@ class DiagnosisReport:
     @property
     def is_repairable(self) -> bool:
         """Whether etcdtui can plan a repair."""
-        has_repair = self.cause in REPAIR_GOALS and not (self.needs_ssh or self.is_manual)
+        has_repair = self.cause.info.repair is not None and not (self.needs_ssh or self.is_manual)
         return has_repair or self.next_leader_id is not None
 
     @property

@@ -12,7 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from enum import Enum, StrEnum, auto
 
-from etcdtui.model.diagnosis.causes import REMEDIES, Cause, Confidence, Diagnosis, RecommendedAction
+from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.membership.members import parse_url_host
 from etcdtui.text import format_duration, join_with_and
@@ -236,7 +236,7 @@ def list_ruled_out_causes(evidence: Evidence, diagnosis: Diagnosis) -> tuple[Rev
 
 def gate_irreversible_advice(evidence: Evidence, diagnosis: Diagnosis) -> Diagnosis:
     """Return the diagnosis, but with advice to check first if a reversible cause may explain it."""
-    if (diagnosis.advice or REMEDIES[diagnosis.cause].advice) not in IRREVERSIBLE_ACTIONS:
+    if (diagnosis.advice or diagnosis.cause.info.advice) not in IRREVERSIBLE_ACTIONS:
         return diagnosis
     checks = {cause: _CHECKS[cause](evidence) for cause in _list_relevant_causes(evidence, diagnosis)}
     found = [cause for cause, check in checks.items() if check.outcome is CheckOutcome.FOUND]

@@ -9,7 +9,7 @@ from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate
 from etcdtui.model.cluster.platform_facts import ApiPart, EtcdOperatorFacts, PlatformFacts
 from etcdtui.model.cluster.probe import StartupPhase
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause, Diagnosis
+from etcdtui.model.diagnosis.causes import Cause, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, list_unknown
@@ -58,7 +58,7 @@ def diagnose_pending_start(evidence: Evidence) -> Diagnosis | None:
     is_latest = exited is evidence.container
     # Only without data does the start script give up on a listed member.
     lacked_data = exited.startup is StartupPhase.FETCHING_MEMBERS and exited.exit_code == 1
-    if lacked_data and host.is_manifest_edited is False and age < WAIT_SECONDS[Cause.STARTING]:
+    if lacked_data and host.is_manifest_edited is False and age < Cause.STARTING.info.wait_seconds:
         reason = "its data is back since its last start"
     elif is_latest and host.uptime is not None and host.uptime < min(age, BOOT_SECONDS):
         reason = f"its host booted {format_duration(host.uptime)} ago"
@@ -86,13 +86,13 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
             is_expected = apparent_cause in _REBOOT_CAUSES
         # While the Node is Ready, only the pod records since when the member has been away.
         seconds_waited = max(seconds_away, count_pod_unready_seconds(evidence.view, node.name))
-        if is_expected and not node.deleting and seconds_waited < WAIT_SECONDS[Cause.NODE_UPDATE]:
+        if is_expected and not node.deleting and seconds_waited < Cause.NODE_UPDATE.info.wait_seconds:
             purpose = "an update" if node.update else "maintenance"
             reason = "the machine-config operator is updating it" if node.update else "its node is cordoned"
             return Diagnosis(Cause.NODE_UPDATE, f"{name} is down for {purpose}", (reason,))
     # The installer also waits for a member that has failed, so the new manifest must be recent.
     manifest_age = evidence.host_evidence.manifest_age
-    is_recent = (seconds_away if manifest_age is None else manifest_age) < WAIT_SECONDS[Cause.ROLLOUT]
+    is_recent = (seconds_away if manifest_age is None else manifest_age) < Cause.ROLLOUT.info.wait_seconds
     is_installing = isinstance(operator, EtcdOperatorFacts) and operator.installing_node == node.name
     if is_installing and node.ready and is_recent and apparent_cause in _RESTART_CAUSES:
         reason = "the etcd operator is installing a new revision, which restarts every member in turn"
@@ -102,7 +102,7 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
 
 def may_be_between_pods(evidence: Evidence) -> bool:
     """Return whether a rollout could explain that the API lists no pod for this member."""
-    if evidence.seconds_in_state >= WAIT_SECONDS[Cause.ROLLOUT]:
+    if evidence.seconds_in_state >= Cause.ROLLOUT.info.wait_seconds:
         return False
     _, operator = _read_routine_facts(evidence.view, evidence.row)
     if isinstance(operator, Unknown):

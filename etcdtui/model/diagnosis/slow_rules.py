@@ -19,10 +19,12 @@ from etcdtui.model.diagnosis.causes import (
     Cause,
     Confidence,
     Diagnosis,
+    Trait,
+    list_causes,
 )
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence
 from etcdtui.model.diagnosis.profiled_member import get_profiled_member
-from etcdtui.model.diagnosis.unexplained_slowness import LOAD_CAUSES, describe_slowness, summarize_log
+from etcdtui.model.diagnosis.unexplained_slowness import describe_slowness, summarize_log
 from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.text import format_duration
 
@@ -110,7 +112,12 @@ def describe_stalled_cluster(evidence: Evidence) -> Diagnosis:
         ("a majority follows the leader, so the members reach each other", *describe_slowness(member)),
         Confidence.UNSURE,
         FIND_OVERLOAD_STEP,
-        alternative_causes=(*LOAD_CAUSES, Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.SLOW_NETWORK),
+        alternative_causes=(
+            *list_causes(Trait.CLIENT_LOAD),
+            Cause.SLOW_DISK,
+            Cause.SHORT_OF_CPU,
+            Cause.SLOW_NETWORK,
+        ),
         log_entries=summarize_log(member),
     )
 

@@ -17,11 +17,17 @@ from etcdtui.model.cluster.measurements.slowness import (
 )
 from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
 from etcdtui.model.cluster.probe import LogSignature
-from etcdtui.model.diagnosis.causes import DIAGNOSE_AGAIN_STEP, Cause, Confidence, Diagnosis
+from etcdtui.model.diagnosis.causes import (
+    DIAGNOSE_AGAIN_STEP,
+    Cause,
+    Confidence,
+    Diagnosis,
+    Trait,
+    list_causes,
+)
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
 from etcdtui.text import format_count, format_duration, format_milliseconds, join_with_and
 
-LOAD_CAUSES = (Cause.LARGE_READS, Cause.WRITE_LOAD)
 MIN_SLOW_SAMPLES = 3  # fewer are chance
 _NOUN_BY_KIND = {
     LogEventKind.SLOW_FSYNC: "slow fsync",
@@ -64,7 +70,13 @@ def diagnose_from_history(member: ProfiledMember) -> Diagnosis:
         reasons,
         Confidence.UNSURE,
         DIAGNOSE_AGAIN_STEP,
-        alternative_causes=(*disk, Cause.SHORT_OF_CPU, Cause.SHORT_OF_MEMORY, *network, *LOAD_CAUSES),
+        alternative_causes=(
+            *disk,
+            Cause.SHORT_OF_CPU,
+            Cause.SHORT_OF_MEMORY,
+            *network,
+            *list_causes(Trait.CLIENT_LOAD),
+        ),
         log_entries=log_entries,
     )
 

@@ -16,13 +16,7 @@ from etcdtui.model.cluster.operator_progress import (
     quote_conditions,
 )
 from etcdtui.model.cluster.probe import ConnectionAttempt, MachineInfo, StartupPhase
-from etcdtui.model.diagnosis.causes import (
-    WAIT_SECONDS,
-    Cause,
-    Confidence,
-    Diagnosis,
-    RecommendedAction,
-)
+from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
 from etcdtui.model.sources.problems import Fault
 from etcdtui.text import format_duration, join_with_and
@@ -196,7 +190,7 @@ def diagnose_waiting_to_join(evidence: Evidence) -> Diagnosis | None:
     )
     view = evidence.view
     seconds_waited = min(count_quiet_seconds(view), count_pod_unready_seconds(view, evidence.row.member.name))
-    if seconds_waited <= WAIT_SECONDS[cause]:
+    if seconds_waited <= cause.info.wait_seconds:
         return diagnosis
     quote = quote_conditions(view.platform.seen_etcd_operator.conditions)
     return replace(
@@ -269,7 +263,7 @@ def diagnose_defragmentation(evidence: Evidence) -> Diagnosis | None:
     duration_note = f" ({duration} so far)" if duration else ""
     summary = f"etcd on {evidence.name} is being defragmented{duration_note}"
     reasons = (f"it wrote to member/snap/db.tmp {format_duration(seconds_since_write)} ago",)
-    if seconds > WAIT_SECONDS[Cause.DEFRAGMENTING]:
+    if seconds > Cause.DEFRAGMENTING.info.wait_seconds:
         step = "Check its storage: this takes too long. Do not restart it"
         return Diagnosis(Cause.SLOW_DISK, summary, reasons, step=step)
     return Diagnosis(Cause.DEFRAGMENTING, summary, reasons, Confidence.CERTAIN)

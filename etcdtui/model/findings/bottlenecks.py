@@ -12,12 +12,13 @@ from etcdtui.model.cluster.measurements.symptoms import SymptomKind
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks, find_shared_cause
 from etcdtui.model.diagnosis.causes import (
-    CLIENT_LOAD_CAUSES,
     Cause,
     Confidence,
     Diagnosis,
+    Trait,
     capitalize_summary,
     format_default_step,
+    has_trait,
 )
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
 from etcdtui.model.findings.alerts import Alert
@@ -32,11 +33,6 @@ from etcdtui.model.findings.finding import (
 from etcdtui.model.findings.traffic import ELECTIONS_KEY
 from etcdtui.text import join_with_and
 
-_CODE_BY_CAUSE = {
-    Cause.SLOW_DISK: FindingCode.DISK_SLOW,
-    Cause.SLOW_NETWORK: FindingCode.NETWORK_SLOW,
-    **dict.fromkeys(CLIENT_LOAD_CAUSES, FindingCode.CLIENT_LOAD),
-}
 _CODE_BY_SYMPTOM = {
     SymptomKind.LOCAL_READS: FindingCode.MEMBER_SLOW,
     SymptomKind.FSYNCS: FindingCode.DISK_SLOW,
@@ -48,12 +44,6 @@ _ALERT_BY_SYMPTOM = {
     SymptomKind.COMMITS: Alert.COMMIT,
     SymptomKind.CLIENT_READS: Alert.READS_SLOW,
     SymptomKind.CLIENT_WRITES: Alert.WRITES_SLOW,
-}
-_SUMMARY_BY_SHARED_CAUSE = {
-    Cause.SLOW: "Clients of all members are delayed, cause unknown",
-    Cause.SLOW_DISK: "All members have slow disks",
-    Cause.SHORT_OF_CPU: "All members are short of CPU",
-    Cause.SHORT_OF_MEMORY: "All members' hosts are short of memory",
 }
 
 
@@ -100,7 +90,7 @@ def _make_finding(member: ProfiledMember, diagnosis: Diagnosis, earlier: Sequenc
     summary = capitalize_summary(diagnosis.summary, member.name)
     evidence = f"Evidence: {'; '.join(diagnosis.reasons)}."
     if is_shared and not earlier:
-        summary, evidence = _SUMMARY_BY_SHARED_CAUSE[diagnosis.cause], f"{summary}. {evidence}"
+        summary, evidence = diagnosis.cause.info.shared_summary, f"{summary}. {evidence}"
     if alternatives := [cause.label for cause in diagnosis.alternative_causes]:
         evidence += f" Not ruled out: {join_with_and(alternatives)}."
     cause_keys = [make_failed_member_key(member.row.member)]
@@ -130,7 +120,7 @@ def _has_same_problem(member: ProfiledMember, other: ProfiledMember) -> bool:
     diagnoses = find_bottlenecks(member.view)
     diagnosis = diagnoses[member.id]
     # All members compact at the same time, and the same load reaches all of them.
-    if diagnosis.cause in (Cause.COMPACTING, Cause.LARGE_READS, Cause.SENDING_SNAPSHOT, Cause.SLOW):
+    if has_trait(diagnosis.cause, Trait.SLOWS_ALL_MEMBERS):
         return diagnoses[other.id].cause is diagnosis.cause
     return any(culprit.name == other.name for culprit in diagnosis.culprits)
 
@@ -138,7 +128,7 @@ def _has_same_problem(member: ProfiledMember, other: ProfiledMember) -> bool:
 def _choose_code(member: ProfiledMember, diagnosis: Diagnosis) -> FindingCode:
     """Return the code for the cause or, if that is unsure, for the worst symptom."""
     if diagnosis.confidence is not Confidence.UNSURE:
-        return _CODE_BY_CAUSE.get(diagnosis.cause, FindingCode.MEMBER_SLOW)
+        return FindingCode(diagnosis.cause.info.finding_code or FindingCode.MEMBER_SLOW)
     if is_cpu_starved(member.row):
         return FindingCode.MEMBER_SLOW
     kind = member.harm.symptoms[0].kind if member.harm.symptoms else SymptomKind.REQUESTS
@@ -151,7 +141,7 @@ def _choose_step(member: ProfiledMember, diagnosis: Diagnosis) -> str:
         looks_faulty = any(symptom.is_local for symptom in member.harm.symptoms)
         warning = "Do not remove it: it still counts toward quorum." if looks_faulty else ""
         return hints.advise_diagnosis(member.name, warning)
-    if diagnosis.cause in CLIENT_LOAD_CAUSES and not diagnosis.step:
+    if has_trait(diagnosis.cause, Trait.CLIENT_LOAD) and not diagnosis.step:
         return hints.choose_wording(
             f"Press Enter on {member.name}, then press a to find the account.",
             f"Identify the account: {hints.format_cli_command('diagnose --audit', member.name)}",

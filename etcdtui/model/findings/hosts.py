@@ -20,7 +20,7 @@ from etcdtui.model.cluster.health import ClusterHealth, is_host_outside_cluster,
 from etcdtui.model.cluster.measurements.growth_rate import GrowthRate
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS, DiskSpace, HostFacts
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.diagnosis.causes import Cause, capitalize_summary, format_default_step
+from etcdtui.model.diagnosis.causes import Cause, Trait, capitalize_summary, format_default_step, has_trait
 from etcdtui.model.diagnosis.host_conditions import diagnose_host_conditions, format_skew
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
@@ -38,14 +38,6 @@ from etcdtui.model.problems.held_steps import make_answer_wait
 from etcdtui.model.problems.ordering import find_problem
 from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault, Problem
 
-_FINDING_BY_CAUSE = {
-    Cause.DISK_FULL: (FindingCode.DISK_FULL, "disk"),
-    Cause.DISK_ALMOST_FULL: (FindingCode.DISK_LOW, "disk"),
-    Cause.CLOCK_SKEW: (FindingCode.CLOCK_OFF, "clock"),
-    Cause.NO_TIME_SERVER: (FindingCode.NO_TIME_SERVER, "clock"),
-    Cause.CERTIFICATE_EXPIRED: (FindingCode.CERTIFICATE_EXPIRED, "certificate"),
-    Cause.CERTIFICATE_EXPIRING: (FindingCode.CERTIFICATE_EXPIRES, "certificate"),
-}
 LASTING_TIMEOUT_SECONDS = 30.0  # two more readings have timed out by then
 HOST_KEY_FAULTS = frozenset({Fault.HOST_KEY, Fault.HOST_KEY_CHANGED})  # each host key needs its own decision
 
@@ -202,6 +194,13 @@ def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: Ho
     )
 
 
+def _choose_topic(cause: Cause) -> str:
+    """Return the start of the finding's key, which stays the same when the condition gets worse."""
+    if has_trait(cause, Trait.CERTIFICATE):
+        return "certificate"
+    return "clock" if has_trait(cause, Trait.CLOCK) else "disk"
+
+
 def _report_host_conditions(
     view: ClusterView, health: ClusterHealth, host: HostView, facts: HostFacts
 ) -> Iterator[Finding]:
@@ -210,7 +209,8 @@ def _report_host_conditions(
     name = row.member.name if row else host.node or host.name
     probe = view.probes.get(row.member.id) if row else None
     for condition in diagnose_host_conditions(view, name, host, probe.own_host if probe else None):
-        code, topic = _FINDING_BY_CAUSE[condition.cause]
+        code = FindingCode(condition.cause.info.finding_code)
+        topic = _choose_topic(condition.cause)
         if code is FindingCode.DISK_LOW and facts.data_disk and not _is_nearly_full(facts.data_disk):
             code = FindingCode.DISK_FILLS
         if topic == "certificate" and find_overdue_certificates(facts, view.now)[0].not_after < view.now:

@@ -16,7 +16,7 @@ from etcdtui.model.cluster.invariants.checks import (
     list_removed_alarm_members,
 )
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     SPLIT_CLUSTER_FINDING_KEY,
@@ -56,7 +56,7 @@ def check_violations(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
         at_fault = [row.member for row in health.members if row.member.id in violation.member_ids]
         if cause is Cause.WRITES_STALLED and health.leader:
             finding = replace(finding, member_id=health.leader.member.id)
-        if cause in (Cause.DIVERGED, Cause.PEER_PORT_CLOSED) and at_fault:
+        if has_trait(cause, Trait.BLAMES_MEMBER) and at_fault:
             names = text.join_with_and([member.label for member in at_fault])
             finding = replace(finding, subject=names, member_id=at_fault[0].id)
         if cause is Cause.PEER_PORT_CLOSED:

@@ -16,7 +16,7 @@ from etcdtui.model.cluster.member_state import NO_QUORUM_STATES
 from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
 from etcdtui.model.cluster.operator_progress import count_seconds_without_change, quote_conditions
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES, Cause, RecommendedAction
+from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait
 from etcdtui.model.diagnosis.exchange_rules import is_exchange_running
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.diagnosis.report import DiagnosisReport
@@ -38,16 +38,6 @@ from etcdtui.model.sources.problems import Fault
 
 HOST_DOWN_FAULTS = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUBELET, Fault.NO_POD})
 FIRST_DIAGNOSIS_SECONDS = 15.0  # until then, a silent member on a working host may only be defragmenting
-_JOINING_CAUSES = (Cause.UNSTARTED, Cause.STARTING, Cause.NOT_ADDED_YET, Cause.CATCHING_UP)
-# Of a voting member's problems, only a probe finds these.
-_RISK_CAUSES = (
-    Cause.KUBELET_STOPPED,
-    Cause.KUBELET_FAILING,
-    Cause.RUNTIME_DOWN,
-    Cause.OUT_OF_MEMORY,
-    Cause.CRASH_LOOP,
-    Cause.ETCD_BUG,
-)
 
 
 def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -74,11 +64,13 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
         if list_unread_routine_facts(view, health, row, problem.cause or Cause.UNKNOWN):
             evidence.append("It is unknown whether a rollout or a node update is restarting it.")
         is_joining = (
-            row.member.learner and action.kind is NextStepKind.WAIT and problem.cause in _JOINING_CAUSES
+            row.member.learner
+            and action.kind is NextStepKind.WAIT
+            and has_trait(problem.cause, Trait.JOINING)
         )
         alert = Alert.NO_LEADER if row.state in NO_QUORUM_STATES else Alert.MEMBERS_DOWN
         is_alone = all(other is row or other.member.learner for other in list_failed_members(health))
-        is_routine = is_joining or (problem.cause in ROUTINE_CAUSES and is_alone)
+        is_routine = is_joining or (has_trait(problem.cause, Trait.ROUTINE) and is_alone)
         yield Finding(
             FindingCode.WORK_IN_PROGRESS if is_routine else FindingCode.MEMBER_FAILED,
             make_failed_member_key(row.member),
@@ -114,7 +106,7 @@ def check_members_at_risk(view: ClusterView, health: ClusterHealth) -> Iterator[
     """Report voting members that are likely to stop, or that nothing would start again."""
     for problem in list_problems(view):
         row, report = problem.node.row, problem.diagnosis
-        if row and report and row.is_voting and report.cause in _RISK_CAUSES:
+        if row and report and row.is_voting and has_trait(report.cause, Trait.HIDDEN_RISK):
             yield Finding(
                 FindingCode.MEMBER_AT_RISK,
                 make_failed_member_key(row.member),
@@ -138,7 +130,7 @@ def _format_next_step(health: ClusterHealth, row: MemberHealth, action: NextStep
         and not health.quorum.fault_tolerance
         and health.quorum.voters > 1
     )
-    if not has_no_tolerance and action.problem not in ROUTINE_CAUSES:
+    if not has_no_tolerance and not has_trait(action.problem, Trait.ROUTINE):
         return action.message
     step = f"Do not reboot other nodes. {action.message}"
     if action.kind is NextStepKind.DIAGNOSE:  # on the command line, the command must come last

@@ -27,7 +27,7 @@ from etcdtui.model.cluster.measurements.slowness import (
 )
 from etcdtui.model.cluster.operator_progress import count_seconds_without_change, quote_conditions
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
@@ -105,7 +105,7 @@ def check_lag(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
 
 def _limit_lag_wait(view: ClusterView, finding: Finding) -> Finding:
     """etcd does not record when a member fell behind, but only a recent change makes that routine."""
-    seconds, limit = count_seconds_without_change(view), WAIT_SECONDS[Cause.CATCHING_UP]
+    seconds, limit = count_seconds_without_change(view), Cause.CATCHING_UP.info.wait_seconds
     if seconds <= limit:
         later_step = "" if seconds else "After that, check its disk and its network."
         return replace(finding, wait=Wait(limit, later_step))

@@ -18,7 +18,7 @@ from etcdtui.model.cluster.platform import (
 )
 from etcdtui.model.cluster.shared_hosts import find_shared_hosts
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     NO_NETWORK_FINDING_KEY,
@@ -224,8 +224,11 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 "Free up space over SSH: sudo du -xhd2 /var | sort -h | tail",
                 node.name,
             )
-    causes = (Cause.NODE_UPDATE, Cause.EXCHANGE_UNFINISHED, Cause.NODE_LOST)
-    explained = {problem.node.name for problem in list_problems(view) if problem.cause in causes}
+    explained = {
+        problem.node.name
+        for problem in list_problems(view)
+        if has_trait(problem.cause, Trait.EXPLAINS_ABSENT_NODE)
+    }
     for departure in find_departures(nodes, view.now, get_seen(view.platform.pools, ())):
         if departure.node in explained:
             continue  # the finding about its member says so
@@ -246,7 +249,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             wait=Wait(departure.wait_seconds, departure.later_step) if departure.ends_by_itself else None,
         )
     for pod in get_seen(view.platform.pods, ()):
-        is_recent = view.now - pod.ready_changed_at < WAIT_SECONDS[Cause.STARTING]
+        is_recent = view.now - pod.ready_changed_at < Cause.STARTING.info.wait_seconds
         if pod.waiting and not (pod.waiting in _STARTING_REASONS and is_recent):
             member = members.get(pod.node)
             yield Finding(

@@ -18,7 +18,7 @@ from etcdtui.model.cluster.open_items import describe_blocked_rollout
 from etcdtui.model.cluster.operator_progress import count_pod_unready_seconds
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, WAIT_SECONDS, Cause
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.diagnosis.exchange_rules import is_exchange_running
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
@@ -99,7 +99,9 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             manager.hint,
         )
     elif health.level is HealthLevel.UNKNOWN:
-        diagnosed = (problem for problem in list_problems(view) if problem.cause in CERTIFICATE_CAUSES)
+        diagnosed = (
+            problem for problem in list_problems(view) if has_trait(problem.cause, Trait.CERTIFICATE)
+        )
         step = next(
             (problem.step for problem in diagnosed if problem.cause is not Cause.CERTIFICATE_EXPIRING), None
         )
@@ -116,7 +118,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
     elif node := _find_node_in_reported_rollout(view, health):
         message = "Wait up to 5 minutes for it to come back, and do not reboot other nodes."
-        seconds = WAIT_SECONDS[Cause.ROLLOUT]
+        seconds = Cause.ROLLOUT.info.wait_seconds
         yield Finding(
             FindingCode.WORK_IN_PROGRESS,
             "tolerance",
@@ -162,7 +164,7 @@ def _find_node_in_reported_rollout(view: ClusterView, health: ClusterHealth) -> 
         return ""
     # The installer also waits for a member that has failed.
     is_failing = (pod is not None and bool(pod.etcd_error and pod.waiting)) or describe_blocked_rollout(view)
-    is_overdue = count_pod_unready_seconds(view, name) > WAIT_SECONDS[Cause.ROLLOUT]
+    is_overdue = count_pod_unready_seconds(view, name) > Cause.ROLLOUT.info.wait_seconds
     return name if report.is_name_reported_failed(name) and not (is_failing or is_overdue) else ""
 
 

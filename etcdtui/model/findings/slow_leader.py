@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import SLOW_CAUSES
+from etcdtui.model.diagnosis.causes import Trait, has_trait
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.diagnosis.next_leader import find_faster_leader
 from etcdtui.model.findings.codes import FindingCode
@@ -24,7 +24,7 @@ def offer_leadership_transfer(view: ClusterView, health: ClusterHealth, finding:
     if leader is None or finding.member_id != leader.member.id:
         return finding
     if finding.cause:
-        is_slow = finding.cause in SLOW_CAUSES
+        is_slow = has_trait(finding.cause, Trait.SLOW)
     else:
         is_slow = finding.code in (FindingCode.MEMBER_SLOW, FindingCode.DISK_SLOW)
     if not is_slow:

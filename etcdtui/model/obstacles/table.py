@@ -10,7 +10,7 @@ from collections.abc import Collection, Mapping
 
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
+from etcdtui.model.diagnosis.causes import Cause, RepairKind
 from etcdtui.model.obstacles.member_rules import (
     accept_failing_peers,
     accept_failing_target,
@@ -161,13 +161,12 @@ _PROBED_RULES_BY_KIND: Mapping[ObstacleKind, Collection[Rule]] = {
     ObstacleKind.FAULT: (require_dependable_peers, require_dependable_target),
     ObstacleKind.RISK: (accept_failing_peers, accept_failing_target, require_quorum_without_hung_target),
 }
-_REPAIR_ACTION_BY_CAUSE = {
-    **dict.fromkeys(CERTIFICATE_CAUSES, Action.RENEW_INVALID_CERTIFICATE),
-    Cause.CERTIFICATE_EXPIRING: Action.RENEW_EXPIRING_CERTIFICATE,
-    Cause.QUOTA: Action.CLEAR_NOSPACE,
-    Cause.HUNG: Action.RESTART_HUNG,  # unlike a frozen process, which does not vote
-    Cause.DISK_FULL: Action.FREE_DISK,
-    Cause.DISK_ALMOST_FULL: Action.FREE_DISK,
+_ACTION_BY_REPAIR = {
+    RepairKind.RENEW_INVALID_CERTIFICATE: Action.RENEW_INVALID_CERTIFICATE,
+    RepairKind.RENEW_EXPIRING_CERTIFICATE: Action.RENEW_EXPIRING_CERTIFICATE,
+    RepairKind.CLEAR_NOSPACE: Action.CLEAR_NOSPACE,
+    RepairKind.RESTART_HUNG: Action.RESTART_HUNG,
+    RepairKind.FREE_DISK: Action.FREE_DISK,
 }
 
 
@@ -194,4 +193,5 @@ def needs_probes(action: Action, kind: ObstacleKind) -> bool:
 
 
 def get_repair_action(cause: Cause) -> Action:
-    return _REPAIR_ACTION_BY_CAUSE.get(cause, Action.REPAIR)
+    repair = cause.info.repair
+    return _ACTION_BY_REPAIR.get(repair.kind, Action.REPAIR) if repair else Action.REPAIR

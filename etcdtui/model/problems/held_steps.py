@@ -19,19 +19,12 @@ from etcdtui.model.cluster.unread_sources import (
     select_late,
 )
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import WAIT_SECONDS, Cause
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.diagnosis.routine_rules import list_unread_routine_facts
 from etcdtui.model.diagnosis.unread_rules import advise_waiting_for_answer, describe_missing_evidence
 
 LOCK_HELD_PROBLEM = "lock-held"  # the code of the finding about that procedure
 _MEMBERSHIP_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
-_MEMBERSHIP_CAUSES = (
-    Cause.NO_MEMBER,
-    Cause.UNSTARTED,
-    Cause.FORMER_MEMBER,
-    Cause.NODE_LOST,
-    Cause.MACHINE_MISSING,
-)
 
 
 def hold_back_step(view: ClusterView, health: ClusterHealth, node: ClusterNode, step: NextStep) -> NextStep:
@@ -59,7 +52,7 @@ def make_procedure_wait(step: NextStep) -> NextStep:
 
 def make_answer_wait(view: ClusterView, step: NextStep, lead_in: str = "") -> NextStep:
     message = f"{lead_in}{advise_waiting_for_answer(view)}"
-    return _make_wait(step, message, Cause.NOT_READ, WAIT_SECONDS[Cause.NOT_READ])
+    return _make_wait(step, message, Cause.NOT_READ, Cause.NOT_READ.info.wait_seconds)
 
 
 def _make_wait(step: NextStep, message: str, problem: str, seconds: float) -> NextStep:
@@ -70,7 +63,7 @@ def _make_wait(step: NextStep, message: str, problem: str, seconds: float) -> Ne
 
 def _changes_members(step: NextStep) -> bool:
     kinds = (step.kind, step.fallback.kind if step.fallback else None)
-    return any(kind in _MEMBERSHIP_KINDS for kind in kinds) or step.problem in _MEMBERSHIP_CAUSES
+    return any(kind in _MEMBERSHIP_KINDS for kind in kinds) or has_trait(step.problem, Trait.CHANGES_MEMBERS)
 
 
 def _list_needed_facts(

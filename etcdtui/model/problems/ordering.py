@@ -19,7 +19,7 @@ from etcdtui.model.cluster.nodes import ClusterNode, find_member_node, join_node
 from etcdtui.model.cluster.operator_progress import RESTART_OPERATOR_COMMAND, count_quiet_seconds
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause, RecommendedAction
+from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.missing_member_rules import diagnose_membership
 from etcdtui.model.diagnosis.report import DiagnosisReport
@@ -38,10 +38,6 @@ from etcdtui.model.problems.remedies import (
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, get_seen
 
-# These end when another member's problem does.
-_DEPENDENT_CAUSES = (Cause.NO_QUORUM, Cause.WAITING_FOR_MEMBER)
-# No member runs for long on such a host, whether it is repaired, replaced or restored.
-_PREREQUISITE_CAUSES = (Cause.DISK_FULL, Cause.CLOCK_SKEW, Cause.KUBELET_STOPPED)
 _PLAN_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
 
 
@@ -164,20 +160,22 @@ def _list_diagnoses(
     )
     diagnoses = [main, *others] if main or (was_queried and not row.is_healthy) else others
     diagnoses += diagnose_membership(view, health, node)
-    return sorted(diagnoses, key=lambda report: report is None or report.cause not in _PREREQUISITE_CAUSES)
+    return sorted(
+        diagnoses, key=lambda report: report is None or not has_trait(report.cause, Trait.COMES_FIRST)
+    )
 
 
 def _has_own_step(problem: NodeProblem, outlook: QuorumOutlook | None) -> bool:
     """Return whether the step helps now. Without quorum, it must help to regain that."""
     diagnosis, row = problem.diagnosis, problem.node.row
-    if outlook is None or problem.cause in (*_DEPENDENT_CAUSES, *_PREREQUISITE_CAUSES):
-        return problem.cause not in _DEPENDENT_CAUSES
+    if outlook is None or has_trait(problem.cause, Trait.DEPENDENT | Trait.COMES_FIRST):
+        return not has_trait(problem.cause, Trait.DEPENDENT)
     if outlook.prospect is Prospect.LOST or row is None or row.member.learner:
         return False
     if diagnosis is None:
         running = outlook.select_members(Prospect.RESPONDING, Prospect.WAITING_FOR_PEERS)
         return row not in running or outlook.prospect <= Prospect.WAITING_FOR_PEERS
-    can_wait = diagnosis.cause in (Cause.DISK_ALMOST_FULL, Cause.NO_TIME_SERVER, Cause.CERTIFICATE_EXPIRING)
+    can_wait = has_trait(diagnosis.cause, Trait.EARLY_WARNING)
     return not can_wait and diagnosis.advice not in IRREVERSIBLE_ACTIONS
 
 
@@ -215,11 +213,7 @@ def _choose_action(health: ClusterHealth, problem: NodeProblem) -> Action | None
 
 
 def _can_be_repaired_manually(problem: NodeProblem) -> bool:
-    return (
-        problem.cause in (Cause.QUOTA, Cause.DIVERGED, *CERTIFICATE_CAUSES)
-        and problem.step.kind is not NextStepKind.REPLACE
-        and problem.cause is not Cause.CERTIFICATE_EXPIRING
-    )
+    return has_trait(problem.cause, Trait.HAS_MANUAL_REPAIR) and problem.step.kind is not NextStepKind.REPLACE
 
 
 def _rank_problem(outlook: QuorumOutlook | None, problem: NodeProblem) -> tuple[int, _Urgency, bool, bool]:
@@ -234,7 +228,12 @@ def _rate_urgency(problem: NodeProblem) -> _Urgency:
     if row and kind in _PLAN_KINDS:
         is_removal = problem.diagnosis and problem.diagnosis.advice is RecommendedAction.REMOVE
         return _Urgency.REMOVE if is_removal else _Urgency.REPLACE
-    if kind is NextStepKind.REPAIR and problem.cause in CERTIFICATE_CAUSES and row and not row.is_voting:
+    if (
+        kind is NextStepKind.REPAIR
+        and has_trait(problem.cause, Trait.CERTIFICATE)
+        and row
+        and not row.is_voting
+    ):
         return _Urgency.REPLACE  # it needs a rollout too
     if row is None or row.member.learner:
         if problem.cause is Cause.CSR_PENDING and problem.node.api_node:
@@ -246,16 +245,9 @@ def _rate_urgency(problem: NodeProblem) -> _Urgency:
         return _Urgency.KEEP_VOTE
     if not row.is_voting:
         return _Urgency.REPAIR_FAILED_MEMBER if kind is NextStepKind.REPAIR else _Urgency.ATTEND_FAILED_MEMBER
-    restart_obstacles = (
-        Cause.KUBELET_STOPPED,
-        Cause.KUBELET_FAILING,
-        Cause.RUNTIME_DOWN,
-        Cause.WRONG_PEER_URL,
-        Cause.PEER_PORT_CLOSED,
-    )
     return (
         _Urgency.REPAIR_VOTER
-        if not row.is_healthy or problem.cause in restart_obstacles
+        if not row.is_healthy or has_trait(problem.cause, Trait.PREVENTS_RESTART)
         else _Urgency.IMPROVE
     )
 

@@ -8,9 +8,8 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import describe_member_state
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.nodes import ClusterNode
-from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.diagnosis.report import DiagnosisReport
-from etcdtui.model.obstacles.votes import IMMINENT_FAILURE_CAUSES
 
 
 @dataclass(frozen=True, slots=True, eq=False)
@@ -36,7 +35,11 @@ class NodeProblem:
 
     @property
     def endangers_vote(self) -> bool:
-        return self.node.row is not None and self.node.row.is_voting and self.cause in IMMINENT_FAILURE_CAUSES
+        return (
+            self.node.row is not None
+            and self.node.row.is_voting
+            and has_trait(self.cause, Trait.ENDANGERS_VOTE)
+        )
 
     @property
     def keeps_learner_down(self) -> bool:

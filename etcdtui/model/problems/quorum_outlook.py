@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES, Cause, RecommendedAction
+from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, list_causes
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.text import join_with_and
@@ -34,10 +34,9 @@ class Prospect(IntEnum):
 
 
 _PROSPECT_BY_CAUSE = {
-    **dict.fromkeys(FATAL_DATA_CAUSES, Prospect.LOST),
-    **dict.fromkeys((Cause.FORMER_MEMBER, Cause.OTHER_CLUSTER, Cause.MACHINE_GONE), Prospect.LOST),
-    **dict.fromkeys((Cause.NODE_DOWN, Cause.ADDRESS_REUSED), Prospect.HOST_DOWN),
-    **dict.fromkeys((Cause.CRASH_LOOP, Cause.FILESYSTEM_ERROR, Cause.NOT_MOUNTED), Prospect.DATA_UNCERTAIN),
+    **dict.fromkeys(list_causes(Trait.FATAL_DATA | Trait.GONE), Prospect.LOST),
+    **dict.fromkeys(list_causes(Trait.HOST_DOWN), Prospect.HOST_DOWN),
+    **dict.fromkeys(list_causes(Trait.DATA_UNCERTAIN), Prospect.DATA_UNCERTAIN),
 }
 
 

@@ -16,7 +16,7 @@ from etcdtui.model.cluster.unread_sources import (
     list_unread_sources,
 )
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, FIND_OVERLOAD_STEP, Cause
+from etcdtui.model.diagnosis.causes import FIND_OVERLOAD_STEP, Cause, Trait, has_trait
 from etcdtui.model.problems.held_steps import make_procedure_wait, wait_for_late_facts
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.quorum_outlook import Prospect, assess_quorum_outlook, format_choice_of_members
@@ -51,8 +51,8 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
         otherwise = f"Otherwise, {restore.message[:1].lower()}{restore.message[1:]}"
         step = make_manual_step("", step.member_id, step.node, problem=Cause.NODE_DOWN)
         return replace(step, message=f"Bring back {names} (no data loss). {otherwise}", fallback=fallback)
-    names_node = (
-        step.kind in (NextStepKind.REPAIR, NextStepKind.DIAGNOSE) or step.problem in CERTIFICATE_CAUSES
+    names_node = step.kind in (NextStepKind.REPAIR, NextStepKind.DIAGNOSE) or has_trait(
+        step.problem, Trait.CERTIFICATE
     )
     instruction = step.message if names_node else f"{step.node}: {step.message}"
     key = view.hints.format_write_key(WriteKey.RESTORE, view.read_only)

@@ -20,12 +20,11 @@ from etcdtui.model.cluster.platform_facts import VersionFacts
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import (
-    CERTIFICATE_CAUSES,
-    REPAIR_GOALS,
     STOP_BEFORE_REPLACING_ADVICE,
-    WAIT_SECONDS,
     Cause,
     RecommendedAction,
+    Trait,
+    has_trait,
 )
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
@@ -91,15 +90,18 @@ def _choose_cure(
         if row.is_voting and not health.quorum.fault_tolerance:
             message = f"Disarm the CORRUPT alarm, stop its etcd, move its data away, then restore. See {page}"
         step = make_step(NextStepKind.MANUAL, message, problem=Cause.DIVERGED)
-        is_data_out_of_reach = diagnosis.cause in (Cause.NODE_DOWN, Cause.NOT_MOUNTED)
+        is_data_out_of_reach = has_trait(diagnosis.cause, Trait.DATA_OUT_OF_REACH)
         return replace(manual_step, fallback=step) if is_data_out_of_reach else step
     if diagnosis.is_repairable and find_external_manager(view) is None:
-        goal = REPAIR_GOALS.get(diagnosis.cause, "transfer leadership")
+        repair = diagnosis.cause.info.repair
+        goal = repair.goal if repair else "transfer leadership"
         message = hints.advise_repair(goal, view.read_only, label)
         step = make_step(NextStepKind.REPAIR, message, command=hints.format_cli_command("fix", label))
-        return _check_operator_can_issue(view, step) if diagnosis.cause in CERTIFICATE_CAUSES else step
-    if diagnosis.advice is RecommendedAction.WAIT and diagnosis.cause in WAIT_SECONDS:
-        return make_step(NextStepKind.WAIT, message, wait_seconds=WAIT_SECONDS[diagnosis.cause])
+        return (
+            _check_operator_can_issue(view, step) if has_trait(diagnosis.cause, Trait.CERTIFICATE) else step
+        )
+    if diagnosis.advice is RecommendedAction.WAIT and diagnosis.cause.info.wait_seconds:
+        return make_step(NextStepKind.WAIT, message, wait_seconds=diagnosis.cause.info.wait_seconds)
     instruction = hints.choose_wording(
         f"Press {WriteKey.REPLACE.key} on {label}.",
         f"Run {WriteKey.MARK.command} and {hints.format_key(WriteKey.REPLACE)}.",

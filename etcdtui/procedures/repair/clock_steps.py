@@ -10,7 +10,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.probe import MemberProbeResult
-from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.causes import Trait, list_causes
 from etcdtui.openshift.host import chrony
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
@@ -121,7 +121,7 @@ def _check_clock_in_sync(context: StepContext, decision: RepairDecision) -> Chec
         return CheckResult(False, f"The clock of {decision.host} could not be read.")
     assessment = assess_cluster(context.view().add_probe(decision.member, probe))
     # Under another host name, the clock may be that of another machine.
-    causes = (Cause.CLOCK_SKEW, Cause.NO_TIME_SERVER, Cause.WRONG_HOSTNAME, Cause.ADDRESS_REUSED)
+    causes = list_causes(Trait.CLOCK | Trait.OTHER_HOST)
     if problem := assessment.find_problem(decision.member, *causes):
         return CheckResult(False, f"{problem.summary}.")
     return CheckResult(True, f"The clock of {decision.host} is correct.")

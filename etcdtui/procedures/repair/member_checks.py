@@ -7,7 +7,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_return import check_member_recovered
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, ObstacleKind, find_blocker
 from etcdtui.model.obstacles.table import get_repair_action
 from etcdtui.model.obstacles.votes import compute_dependable_quorum
@@ -48,7 +48,7 @@ def check_cause_unchanged(context: StepContext, decision: RepairDecision) -> Che
         return CheckResult(True, f"{diagnosis.headline}.")
     if diagnosis.cause is Cause.HEALTHY:
         return CheckResult(False, f"{decision.name} is healthy: no repair is needed.")
-    if decision.cause is Cause.MANIFEST_MISSING and diagnosis.cause in (Cause.PROCESS_EXITED, Cause.UNKNOWN):
+    if decision.cause is Cause.MANIFEST_MISSING and has_trait(diagnosis.cause, Trait.NO_PROCESS_FOUND):
         return CheckResult(
             False,
             f"The manifest is on {decision.host}, but the kubelet is not running etcd. To see why, run this "

@@ -12,7 +12,7 @@ from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
+from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
 from etcdtui.model.obstacles.table import get_repair_action, needs_probes
@@ -30,7 +30,7 @@ from etcdtui.procedures.obstacle_checks import (
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
-from etcdtui.procedures.repair.member_steps import REPAIR_BY_CAUSE, make_repair_steps
+from etcdtui.procedures.repair.member_steps import get_repair_strategy, make_repair_steps
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
 from etcdtui.procedures.replace.operator_steps import GUARD_OFF_KEY
@@ -98,7 +98,7 @@ class RepairRequest:
             return replace(procedure, summary=(("Cause", diagnosis.headline), *procedure.summary))
         if not should_repair or member_health.host is None:
             raise _make_refusal(view, member_id, diagnosis, next_step)
-        repair = REPAIR_BY_CAUSE[diagnosis.cause]
+        repair = get_repair_strategy(diagnosis.cause)
         host = member_health.host.name
         decision = RepairDecision(
             member_id,
@@ -141,7 +141,7 @@ def build(
             ("Repair", _find_repair_title(steps)),
             *summarise_risks(decision.accept),
         ),
-        conditions=REPAIR_BY_CAUSE[decision.cause].make_conditions(decision, changing_keys),
+        conditions=get_repair_strategy(decision.cause).make_conditions(decision, changing_keys),
         noun="repair",
     )
 
@@ -188,7 +188,7 @@ def _make_refusal(
             code=Refusal.NEEDS_SSH,
             next_step=next_step,
         )
-    if diagnosis.is_manual and diagnosis.cause in (Cause.CLOCK_SKEW, Cause.NO_TIME_SERVER):
+    if diagnosis.is_manual and has_trait(diagnosis.cause, Trait.CLOCK):
         return NotAllowed(f"{diagnosis.headline}.", code=Refusal.NO_TIME_SERVER, next_step=next_step)
     if diagnosis.is_repairable:
         nodes_behind = view.platform.seen_etcd_operator.nodes_behind
@@ -200,11 +200,7 @@ def _make_refusal(
         else:
             reason, code = "The repair needs the etcd operator and the member's host", Refusal.NO_REPAIR
         return NotAllowed(f"{diagnosis.headline}. {reason}.", code=code, next_step=next_step)
-    if (
-        diagnosis.cause
-        in (Cause.UNKNOWN, Cause.CANNOT_PROBE, Cause.CRASH_LOOP, Cause.ETCD_BUG, Cause.POD_BLOCKED)
-        and evidence
-    ):
+    if has_trait(diagnosis.cause, Trait.NEEDS_EVIDENCE) and evidence:
         reason = evidence
     elif diagnosis.advice is RecommendedAction.REPLACE:
         reason = " It cannot be repaired in place."

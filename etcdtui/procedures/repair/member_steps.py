@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from etcdtui.guidance.current_hints import format_diagnosis_hint
 from etcdtui.model.cluster.probe import MemberProbeResult
-from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.causes import Cause, RepairKind
 from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Goal, Step
 from etcdtui.procedures.repair import certificate_steps, clock_steps, disk_steps, member_checks, start_steps
 from etcdtui.procedures.repair.member_decision import RepairDecision
@@ -31,9 +31,6 @@ class RepairStrategy:
     make_conditions: Callable[[RepairDecision, frozenset[str]], tuple[Condition, ...]]
 
 
-_KUBELET_REPAIR = RepairStrategy(
-    start_steps.decide_kubelet_start, start_steps.make_kubelet_steps, member_checks.make_common_conditions
-)
 _CONTAINER_REPAIR = RepairStrategy(
     start_steps.decide_container_stop, start_steps.make_container_steps, start_steps.make_container_conditions
 )
@@ -42,37 +39,38 @@ _CERTIFICATE_REPAIR = RepairStrategy(
     certificate_steps.make_certificate_steps,
     certificate_steps.make_certificate_conditions,
 )
-_CLOCK_REPAIR = RepairStrategy(
-    clock_steps.decide_clock_repair, clock_steps.make_clock_steps, member_checks.make_common_conditions
-)
-_DISK_REPAIR = RepairStrategy(
-    disk_steps.decide_disk_cleanup, disk_steps.make_disk_steps, disk_steps.make_disk_conditions
-)
 
-REPAIR_BY_CAUSE: dict[Cause, RepairStrategy] = {
-    Cause.PROCESS_EXITED: _KUBELET_REPAIR,
-    Cause.KUBELET_STOPPED: _KUBELET_REPAIR,
-    Cause.FROZEN: _CONTAINER_REPAIR,
-    Cause.HUNG: _CONTAINER_REPAIR,
-    Cause.MANIFEST_MISSING: RepairStrategy(
+STRATEGY_BY_REPAIR: dict[RepairKind, RepairStrategy] = {
+    RepairKind.START_KUBELET: RepairStrategy(
+        start_steps.decide_kubelet_start, start_steps.make_kubelet_steps, member_checks.make_common_conditions
+    ),
+    RepairKind.RESTART_FROZEN: _CONTAINER_REPAIR,
+    RepairKind.RESTART_HUNG: _CONTAINER_REPAIR,
+    RepairKind.RESTORE_MANIFEST: RepairStrategy(
         start_steps.decide_manifest_restore,
         start_steps.make_manifest_steps,
         start_steps.make_manifest_conditions,
     ),
-    Cause.CERTIFICATE_EXPIRED: _CERTIFICATE_REPAIR,
-    Cause.CERTIFICATE_UNTRUSTED: _CERTIFICATE_REPAIR,
-    Cause.CERTIFICATE_NAME_MISMATCH: _CERTIFICATE_REPAIR,
-    Cause.CERTIFICATE_EXPIRING: _CERTIFICATE_REPAIR,
-    Cause.CLOCK_SKEW: _CLOCK_REPAIR,
-    Cause.NO_TIME_SERVER: _CLOCK_REPAIR,
-    Cause.DISK_FULL: _DISK_REPAIR,
-    Cause.DISK_ALMOST_FULL: _DISK_REPAIR,
+    RepairKind.RENEW_INVALID_CERTIFICATE: _CERTIFICATE_REPAIR,
+    RepairKind.RENEW_EXPIRING_CERTIFICATE: _CERTIFICATE_REPAIR,
+    RepairKind.SYNC_CLOCK: RepairStrategy(
+        clock_steps.decide_clock_repair, clock_steps.make_clock_steps, member_checks.make_common_conditions
+    ),
+    RepairKind.FREE_DISK: RepairStrategy(
+        disk_steps.decide_disk_cleanup, disk_steps.make_disk_steps, disk_steps.make_disk_conditions
+    ),
 }
+
+
+def get_repair_strategy(cause: Cause) -> RepairStrategy:
+    if cause.info.repair is None:
+        raise KeyError(cause)
+    return STRATEGY_BY_REPAIR[cause.info.repair.kind]
 
 
 def make_repair_steps(decision: RepairDecision) -> tuple[Step, ...]:
     """Return the steps that repair the cause, followed by the final check."""
-    return (*REPAIR_BY_CAUSE[decision.cause].make_steps(decision), _make_catch_up_step(decision))
+    return (*get_repair_strategy(decision.cause).make_steps(decision), _make_catch_up_step(decision))
 
 
 def _make_catch_up_step(decision: RepairDecision) -> Step:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
-from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
+from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT, NEXT_STEPS_FACT, Check, StepContext
@@ -12,7 +12,6 @@ from etcdtui.procedures.repair.member_decision import RepairDecision
 
 # A problem counts if two probes this far apart find it. A member that has just started briefly has no leader.
 PROBE_INTERVAL = 15.0
-_INCONCLUSIVE_CAUSES = (Cause.UNKNOWN, Cause.CANNOT_PROBE)
 
 
 class UnlessOtherProblem:
@@ -48,7 +47,7 @@ def _find_other_problem(assessment: Assessment, decision: RepairDecision) -> Nod
         return next(iter(assessment.problems), None)
     if (
         diagnosis is None
-        or diagnosis.cause in _INCONCLUSIVE_CAUSES
+        or has_trait(diagnosis.cause, Trait.INCONCLUSIVE)
         or diagnosis.advice is RecommendedAction.WAIT
     ):
         return None

@@ -23,10 +23,10 @@ from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import (
-    REPAIR_GOALS,
     STOP_BEFORE_REPLACING_ADVICE,
-    Cause,
     RecommendedAction,
+    Trait,
+    has_trait,
 )
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
@@ -133,8 +133,7 @@ def judge_removal(
             RemovalStatus.REFUSED, message, verdict.member_counts, hint, code=Refusal.MEMBER_ALIVE
         )
     first = assess_cluster(view.add_probe(member_id, probe)).find_problem(member_id)
-    if first and first.diagnosis and first.cause in (Cause.DISK_FULL, Cause.CLOCK_SKEW):
-        # A new member would fail on this host too.
+    if first and first.diagnosis and has_trait(first.cause, Trait.BREAKS_NEW_MEMBER):
         return _recommend_smaller_repair(first.diagnosis, verdict.member_counts)
     if diagnosis.advice in {RecommendedAction.REPLACE, RecommendedAction.REMOVE}:
         action = Action.REMOVE if diagnosis.advice is RecommendedAction.REMOVE else Action.REPLACE
@@ -291,7 +290,8 @@ def _recommend_smaller_repair(diagnosis: DiagnosisReport, quorum_after: str) -> 
     command = ManualCommand(diagnosis.command, diagnosis.host) if diagnosis.command else None
     if diagnosis.is_repairable:
         key = f"F on {diagnosis.name}"
-        message = f"{diagnosis.summary}. Press {key} to {REPAIR_GOALS.get(diagnosis.cause, 'repair it')}."
+        repair = diagnosis.cause.info.repair
+        message = f"{diagnosis.summary}. Press {key} to {repair.goal if repair else 'repair it'}."
         warning = f"{diagnosis.summary}. {diagnosis.step}: press Esc, then {key}."
     else:
         sentences = filter(None, (diagnosis.summary, diagnosis.step, diagnosis.conditional_replacement))

@@ -14,7 +14,7 @@ from etcdtui.errors import EtcdTuiError, InternalError
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.diagnosis.causes import FATAL_DATA_CAUSES, Cause
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.membership.members import EndpointStatus, Member, MemberList
 from etcdtui.monitoring.diagnoses import diagnose_members
@@ -196,7 +196,7 @@ def _make_survivor(
         is_stored_as_learner = disk.position is not None and name in disk.position.learners
         return replace(
             survivor,
-            cannot_start=diagnosis is not None and diagnosis.cause in FATAL_DATA_CAUSES,
+            cannot_start=diagnosis is not None and has_trait(diagnosis.cause, Trait.FATAL_DATA),
             needs_new_log=diagnosis is not None and _may_crash_on_log(diagnosis),
             is_learner=is_stored_as_learner or (member is not None and member.learner),
         )

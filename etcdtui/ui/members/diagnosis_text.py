@@ -8,7 +8,7 @@ from dataclasses import replace
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.measurements.profile import AuditSample
-from etcdtui.model.diagnosis.causes import ROUTINE_CAUSES
+from etcdtui.model.diagnosis.causes import Trait, has_trait, list_causes
 from etcdtui.model.diagnosis.host_evidence_text import format_observations
 from etcdtui.model.diagnosis.report import (
     Cause,
@@ -39,15 +39,6 @@ _ADVICE_ROLES = {
     RecommendedAction.REPLACE: Role.BAD,
     RecommendedAction.REMOVE: Role.BAD,
     RecommendedAction.LEAVE: Role.WARN,
-}
-# These causes have not made the member fail yet.
-_WARNING_CAUSES = (Cause.CERTIFICATE_EXPIRING, Cause.NO_TIME_SERVER, Cause.DISK_ALMOST_FULL)
-_CAUSE_SYMBOLS = {
-    Cause.HEALTHY: ("●", Role.GOOD),
-    Cause.STILL_PROBING: ("…", Role.MUTED),
-    Cause.WAITING_FOR_MEMBER: ("▲", Role.WARN),
-    **dict.fromkeys((Cause.STARTING, Cause.STOPPING, *ROUTINE_CAUSES), ("…", Role.WARN)),
-    **dict.fromkeys(_WARNING_CAUSES, ("▲", Role.WARN)),
 }
 _NEXT_STEP_KEYS = {NextStepKind.REPAIR: WriteKey.REPAIR, NextStepKind.REPLACE: WriteKey.REPLACE}
 _CONFIDENCE_LABELS = {
@@ -81,9 +72,21 @@ def render_diagnosis(
     ]
 
 
+def _choose_symbol(diagnosis: DiagnosisReport) -> tuple[str, Role]:
+    if diagnosis.cause is Cause.HEALTHY:
+        return "●", Role.GOOD
+    if diagnosis.cause is Cause.STILL_PROBING:
+        return "…", Role.MUTED
+    if has_trait(diagnosis.cause, Trait.RESTARTING | Trait.ROUTINE):
+        return "…", Role.WARN
+    if diagnosis.cause is Cause.WAITING_FOR_MEMBER or has_trait(diagnosis.cause, Trait.EARLY_WARNING):
+        return "▲", Role.WARN
+    return "✗", _ADVICE_ROLES[diagnosis.advice]
+
+
 def render_other_problems(problems: Iterable[NodeProblem], diagnosis: DiagnosisReport) -> list[Paragraph]:
     """Render the problems of the member's disk, clock and certificates that the diagnosis is not about."""
-    other_causes = {Cause.DISK_FULL, Cause.CLOCK_SKEW, *_WARNING_CAUSES} - {diagnosis.cause}
+    other_causes = set(list_causes(Trait.BREAKS_NEW_MEMBER | Trait.EARLY_WARNING)) - {diagnosis.cause}
     return [
         Paragraph((("▲ ", Role.WARN), (sanitize(problem.summary, 1000), Role.STRONG)), 2)
         for problem in problems
@@ -107,7 +110,7 @@ def render_conclusion(
         and not diagnosis.conditional_replacement
     ):
         plan_key = _NEXT_STEP_KEYS.get(next_step.kind)
-    symbol, role = _CAUSE_SYMBOLS.get(diagnosis.cause, ("✗", _ADVICE_ROLES[diagnosis.advice]))
+    symbol, role = _choose_symbol(diagnosis)
     paragraphs = [Paragraph(((f"{symbol} ", role), (sanitize(diagnosis.headline, 1000), Role.STRONG)), 2)]
     if diagnosis.cause is Cause.STILL_PROBING:
         return paragraphs

@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.cluster.health import MemberHealth, MemberState
 from etcdtui.model.cluster.nodes import ClusterNode
-from etcdtui.model.diagnosis.causes import CLIENT_LOAD_CAUSES
+from etcdtui.model.diagnosis.causes import Trait, has_trait
 from etcdtui.model.diagnosis.report import LayerStatus
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding
@@ -32,7 +32,7 @@ def render_member_verdict(
     """
     diagnosis = state.assessment.get_diagnosis(row.member.id)
     # The step for client load names a key that only the member's page has. Its finding leads there.
-    if diagnosis is not None and diagnosis.cause not in CLIENT_LOAD_CAUSES:
+    if diagnosis is not None and not has_trait(diagnosis.cause, Trait.CLIENT_LOAD):
         next_step = state.assessment.get_step(row.member.id)
         is_stated = any(
             (finding.member_id, finding.cause) == (row.member.id, diagnosis.cause) for finding in visible

@@ -7,7 +7,7 @@ import shlex
 
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import MACHINES, NODES
-from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
+from etcdtui.model.diagnosis.causes import Cause, Trait, list_causes
 from etcdtui.model.findings.codes import FindingCode
 from tests.sim.etcd import EtcdError
 from tests.sim.faults import CRASH_LINES
@@ -127,7 +127,7 @@ _HOST_CURES = {
     FindingCode.NODE_NOT_READY: lambda cluster, host, step: (
         "kubelet" in step.message and _restart_kubelet(cluster, host, step)
     ),
-    **dict.fromkeys(CERTIFICATE_CAUSES, _issue_certificates),
+    **dict.fromkeys(list_causes(Trait.CERTIFICATE), _issue_certificates),
 }
 
 

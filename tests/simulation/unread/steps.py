@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform import NodeFacts
-from etcdtui.model.diagnosis.causes import CERTIFICATE_CAUSES, Cause
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.sources.unknown import Unknown
 from tests.sim.etcd import EtcdError
@@ -174,7 +174,7 @@ def _costs_needed_vote(cluster, step):
     """Return whether the repair restarts or pauses a member without which there is no quorum."""
     facts = truth.read_facts(cluster)
     is_any_needed = any(map(facts.needs_vote_of, facts.serving))
-    return is_any_needed and (step.problem == Cause.QUOTA or step.problem in CERTIFICATE_CAUSES)
+    return is_any_needed and (step.problem == Cause.QUOTA or has_trait(step.problem, Trait.CERTIFICATE))
 
 
 def _is_manual_step_right(snapshot, step, full_view):

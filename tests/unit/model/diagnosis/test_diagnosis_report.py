@@ -32,7 +32,7 @@ from etcdtui.model.cluster.probe import (
     StartupPhase,
 )
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import REMEDIES, REPAIR_GOALS
+from etcdtui.model.diagnosis.causes import CAUSES, RepairKind
 from etcdtui.model.diagnosis.member_rules import diagnose_member, is_diagnosis_final
 from etcdtui.model.diagnosis.report import (
     Cause,
@@ -42,6 +42,7 @@ from etcdtui.model.diagnosis.report import (
     RecommendedAction,
 )
 from etcdtui.model.findings.all_rules import collect_findings
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
@@ -900,7 +901,17 @@ def test_any_probe_result_gives_a_report_that_fits_a_line_and_has_safe_advice(
 
 
 def test_every_cause_has_a_remedy():
-    assert set(REMEDIES) == set(Cause)
+    assert set(CAUSES) == set(Cause)
+
+
+@pytest.mark.parametrize("info", [info for info in CAUSES.values() if info.finding_code])
+def test_row_of_a_cause_names_an_existing_finding_code(info):
+    assert info.finding_code in list(FindingCode)
+
+
+def test_every_cause_that_advises_waiting_has_a_time_limit():
+    unlimited = [c for c in Cause if c.info.advice is RecommendedAction.WAIT and not c.info.wait_seconds]
+    assert unlimited == [Cause.HOST_OVERLOADED]  # its step is to diagnose again
 
 
 def test_changed_ssh_host_key_is_diagnosed_as_address_reused():
@@ -1334,9 +1345,9 @@ def test_client_port_that_serves_no_http_is_not_a_fault():
 
 
 def test_every_repairable_cause_has_a_repair_procedure():
-    from etcdtui.procedures.repair.member_plan import REPAIR_BY_CAUSE
+    from etcdtui.procedures.repair.member_steps import STRATEGY_BY_REPAIR
 
-    assert {*REPAIR_BY_CAUSE, Cause.QUOTA} == set(REPAIR_GOALS)
+    assert {*STRATEGY_BY_REPAIR, RepairKind.CLEAR_NOSPACE} == set(RepairKind)
 
 
 def test_conclusion_is_labelled_likely_when_the_cause_is_not_certain():
