@@ -270,6 +270,7 @@ KNOWN_MESSAGES = (
         category=categories.TLS,
     ),
     KnownMessage(r"x509: |tls: ", category=categories.TLS),
+    KnownMessage(r"rejected connection.*connection reset by peer", category=categories.RESET_CONNECTION),
     KnownMessage(
         r"prober detected unhealthy|lost (?:the )?TCP streaming connection|peer (?:\S+ )?became inactive"
         r"|failed to reach the peer|^failed to get version|health check for peer",
@@ -286,6 +287,8 @@ KNOWN_MESSAGES = (
         category=categories.PEER_STREAM,
     ),
     # Routine work.
+    KnownMessage(r"found invalid file.* revision\.json( |$)", category=categories.REVISION_FILE),
+    KnownMessage(r"found invalid file", category=categories.STRAY_FILE),
     KnownMessage(
         r"unrecognized environment variable|simple token is not cryptographically|check file permission"
         r"|running http and grpc server on single port|is deprecated",

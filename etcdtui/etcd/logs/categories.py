@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+from etcdtui.model.logs import warning_codes
 from etcdtui.model.logs.clock_skew import CLOCK_DRIFT_CODE
 from etcdtui.model.logs.entries import WarningCategory
 
 SLOW_FSYNC = WarningCategory(
-    "slow-fsync",
+    warning_codes.SLOW_FSYNC,
     "slow disk flush",
     "A flush took over a second, so the disk was slow or the process was paused.",
 )
@@ -22,30 +23,32 @@ DATABASE_FULL = WarningCategory(
     "The database is full, so etcd rejects writes until the alarm is cleared.",
 )
 SLOW_REQUEST = WarningCategory(
-    "slow-request",
+    warning_codes.SLOW_REQUEST,
     "slow request",
     "The request was large, or it had to wait for the disk, the CPU or a peer.",
 )
 SLOW_RESPONSE = WarningCategory(
-    "slow-response",
+    warning_codes.SLOW_RESPONSE,
     "slow response",
     "A client waited this long, often for a request that is also counted as slow.",
 )
 LATE_HEARTBEAT = WarningCategory(
-    "late-heartbeat",
+    warning_codes.LATE_HEARTBEAT,
     "late heartbeat",
     "The leader was held up by its disk or CPU, which can cause an election.",
 )
 SLOW_READ_INDEX = WarningCategory(
-    "slow-read-index",
+    warning_codes.SLOW_READ_INDEX,
     "read waited for the leader",
     "The leader was missing, overloaded or cut off, so a read had to wait.",
 )
 NO_LEADER = WarningCategory(
-    "no-leader", "no leader", "The member had no leader, which is normal for a moment during a handover."
+    warning_codes.NO_LEADER,
+    "no leader",
+    "The member had no leader, and could serve no writes until it had one again.",
 )
 SEND_BUFFER_FULL = WarningCategory(
-    "send-buffer-full",
+    warning_codes.SEND_BUFFER_FULL,
     "messages to a peer dropped",
     "A peer or the network to it was too slow or down, so messages were dropped.",
 )
@@ -68,7 +71,7 @@ REMOVED_PEER = WarningCategory(
     "A member that was removed is still running and trying to connect.",
 )
 UNKNOWN_PEER = WarningCategory(
-    "unknown-peer",
+    warning_codes.UNKNOWN_PEER,
     "unknown member connecting",
     "An unknown peer connected, which is normal for a moment while a member starts.",
 )
@@ -76,7 +79,7 @@ TLS = WarningCategory(
     "tls", "TLS failure", "A TLS handshake failed, for example because a certificate has expired."
 )
 PEER_UNREACHABLE = WarningCategory(
-    "peer-unreachable",
+    warning_codes.PEER_UNREACHABLE,
     "peer unreachable",
     "Another member could not be reached, because it or the network was down.",
 )
@@ -86,7 +89,7 @@ UNSAFE_MEMBERSHIP_CHANGE = WarningCategory(
     "etcd refused to change the membership, because too few members were healthy.",
 )
 GRPC_CONNECTION = WarningCategory(
-    "grpc-connection",
+    warning_codes.GRPC_CONNECTION,
     "gRPC connection failed",
     "A gRPC connection failed, which is common while a client or member restarts.",
 )
@@ -106,5 +109,23 @@ CLOSED_CONNECTION = WarningCategory(
     "closed-connection",
     "connection closed early",
     "Each check of the port causes one, but a burst can mean that clients give up.",
+    is_harmless=True,
+)
+RESET_CONNECTION = WarningCategory(
+    "reset-connection",
+    "connection reset by the caller",
+    "A caller hung up during the TLS handshake, as port checks do. Only a burst matters.",
+    is_harmless=True,
+)
+REVISION_FILE = WarningCategory(
+    "revision-file",
+    "revision.json in the data directory",
+    "The etcd operator keeps this file there. etcd ignores it, and says so at every start.",
+    is_harmless=True,
+)
+STRAY_FILE = WarningCategory(
+    "stray-file",
+    "unknown file in the data directory",
+    "etcd ignores this file, but it takes up space on etcd's disk.",
     is_harmless=True,
 )

@@ -5,8 +5,10 @@ from __future__ import annotations
 import re
 from functools import lru_cache
 
-from etcdtui.etcd.logs.catalogue import CATEGORIES, EVENTS, SYMPTOMS
+from etcdtui.etcd.logs.catalogue import CATEGORIES, DELAYS, EVENTS, SYMPTOMS
 from etcdtui.etcd.logs.categories import CLOSED_CONNECTION
+from etcdtui.model.cluster.measurements.profile import LogEventKind
+from etcdtui.model.logs import warning_codes
 from etcdtui.model.logs.entries import LogEvent, LogLevel, MessageKind, WarningCategory
 from etcdtui.model.logs.summary import UNKNOWN_CATEGORY_CODE
 from etcdtui.text import sanitize
@@ -41,7 +43,13 @@ def _classify_template(level: LogLevel | None, template: str) -> MessageKind:
         level = _infer_level(template)
     event = EVENTS.search(template) or LogEvent.NONE
     category = _choose_category(level, template)
-    return MessageKind(level, template, category, event, category is not None and not category.is_harmless)
+    delay = DELAYS.search(template)
+    # A leader also hands over while it is shutting down.
+    is_sign_of_life = delay not in (None, LogEventKind.LEADER_TRANSFER) or "scheduled compaction" in template
+    is_problem = category is not None and not category.is_harmless
+    return MessageKind(
+        level, template, category, event, is_problem, delay=delay, is_sign_of_life=is_sign_of_life
+    )
 
 
 def _infer_level(template: str) -> LogLevel:
@@ -56,7 +64,7 @@ def _choose_category(level: LogLevel, template: str) -> WarningCategory | None:
         return None  # Raft logs the loss of a leader as mere information.
     title = sanitize(template.partition(": ")[0] if level < LogLevel.FATAL else template, _MAX_TITLE_CHARS)
     if level is LogLevel.FATAL:
-        return WarningCategory("crash", _mask_numbers(title), _CRASH_MEANING)
+        return WarningCategory(warning_codes.CRASH, _mask_numbers(title), _CRASH_MEANING)
     if category := CATEGORIES.search(template):
         return category
     return WarningCategory(UNKNOWN_CATEGORY_CODE, _mask_numbers(title), _UNKNOWN_MEANING)

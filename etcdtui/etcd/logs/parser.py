@@ -56,6 +56,7 @@ _JOURNAL_BANNER_PATTERN = re.compile(
     r"-- (?:No entries|(?:Logs|Journal) begins? at .*) --$|No journal files were found\.$"
 )
 _VARIABLE_PATTERN = re.compile(r"[A-Z][A-Za-z0-9_]*=")
+_STRAY_FILE_MESSAGE = "found invalid file under data directory"  # Its meaning depends on the file.
 
 _SLOW_REQUEST_KIND = classify_message(LogLevel.WARN, "apply request took too long")
 _STACK_KIND = MessageKind(LogLevel.FATAL, "stack trace", is_block=True)
@@ -133,7 +134,7 @@ class LogParser:
     def _parse_line(self, text: str, at: float | None) -> LogEntry | None:
         """Parse zap's usual JSON without decoding it, which is several times faster."""
         match = _ZAP_PATTERN.match(text)
-        if match is None or "\\u" in text:
+        if match is None or "\\u" in text or match[3] == _STRAY_FILE_MESSAGE:
             return self._parse_other_format(text, at) if text else None
         level_name, time_text, message = match.groups()
         if level_name != "info" and (error := _ERROR_PATTERN.search(text, match.end())):
@@ -166,6 +167,8 @@ class LogParser:
         message = split.message
         if isinstance(error := split.fields.get("error"), str) and split.level is not LogLevel.INFO:
             message = f"{message}: {error}"
+        elif message == _STRAY_FILE_MESSAGE:
+            message = f"{message}: {split.fields.get('filename')}"
         if split.at is not None:
             self._is_in_stack = False
         if self._is_in_stack:

@@ -4,6 +4,10 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 from enum import IntEnum, StrEnum
+from typing import TYPE_CHECKING
+
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.measurements.profile import LogEventKind
 
 
 class LogLevel(IntEnum):
@@ -49,6 +53,8 @@ class MessageKind:
     event: LogEvent = LogEvent.NONE
     is_problem: bool = False  # a warning or an error that is not known to be harmless
     is_block: bool = False  # one of several lines that belong together, such as those of a stack trace
+    delay: LogEventKind | None = None  # what it means for slowness
+    is_sign_of_life: bool = False  # only an etcd that has started and is not shutting down logs it
 
 
 @dataclass(slots=True, eq=False)

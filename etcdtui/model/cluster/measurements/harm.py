@@ -197,7 +197,7 @@ def _assess_member(
     is_expected = any(period.start <= measured_at <= period.end + 3 for period in expected)
     own_episodes = [episode for episode in episodes if not path_delays.issuperset(episode.delays)]
     level = max(
-        _rate_episodes(own_episodes, view.now), min(_rate_episodes(episodes, view.now), HarmLevel.SLIGHT)
+        rate_episodes(own_episodes, view.now), min(rate_episodes(episodes, view.now), HarmLevel.SLIGHT)
     )
     age = view.now - episodes[-1].end if episodes else 0.0
     symptoms = [*list_read_symptoms(row), *_list_steady_symptoms(view, row, member_profile)]
@@ -278,7 +278,7 @@ def _is_recurring(episodes: Sequence[Episode]) -> bool:
     return weight >= MIN_NOTABLE_EPISODES or len(episodes) >= MIN_BRIEF_EPISODES
 
 
-def _rate_episodes(episodes: Sequence[Episode], now: float) -> HarmLevel:
+def rate_episodes(episodes: Sequence[Episode], now: float) -> HarmLevel:
     """Rate the episodes by how often they came, how long they lasted, and how long ago the last one was."""
     # A stray delay must not keep a fault alive that has ended.
     counted = episodes if len(episodes) >= MIN_BRIEF_EPISODES else list(filter(is_notable, episodes))

@@ -1,0 +1,13 @@
+"""The codes of the kinds of warning that the model tells apart. They appear in JSON output."""
+
+CRASH = "crash"
+GRPC_CONNECTION = "grpc-connection"
+LATE_HEARTBEAT = "late-heartbeat"
+NO_LEADER = "no-leader"
+PEER_UNREACHABLE = "peer-unreachable"
+SEND_BUFFER_FULL = "send-buffer-full"
+SLOW_FSYNC = "slow-fsync"
+SLOW_READ_INDEX = "slow-read-index"
+SLOW_REQUEST = "slow-request"
+SLOW_RESPONSE = "slow-response"
+UNKNOWN_PEER = "unknown-peer"
