@@ -27,13 +27,6 @@ from etcdtui.text import sanitize
 MAX_START_FAILURE_AGE_SECONDS = 120.0  # The kubelet repeats the error for as long as it lasts.
 MAX_MOVED_DATA_AGE_SECONDS = 86400.0
 _MAX_KUBELET_ERRORS = 2  # about etcd, and again about anything else
-# The kubelet logs these whenever the API is slow or down, so they say nothing about its own host.
-_ROUTINE_KUBELET_ERROR_PATTERN = re.compile(
-    r"Failed to (ensure lease exists|update lease|get status for pod|update status for pod|watch)"
-    r"|Failed (creating a|deleting a?) ?mirror pod|(Server rejected|Unable to write) event"
-    r"|(Error updating|Unable to update) node status",
-    re.IGNORECASE,
-)
 # The container runtime does not know which containers are init containers. These are OpenShift's.
 _INIT_CONTAINERS = frozenset({"setup", "etcd-ensure-env-vars", "etcd-resources-copy"})
 _NUMBER_PATTERN = re.compile(r"-?\d{1,15}(\.\d{1,9})?\Z", re.ASCII)
@@ -163,13 +156,13 @@ def _parse_kubelet_errors(sections: _Sections, now: float | None) -> tuple[HostM
     if errors is None:
         return None
     about_etcd = _parse_journal(sections.get("kubelet-etcd", ()), now, KUBELET_LOG_SECONDS) or ()
-    routine = [error for error in (*errors, *about_etcd) if _ROUTINE_KUBELET_ERROR_PATTERN.search(error.text)]
-    others = [error for error in errors if error not in about_etcd and error not in routine]
-    etcd_errors = [error for error in about_etcd if error not in routine]
-    selected = [*others[-_MAX_KUBELET_ERRORS:], *etcd_errors[-_MAX_KUBELET_ERRORS:]]
-    if routine:
-        selected.append(replace(min(routine, key=lambda error: error.age), is_routine=True))
-    return tuple(selected)
+    routine = _parse_journal(sections.get("kubelet-routine", ()), now, KUBELET_LOG_SECONDS) or ()
+    others = [error for error in errors if error not in about_etcd]
+    return (
+        *others[-_MAX_KUBELET_ERRORS:],
+        *about_etcd[-_MAX_KUBELET_ERRORS:],
+        *(replace(error, is_routine=True) for error in routine),
+    )
 
 
 def _parse_containers(sections: _Sections, now: float | None) -> tuple[PodContainer, ...] | None:

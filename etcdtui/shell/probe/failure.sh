@@ -38,7 +38,17 @@ kernel() {
 }
 kubelet() {
   read_journal kubelet 2000 -u kubelet.service || return
-  errors=$(printf '%s\n' "$lines" | grep -aE ': [EF][0-9]{4} |: [Ee]rror|Failed (to|with) ')
+  # A healthy kubelet logs these when a container that it asks about has just come or gone.
+  errors=$(printf '%s\n' "$lines" | grep -aE ': [EF][0-9]{4} |: [Ee]rror|Failed (to|with) ' | grep -avE \
+    -e 'Failed to process watch event|RemoveStaleState: removing container|Partial failure issuing cadvisor' \
+    -e '(ContainerStatus|DeleteContainer|RemoveContainer|ExecSync).*code = NotFound' \
+    -e 'Error getting data for .* because of race condition|Unable to get network stats from pid')
+  # It logs these whenever the API is slow or down, so they say nothing about its own host.
+  routine='Failed to (ensure lease exists|update lease|get status for pod|update status for pod|watch)'
+  routine="$routine|Failed (creating a|deleting a?) ?mirror pod|(Server rejected|Unable to write) event"
+  routine="$routine|(Error updating|Unable to update) node status"
+  printf '%s\n' "$errors" | grep -aiE "$routine" | tail -n 1 | say kubelet-routine
+  errors=$(printf '%s\n' "$errors" | grep -aivE "$routine")
   printf '%s\n' "$errors" | grep -E 'openshift-etcd/etcd|etcd-pod\.yaml' | tail -n 20 | say kubelet-etcd
   printf '%s\n' "$errors" | tail -n 20 | say kubelet
   # One long line can name several containers. The fields are the name, the time and the reason.

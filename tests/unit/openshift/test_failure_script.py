@@ -190,6 +190,25 @@ def test_routine_kubelet_errors_do_not_crowd_out_the_others(tmp_path):
 
 
 @needs_linux
+def test_errors_of_a_healthy_kubelet_are_dropped_and_no_flood_displaces_a_real_one(tmp_path):
+    status_error = '"ContainerStatus from runtime service failed" err="rpc error: code = '
+    real = f'{status_error}DeadlineExceeded desc = context deadline exceeded"'
+    flood = [
+        f'E0101 00:00:00.1 9 log.go:32] {status_error}NotFound desc = could not find container"',
+        "W0101 00:00:00.1 9 manager.go:1] Failed to process watch event {}: Error finding container a",
+        'E0101 00:00:00.1 9 cpu_manager.go:1] "RemoveStaleState: removing container" podUID="1"',
+        'E0101 00:00:00.1 9 provider.go:1] "Partial failure issuing cadvisor.ContainerInfoV2" err="partial"',
+        'E0101 00:00:00.1 9 controller.go:1] "Failed to update lease"',
+    ]
+    entries = [(60, f"E0101 00:00:00.1 9 log.go:32] {real}"), *((5, line) for line in flood * 25)]
+    errors = collect_evidence(tmp_path, journalctl=stub_journal(tmp_path, entries)).kubelet_errors
+    assert [(error.text, error.is_routine) for error in errors] == [
+        (real, False),
+        ('"Failed to update lease"', True),
+    ]
+
+
+@needs_linux
 @pytest.mark.tier("ci")
 @pytest.mark.parametrize(("scope", "addresses"), [("link", ("10.0.0.3",)), ("global", None)])
 def test_many_interfaces_never_hide_the_address_of_the_host(tmp_path, scope, addresses):
