@@ -14,6 +14,7 @@ from etcdtui.cli.cluster import (
     require_usable_kubeconfig,
 )
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
+from etcdtui.cli.saved_files import load_saved_files
 from etcdtui.cli.session import (
     find_node,
     list_members,
@@ -35,9 +36,13 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``diagnose`` command."""
     command = commands.add_parser(
         "diagnose",
-        parents=[shared.cluster, shared.json],
+        parents=[shared.cluster, shared.saved, shared.json],
         description="Find out why a member is down or slow, and show the evidence and the next step.",
-        examples=("etcdtui diagnose", "etcdtui diagnose masternode3"),
+        examples=(
+            "etcdtui diagnose",
+            "etcdtui diagnose masternode3",
+            "etcdtui diagnose --from must-gather.tar.gz",
+        ),
         codes={0: "no problem was found", 1: "a problem was found", 3: "the state is unknown"},
     )
     command.add_argument("node", metavar="NODE", nargs="?", help="the node to diagnose (default: all)")
@@ -53,6 +58,8 @@ def _run_diagnose_command(options: argparse.Namespace) -> int:
     from etcdtui.monitoring.evidence_collection import EvidenceCollection
     from etcdtui.monitoring.first_view import wait_for_sources
 
+    if saved := load_saved_files(options):
+        return print_result(saved.view, options.node, as_json=options.json)
     config = load_cluster_config(options)
     require_usable_kubeconfig(config)
     cluster = make_cluster(config)

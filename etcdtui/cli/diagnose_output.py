@@ -13,6 +13,7 @@ from etcdtui.cli.options import EXIT_UNKNOWN
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_node, list_members
 from etcdtui.cli.status_text import unread_to_json
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
+from etcdtui.model.assessment.headline import describe_collection
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.unread_sources import describe_unread_sources
 from etcdtui.model.cluster.view import ClusterView
@@ -61,6 +62,9 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
     else:
         lines = [line for diagnosis in diagnoses for line in _format_diagnosis(view, diagnosis)]
         lines += [(f"✗ {finding.summary}", Tone.BAD) for finding in findings]
+        if view.origin is not None:
+            lines.insert(0, (f"{describe_collection(view)}. Steps are for the live cluster.", Tone.MUTED))
+            lines += [(f"? {problem}", Tone.WARN) for problem in view.origin.problems]
         if unread := describe_unread_sources(view):
             lines.append((f"? Not read: {unread}.", Tone.WARN))
         for line, tone in lines:
@@ -109,6 +113,8 @@ def _list_node_problems(view: ClusterView, diagnosis: DiagnosisReport) -> list[N
 def _mark_unsure_if_unmeasured(view: ClusterView, diagnosis: DiagnosisReport) -> DiagnosisReport:
     """Mark a healthy diagnosis as unsure if the member's performance or its host was not checked in time."""
 
+    if view.is_saved_without_hosts:  # The last line says once what was not checked.
+        return diagnosis
     cluster_checks = [LOAD_CHECK] if view.profile is None else []
     if not are_invariants_checked(view):
         cluster_checks.append(INVARIANTS_CHECK)

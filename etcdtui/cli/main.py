@@ -31,6 +31,7 @@ from etcdtui.cli.options import (
     parse_local_path,
     suggest_log_file,
 )
+from etcdtui.cli.saved_files import move_saved_paths_last
 from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError, TlsFailed, Unreachable
 from etcdtui.guidance.current_hints import use_hint_style
 from etcdtui.terminal_output import ColouredText, Tone, print_error, print_wrapped, silence_stream
@@ -88,6 +89,7 @@ def main(argv: Sequence[str] | None = None) -> int:
         options, lab_args = argparse.ArgumentParser.parse_known_args(log_parser, args[1:])
         vars(options).update(run=run_lab_command, error_exit_code=EXIT_ERROR, lab_args=lab_args)
     else:
+        args = move_saved_paths_last(args, COMMANDS)
         options = build_parser(args).parse_args(args)
     with ExitStack() as cleanup:
         cleanup.enter_context(use_hint_style(list_cluster_options(options)))
@@ -159,13 +161,14 @@ def _find_stdout_error() -> str:
 def build_parser(args: Collection[str] = COMMANDS) -> Parser:
     """Build the parser. Only the commands that appear in ``args`` get their options."""
     shared_options = make_shared_options()
-    parser = Parser(prog="etcdtui", parents=[shared_options.cluster])
+    parser = Parser(prog="etcdtui", parents=[shared_options.cluster, shared_options.saved])
     parser.introduction = format_introduction(
         "Monitor, back up, repair and restore the etcd cluster of an OpenShift control plane. Without a "
         "command, open the dashboard.",
         (
             "etcdtui demo                     # try it without a cluster",
             "etcdtui --ssh core@masternode1   # open the dashboard",
+            "etcdtui --from must-gather.tgz   # open a must-gather",
             "etcdtui status                   # print the cluster's health",
             "etcdtui help                     # read the manual",
         ),

@@ -189,6 +189,7 @@ class SharedOptions:
     events: Parser  # one JSON object per line during the run
     metrics: Parser
     keep: Parser
+    saved: Parser  # selects saved files instead of a cluster
 
 
 def parse_local_path(argument: str) -> Path:
@@ -213,7 +214,7 @@ def list_cluster_options(options: argparse.Namespace) -> tuple[str, ...]:
 
 
 def make_shared_options() -> SharedOptions:
-    cluster, json, events, metrics, keep = (Parser(add_help=False) for _ in range(5))
+    cluster, json, events, metrics, keep, saved = (Parser(add_help=False) for _ in range(6))
     group = cluster.add_argument_group("cluster selection")
     suppress = argparse.SUPPRESS  # an option that is not given stays out of the parsed namespace
     group.add_argument(
@@ -254,7 +255,18 @@ def make_shared_options() -> SharedOptions:
         "and to every location that has a rule; other locations keep everything",
     )
     keep.add_argument("--yes", action="store_true", help="remove old backups without asking")
-    return SharedOptions(cluster, json, events, metrics, keep)
+    saved.add_argument(
+        "--from",
+        dest="saved_paths",
+        type=parse_local_path,
+        metavar="PATH",
+        nargs="+",
+        action="extend",
+        default=suppress,
+        help="read saved files instead of a cluster: a must-gather (a directory, tar.gz, tar.xz or zip), the "
+        "output of oc adm inspect or oc get -o yaml, or the archive of etcdtui gather",
+    )
+    return SharedOptions(cluster, json, events, metrics, keep, saved)
 
 
 def _parse_retention_rule(argument: str) -> RetentionRule:

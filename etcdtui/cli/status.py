@@ -7,6 +7,7 @@ import json
 import sys
 import time
 from functools import partial
+from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import (
     load_cluster_config,
@@ -15,6 +16,7 @@ from etcdtui.cli.cluster import (
     require_usable_kubeconfig,
 )
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, suggest_log_file
+from etcdtui.cli.saved_files import load_saved_files
 from etcdtui.model.sources.wait_limits import (
     ETCD_CONNECT_TIMEOUT,
     SOURCES_TIMEOUT,
@@ -22,14 +24,21 @@ from etcdtui.model.sources.wait_limits import (
 from etcdtui.terminal_output import wrap_for_terminal
 from etcdtui.text import sanitize
 
+if TYPE_CHECKING:
+    from etcdtui.model.cluster.view import ClusterView
+
 
 def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``status`` command."""
     command = commands.add_parser(
         "status",
-        parents=[shared.cluster],
+        parents=[shared.cluster, shared.saved],
         description="Show the health of the cluster, the state of each member, and the current findings.",
-        examples=("etcdtui status", "etcdtui status --ssh core@masternode1 --json"),
+        examples=(
+            "etcdtui status",
+            "etcdtui status --ssh core@masternode1 --json",
+            "etcdtui status --from must-gather.tar.gz",
+        ),
         codes={0: "healthy", 1: "degraded", 2: "no quorum", 3: "unknown"},
     )
     command.add_argument("--json", action="store_true", help="print JSON (see etcdtui help json)")
@@ -66,10 +75,8 @@ def _has_saved_hosts(cluster: str) -> bool:
     return bool(load_inventory(get_inventory_path(get_state_directory(), cluster)).hosts)
 
 
-def _run_status_command(options: argparse.Namespace) -> int:
-    """Wait for a confirmed verdict, diagnose the members, print the status, and return the health level."""
-    from etcdtui.cli.status_text import choose_exit_code, format_status, status_to_json
-    from etcdtui.model.assessment.assessment import assess_cluster
+def _collect_live_view(options: argparse.Namespace) -> ClusterView:
+    """Wait for a confirmed verdict, and diagnose the members."""
     from etcdtui.monitoring.first_view import collect_status_view
     from etcdtui.monitoring.logged_delays import has_any_member_logged_delays
 
@@ -86,9 +93,18 @@ def _run_status_command(options: argparse.Namespace) -> int:
     cluster.start()
     try:
         check_logs = None if options.timeout else partial(has_any_member_logged_delays, cluster, time.time)
-        view = collect_status_view(cluster, limit, check_logs, print_probe_error)
+        return collect_status_view(cluster, limit, check_logs, print_probe_error)
     finally:
         cluster.close()
+
+
+def _run_status_command(options: argparse.Namespace) -> int:
+    """Print the status, and return the health level."""
+    from etcdtui.cli.status_text import choose_exit_code, format_status, status_to_json
+    from etcdtui.model.assessment.assessment import assess_cluster
+
+    saved = load_saved_files(options)
+    view = saved.view if saved else _collect_live_view(options)
     assessment = assess_cluster(view)
     exit_code = choose_exit_code(assessment, options.fail_on)
     if options.json:
@@ -97,6 +113,6 @@ def _run_status_command(options: argparse.Namespace) -> int:
         for line in format_status(assessment):
             print(wrap_for_terminal(line))
         connection_problem = view.api.problem or any(host.link.problem for host in view.hosts)
-        if connection_problem and (log_hint := suggest_log_file()):
+        if connection_problem and not saved and (log_hint := suggest_log_file()):
             print(f"  {log_hint}")
     return exit_code

@@ -9,7 +9,7 @@ from typing import Any
 from etcdtui import text
 from etcdtui.cli.next_steps import format_next_steps, step_to_json
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
-from etcdtui.model.assessment.headline import format_member_count
+from etcdtui.model.assessment.headline import describe_collection, format_member_count
 from etcdtui.model.backups.locations import Backup, LocationView
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
@@ -19,6 +19,7 @@ from etcdtui.model.cluster.unread_sources import UnreadSource, list_unread_sourc
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_cause
+from etcdtui.model.sources.origin import Origin
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import describe_unknown, get_seen
 from etcdtui.terminal_output import ColouredText, Tone
@@ -63,6 +64,7 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
         "schema": SCHEMA_VERSION,
         "cluster": view.name,
         "at": view.now,
+        "saved": _origin_to_json(view.origin),
         "verdict": health.level.json_value,
         "headline": assessment.headline[0],
         "exit_code": int(health.level),
@@ -126,6 +128,16 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
     }
 
 
+def _origin_to_json(origin: Origin | None) -> dict[str, Any] | None:
+    if origin is None:
+        return None
+    return {
+        "kind": origin.kind.value,
+        "time_estimated": origin.is_time_estimated,
+        "problems": origin.problems,
+    }
+
+
 def unread_to_json(view: ClusterView) -> list[dict[str, Any]]:
     return unread_sources_to_json(list_unread_sources(view))
 
@@ -158,6 +170,8 @@ def format_status(assessment: Assessment) -> Iterator[str]:
     yield ColouredText(
         (name, Tone.STRONG), ": ", (label, _LEVEL_TONES[level]), f", {voters}" if quorum.voters else ""
     )
+    if view.origin is not None:
+        yield ColouredText((f"  {describe_collection(view)}. Steps are for the live cluster.", Tone.MUTED))
     is_confirmed_healthy = health.level is HealthLevel.HEALTHY and health.source == "etcd"
     if not is_confirmed_healthy:  # otherwise the summary only repeats the first line
         yield f"  {text.sanitize(health.summary)}"

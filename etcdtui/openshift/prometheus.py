@@ -6,7 +6,7 @@ and the API server's proxy does not forward the login. All parsers raise Unexpec
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+from collections.abc import Iterable, Mapping
 from itertools import pairwise
 from math import ceil
 
@@ -123,10 +123,14 @@ def _build_curl_command(path: str, **fields: str | float) -> tuple[str, ...]:
 
 
 def parse_alerts(response: bytes) -> tuple[FiringAlert, ...]:
-    """Return one alert for each name, oldest first, with its worst severity."""
+    # A point's value is the time at which the alert's condition began.
+    return merge_alerts((points[0][1], labels) for labels, points in _parse_series(response))
+
+
+def merge_alerts(firing: Iterable[tuple[float, Mapping[str, str]]]) -> tuple[FiringAlert, ...]:
+    """Return one alert for each name, oldest first, with its worst severity. Rows are start and labels."""
     rows_by_name: dict[str, list[tuple[float, Mapping[str, str]]]] = {}
-    for labels, points in _parse_series(response):
-        _, since = points[0]  # the value is the time at which the alert's condition began
+    for since, labels in firing:
         rows_by_name.setdefault(labels.get("alertname", ""), []).append((since, labels))
     alerts = []
     for name, rows in rows_by_name.items():

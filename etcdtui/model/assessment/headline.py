@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Sequence
 
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.invariants.checks import InvariantState
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding, Severity
 from etcdtui.model.sources.problems import Fault
@@ -50,6 +52,13 @@ def format_member_count(health: ClusterHealth) -> str:
     vote.
     """
     return f"{health.quorum.healthy}/{health.quorum.voters} {'voting' if health.violations else 'healthy'}"
+
+
+def describe_collection(view: ClusterView) -> str:
+    """Return when a saved view was collected, such as "Collected 2026-01-31 14:05 UTC"."""
+    moment = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(view.now))
+    is_estimated = view.origin is not None and view.origin.is_time_estimated
+    return f"Collected {moment}{' or later' if is_estimated else ''}"
 
 
 def describe_missing_checks(health: ClusterHealth) -> str:

@@ -96,12 +96,17 @@ def _list_cluster_hosts(view: ClusterView) -> list[HostView]:
 
 
 def _iter_hosts(view: ClusterView) -> Iterator[UnreadSource]:
+    if view.is_saved_without_hosts:
+        yield UnreadSource(SourceKind.HOST, "", Unknown("the hosts", UnknownReason.NOT_SAVED))
+        yield UnreadSource(SourceKind.LOCATION, "", Unknown("the backups", UnknownReason.NOT_SAVED))
     for host in _list_cluster_hosts(view):
         if isinstance(facts := view.observe_host_files(host), Unknown):
             yield UnreadSource(SourceKind.HOST, host.name, facts)
 
 
 def _iter_members(view: ClusterView) -> Iterator[UnreadSource]:
+    if view.is_saved_without_hosts and view.members.value is None:
+        yield UnreadSource(SourceKind.MEMBER, "", Unknown("the members", UnknownReason.NOT_SAVED))
     for row in assess_cluster_health(view).members:
         unknown = _explain_unknown_state(view, row) if row.state is MemberState.UNKNOWN else None
         if unknown is not None:
@@ -112,6 +117,8 @@ def _iter_members(view: ClusterView) -> Iterator[UnreadSource]:
 
 def _explain_unknown_state(view: ClusterView, row: MemberHealth) -> Unknown:
     subject = f"etcd on {row.member.label}"
+    if view.is_saved_without_hosts:
+        return Unknown(subject, UnknownReason.NOT_SAVED)
     if row.problem is None:
         return Unknown(subject, UnknownReason.OUTDATED if row.status else UnknownReason.PENDING)
     if row.problem.fault is not Fault.NOT_QUERIED:

@@ -28,6 +28,7 @@ from etcdtui.model.cluster.platform_facts import ApiPart, PlatformFacts
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList
 from etcdtui.model.sources.logins import PendingLogin
+from etcdtui.model.sources.origin import Origin
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 
@@ -146,6 +147,12 @@ class ClusterView:
     audit: AuditSample | None = None  # fetched only on request
     history: MetricHistory = field(default_factory=MetricHistory, hash=False, repr=False)
     prometheus: PrometheusData = field(default_factory=PrometheusData, hash=False, repr=False)
+    origin: Origin | None = None  # None for a live cluster
+
+    @property
+    def is_saved_without_hosts(self) -> bool:
+        """Whether the view is of files that were collected through the API, so that no more will arrive."""
+        return self.origin is not None and not self.origin.has_hosts
 
     @property
     def openshift(self) -> ClusterVersion:

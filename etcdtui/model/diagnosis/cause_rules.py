@@ -448,7 +448,9 @@ def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:
     own_host = evidence.probe.own_host
     # A slow response has no clock reading, and an earlier reading is outdated.
     clock_unknown = own_host is not None and own_host.clock_offset is None
-    caveat = "; its clock could not be read" if clock_unknown else ""
+    caveat = (
+        "; its clock could not be read" if clock_unknown and not evidence.view.is_saved_without_hosts else ""
+    )
     if evidence.probe.own_host_problem is not None:
         caveat = (
             "; its host cannot be read through the API"

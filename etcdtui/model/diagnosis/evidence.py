@@ -231,6 +231,8 @@ class Evidence:
 
     @property
     def is_accessed_via_api(self) -> bool:
+        if self.view.is_saved_without_hosts:
+            return True
         return self.row.host is not None and self.row.host.access_method is not AccessMethod.SSH
 
     @property

@@ -510,6 +510,11 @@ def diagnose_failed_probe(evidence: Evidence) -> Diagnosis | None:
     """Report that no host was able to probe the member."""
     if evidence.client_attempts or evidence.row.is_current:
         return None
+    if evidence.view.origin is not None and not evidence.view.origin.has_hosts:
+        summary = f"{evidence.name} did not answer, and there is no cause in {evidence.view.origin.label}"
+        step = f"Diagnose it on the live cluster: {evidence.view.hints.format_cli_command('diagnose')}"
+        known = ("its container was running",) if evidence.is_container_running else ()
+        return Diagnosis(Cause.CANNOT_PROBE, summary, known, Confidence.UNSURE, step)
     reasons = tuple(f"{host}: {problem.message}" for host, problem in evidence.probe.skipped_hosts[:3])
     return Diagnosis(
         Cause.CANNOT_PROBE,

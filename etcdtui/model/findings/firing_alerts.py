@@ -22,6 +22,7 @@ def make_alert_findings(view: ClusterView, rule_findings: Sequence[Finding]) -> 
     These findings are never critical: an alert keeps firing for minutes after the problem is fixed, and etcd
     itself reports the current state.
     """
+    graphs_hint = view.hints.choose_wording("Press 5 for graphs. ", "")
     for alert in view.prometheus.list_firing_alerts(view.now):
         name = sanitize(alert.name, 60)
         known_alerts = _ALERTS_BY_NAME.get(alert.name, ())
@@ -33,6 +34,6 @@ def make_alert_findings(view: ClusterView, rule_findings: Sequence[Finding]) -> 
             Severity.WARNING if alert.severity in ("critical", "warning") else Severity.ADVICE,
             f"{name} is firing{for_members} (started {format_duration(view.now - alert.since)} ago).",
             f"Its severity in Prometheus: {sanitize(alert.severity, 20) or 'none'}.",
-            f"Press 5 for graphs. What to do: etcdtui help {help_topic}",
+            f"{graphs_hint}What to do: etcdtui help {help_topic}",
             effect_of=tuple(finding.key for finding in rule_findings if finding.alert in known_alerts),
         )

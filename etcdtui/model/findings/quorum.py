@@ -98,6 +98,12 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             health.summary,
             manager.hint,
         )
+    elif health.level is HealthLevel.UNKNOWN and view.is_saved_without_hosts:
+        message = "Save the etcd operator's report too: oc get clusteroperator etcd -o yaml"
+        summary = "The state of etcd is unknown."
+        yield Finding(
+            FindingCode.STATE_UNKNOWN, "unknown", Severity.WARNING, summary, health.summary, message
+        )
     elif health.level is HealthLevel.UNKNOWN:
         diagnosed = (
             problem for problem in list_problems(view) if has_trait(problem.cause, Trait.CERTIFICATE)

@@ -13,6 +13,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.problems.held_steps import make_answer_wait
 from etcdtui.model.sources.unknown import UnknownReason, describe_unknown
+from etcdtui.text import join_with_and
 
 LATE_WARNING_SECONDS = 5.0  # after the start; until then, an API without an answer is not worth a warning
 # Without these, a fault of the control plane goes unnoticed. The whole API has no name.
@@ -26,7 +27,26 @@ _UNCHECKED_BY_KIND = {
 
 def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     sources = [source for source in list_unread_sources(view) if not _has_own_finding(source)]
+    if view.origin is not None and view.origin.problems:
+        yield Finding(
+            FindingCode.NOT_READ,
+            "unreadable-files",
+            Severity.ADVICE,
+            f"A part of {view.origin.label} could not be read.",
+            " ".join(view.origin.problems),
+        )
     if not sources:
+        return
+    if view.origin is not None and not view.origin.has_hosts:
+        subjects = join_with_and(list(dict.fromkeys(source.unknown.subject for source in sources)))
+        yield Finding(
+            FindingCode.NOT_READ,
+            "not-read",
+            Severity.ADVICE,
+            f"Not in {view.origin.label}: {subjects}.",
+            "Latencies, disks, clocks and services were not checked.",
+            "To check the rest, run this on the live cluster: etcdtui status",
+        )
         return
     api_sources = [
         source

@@ -24,6 +24,7 @@ class Fault(StrEnum):
     HOST_KEY_CHANGED = "another host key"  # the SSH host has another key than before
     NO_TOOLS = "no tools"  # a required tool is missing on the host
     NOT_QUERIED = "not asked"  # no host to query it through, so its state is unknown
+    NOT_SAVED = "not saved"  # the view is of saved files, which do not have it
     UNEXPECTED_RESPONSE = "unexpected answer"
 
 

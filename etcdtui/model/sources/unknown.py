@@ -11,7 +11,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TypeVar
 
-from etcdtui.model.sources.problems import ACCESS_FAULTS, Problem
+from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault, Problem
 from etcdtui.text import join_with_and, sanitize
 
 T = TypeVar("T")
@@ -26,6 +26,7 @@ class UnknownReason(StrEnum):
     FAILED = "failed"
     FORBIDDEN = "forbidden"
     NOT_CONFIGURED = "not-configured"
+    NOT_SAVED = "not-saved"
 
 
 _PHRASE_BY_REASON = {
@@ -34,6 +35,7 @@ _PHRASE_BY_REASON = {
     UnknownReason.FAILED: "the request failed",
     UnknownReason.FORBIDDEN: "not permitted with this login",
     UnknownReason.NOT_CONFIGURED: "not configured",
+    UnknownReason.NOT_SAVED: "not in the saved files",
 }
 
 
@@ -54,6 +56,8 @@ class Unknown:
 
     @classmethod
     def from_problem(cls, subject: str, problem: Problem) -> Unknown:
+        if problem.fault is Fault.NOT_SAVED:
+            return cls(subject, UnknownReason.NOT_SAVED)
         is_forbidden = problem.fault in ACCESS_FAULTS
         return cls(subject, UnknownReason.FORBIDDEN if is_forbidden else UnknownReason.FAILED, problem)
 

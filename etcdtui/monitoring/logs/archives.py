@@ -1,15 +1,14 @@
-"""Takes the logs out of a tar or zip archive in one pass. They stay in memory, compressed."""
+"""Takes files out of a tar or zip archive in one pass. They stay in memory, compressed."""
 
 from __future__ import annotations
 
 import gzip
 import io
 import lzma
-import tarfile
 import zipfile
 import zlib
 from collections.abc import Callable, Iterator
-from dataclasses import replace
+from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from pathlib import Path
 from typing import IO
@@ -23,40 +22,44 @@ from etcdtui.monitoring.logs.saved_file import (
     UnreadableContent,
     is_tar_header,
 )
-from etcdtui.openshift.logs.saved_layout import PackedFile, has_log_suffix, recognize_log
+from etcdtui.monitoring.logs.tar_stream import HEADER_BYTES, iter_tar_files
+from etcdtui.openshift.logs.saved_layout import PackedFile
 from etcdtui.text import describe_exception, format_size, sanitize
 
 MAX_ENTRIES = 1_000_000
 MAX_UNPACKED_BYTES = 64 * 1024**3
-MAX_KEPT_BYTES = 256 * 1024**2  # of compressed logs
+MAX_KEPT_BYTES = 256 * 1024**2  # of compressed files
 MAX_ZIP_INDEX_BYTES = 64 * 1024**2
-_MAX_LOOSE_LOG_DEPTH = 2  # as in an archive of one directory
 # zipfile raises RuntimeError for encryption and for unknown compression methods.
 _ARCHIVE_ERRORS = (
     *READ_ERRORS,
     lzma.LZMAError,
-    tarfile.TarError,
     zipfile.BadZipFile,
     RuntimeError,
     ValueError,
 )
 
-_Entry = tuple[str, int, Callable[[], IO[bytes] | None]]  # name, size, and a function that opens it
+# The name, the size, and for a regular file a function that opens it
+_Entry = tuple[str, int, Callable[[], AbstractContextManager[IO[bytes]]] | None]
 
 
 def is_archive(path: Path) -> bool:
     try:
         with _open_decompressed(path) as file:
-            return _is_zip(path) or is_tar_header(file.read(tarfile.BLOCKSIZE))
+            return _is_zip(path) or is_tar_header(file.read(HEADER_BYTES))
     except _ARCHIVE_ERRORS:  # Reading it as a log reports the error.
         return False
 
 
-def read_packed_logs(archive: Path) -> dict[Path, PackedFile]:
-    """Return the logs by their paths below ``archive``. Raises EtcdTuiError if it fails before the first."""
+def read_packed_files(archive: Path, is_wanted: Callable[[str], bool]) -> tuple[dict[Path, PackedFile], str]:
+    """Return the files whose names ``is_wanted`` accepts, by their paths below ``archive``.
+
+    The message says why the archive was not read to its end. Raises EtcdTuiError if no file was read by then.
+    """
     files: dict[Path, PackedFile] = {}
     unpacked_bytes = kept_bytes = 0
     try:
+        modified_at = archive.stat().st_mtime
         entries = _iter_zip_entries(archive) if _is_zip(archive) else _iter_tar_entries(archive)
         for count, (name, size, open_entry) in enumerate(entries, 1):
             unpacked_bytes += size
@@ -64,15 +67,13 @@ def read_packed_logs(archive: Path) -> dict[Path, PackedFile]:
                 raise UnreadableContent(
                     f"it exceeds {MAX_ENTRIES:,} files or {format_size(MAX_UNPACKED_BYTES)}"
                 )
-            relative = Path(name.replace("\\", "/").lstrip("/"))
-            if not has_log_suffix(relative) or relative.name.startswith("._"):  # macOS adds such files
-                continue
-            is_wanted = len(relative.parts) <= _MAX_LOOSE_LOG_DEPTH or recognize_log(archive / relative)
-            if is_wanted and (file := open_entry()):
-                with file:
+            name = name.replace("\\", "/").lstrip("/").removeprefix("./")
+            is_macos_metadata = name.rpartition("/")[2].startswith("._")
+            if open_entry and not is_macos_metadata and is_wanted(name):
+                with open_entry() as file:
                     gzipped = _compress(file, MAX_KEPT_BYTES - kept_bytes)
                 kept_bytes += len(gzipped)
-                files[archive / relative] = PackedFile(gzipped, size, archive.stat().st_mtime)
+                files[archive / name] = PackedFile(gzipped, size, modified_at)
     except _ARCHIVE_ERRORS as error:
         problem = (
             f"Cannot read all of {sanitize(str(archive), 1000)}: {describe_exception(error)}. "
@@ -80,8 +81,8 @@ def read_packed_logs(archive: Path) -> dict[Path, PackedFile]:
         )
         if not files:
             raise EtcdTuiError(problem) from error
-        return {path: replace(file, archive_problem=problem) for path, file in files.items()}
-    return files
+        return files, problem
+    return files, ""
 
 
 def _compress(file: IO[bytes], max_bytes: int) -> bytes:
@@ -93,7 +94,7 @@ def _compress(file: IO[bytes], max_bytes: int) -> bytes:
         read_bytes += len(block)
         output.write(compressor.compress(block) if compressor else block)
         if output.tell() > max_bytes:
-            raise UnreadableContent(f"its compressed logs exceed {format_size(MAX_KEPT_BYTES)}")
+            raise UnreadableContent(f"the files that are needed of it exceed {format_size(MAX_KEPT_BYTES)}")
         block = file.read(BLOCK_BYTES)
     output.write(compressor.flush() if compressor else b"")
     return output.getvalue()
@@ -116,18 +117,9 @@ def _iter_zip_entries(path: Path) -> Iterator[_Entry]:
 
 
 def _iter_tar_entries(path: Path) -> Iterator[_Entry]:
-    with _open_decompressed(path) as stream, tarfile.open(fileobj=stream, mode="r:") as archive:
-        while entry := archive.next():
-            archive.members.clear()  # type: ignore[attr-defined]  # It would keep every header.
-            yield (
-                entry.name,
-                entry.size,
-                partial(archive.extractfile, entry) if entry.isfile() else lambda: None,
-            )
-        # tarfile takes a damaged header for the end. Reading on also verifies the stream's checksum.
-        padding = stream.read(BLOCK_BYTES)
-        if not padding or any(padding):
-            raise UnreadableContent("it is truncated or damaged")
+    with _open_decompressed(path) as stream:
+        for name, size, content in iter_tar_files(stream):
+            yield name, size, content and partial(nullcontext, content)
 
 
 def _starts_with(path: Path, magic: bytes) -> bool:

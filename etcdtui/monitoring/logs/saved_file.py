@@ -7,11 +7,12 @@ import gzip
 import io
 import re
 import zlib
-from collections import defaultdict
+from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator
 from itertools import chain
 
 from etcdtui.etcd.logs.json_records import JsonRecordRewriter
+from etcdtui.etcd.logs.line_formats import ISO_TIME
 from etcdtui.etcd.logs.parser import LogParser, backdate_leading_entries
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.monitoring.logs.line_splitter import LineSplitter
@@ -24,6 +25,8 @@ BLOCK_BYTES = 256 * 1024
 GZIP_MAGIC = b"\x1f\x8b"
 READ_ERRORS = (OSError, EOFError, zlib.error)
 _TAIL_BYTES = 64 * 1024
+_MAX_TAIL_BLOCKS = 32
+_KUBELET_TIME_PATTERN = re.compile(f"^{ISO_TIME} ")
 _MAX_UNDATED_ENTRIES = 1000  # of one container, that wait for its first time
 _ARCHIVE_MAGICS = (GZIP_MAGIC, b"PK\x03\x04", b"\xfd7zXZ", b"BZh9", b"\x28\xb5\x2f\xfd", b"7z\xbc\xaf")
 _TAR_MAGIC_OFFSET = 257
@@ -163,6 +166,13 @@ def may_be_log(saved_log: SavedLog) -> bool:
     except READ_ERRORS:  # The complete read reports it.
         return True
     return bool(entries) and not parser.is_format_unknown
+
+
+def read_last_lines(saved_log: SavedLog, count: int) -> list[str]:
+    """Return the end of a container's output, without the kubelet's times. Raises one of ``READ_ERRORS``."""
+    blocks = deque(_read_blocks(saved_log), _MAX_TAIL_BLOCKS)
+    lines = b"".join(blocks).decode(errors="replace").splitlines()
+    return [_KUBELET_TIME_PATTERN.sub("", line) for line in lines[-count:]]
 
 
 def is_tar_header(block: bytes) -> bool:

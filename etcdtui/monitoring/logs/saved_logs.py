@@ -7,6 +7,7 @@ from collections import defaultdict
 from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from itertools import islice
 from pathlib import Path
 
@@ -14,7 +15,7 @@ from etcdtui.errors import ConfigError
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.model.logs.request import LogRequest, LogSource, NoticeKind, is_same_node
 from etcdtui.model.logs.store import MAX_SAVED_ENTRIES, LogStore
-from etcdtui.monitoring.logs.archives import is_archive, read_packed_logs
+from etcdtui.monitoring.logs.archives import is_archive, read_packed_files
 from etcdtui.monitoring.logs.collector import LogCollector, record_first_times
 from etcdtui.monitoring.logs.saved_file import (
     READ_ERRORS,
@@ -28,6 +29,7 @@ from etcdtui.openshift.logs.saved_layout import (
     PackedFile,
     SavedLog,
     has_log_suffix,
+    is_known_log,
     mark_previous_logs,
     name_unknown_logs,
     recognize_log,
@@ -37,6 +39,7 @@ from etcdtui.text import describe_exception, join_with_and, sanitize
 MAX_FILES = 200
 MAX_SEARCHED_DIRECTORIES = 50_000
 MAX_REPORTED_DIRECTORIES = 5
+_MAX_LOOSE_LOG_DEPTH = 2  # as in an archive of one directory
 
 
 def find_saved_logs(
@@ -47,6 +50,12 @@ def find_saved_logs(
     ``on_problem`` receives a message for each part of them that could not be searched.
     """
     files = {file: packed for path in paths for file, packed in _find_log_files(path, on_problem).items()}
+    return describe_log_files(files)
+
+
+def describe_log_files(all_files: Mapping[Path, PackedFile | None]) -> list[SavedLog]:
+    """Return the log that each file holds. Raises ConfigError if there are too many."""
+    files = {file: all_files[file] for file in all_files if not _is_second_attempt(file, all_files)}
     if len(files) > MAX_FILES:
         raise ConfigError(
             f"There are {len(files):,} log files, and at most {MAX_FILES} can be read.",
@@ -61,25 +70,31 @@ def find_saved_logs(
     return [replace(log, host="") if not log.source and has_pod_prefixes(log) else log for log in saved_logs]
 
 
+def require_saved_path(path: Path) -> Path:
+    """Return the absolute path. Raises ConfigError unless it is a directory or a regular file."""
+    name = sanitize(str(path), 1000)
+    if not os.path.exists(path):
+        raise ConfigError(f"There is no file or directory {name}.", "Check the path given to --from.")
+    if not os.path.isdir(path) and not os.path.isfile(path):
+        raise ConfigError(f"{name} is not a regular file.", "Save it to a file first.")
+    return Path(os.path.abspath(path))
+
+
 def _find_log_files(path: Path, on_problem: Callable[[str], None]) -> Mapping[Path, PackedFile | None]:
     name = sanitize(str(path), 1000)
-    path = Path(os.path.abspath(path))
+    path = require_saved_path(path)
     packed_files: dict[Path, PackedFile] = {}
     problems: list[str] = []
     if os.path.isdir(path):
-        sizes = _measure_log_files(path, problems)
-    elif not os.path.exists(path):
-        raise ConfigError(f"There is no file or directory {name}.", "Check the path given to --from.")
-    elif not os.path.isfile(path):
-        raise ConfigError(f"{name} is not a regular file.", "Save the log to a file first.")
+        files = _list_log_files(path, problems)
     elif is_archive(path):
-        packed_files = read_packed_logs(path)
-        sizes = {file: packed.size for file, packed in packed_files.items()}
-        problems += {packed.archive_problem for packed in packed_files.values()} - {""}
+        packed_files, problem = read_packed_files(path, partial(_may_be_packed_log, path.as_posix()))
+        files = list(packed_files)
+        problems += [problem] if problem else []
     else:
         return {path: None}
-    loose_files = [file for file in sizes if packed_files or file.parent == path]
-    found = [file for file in sizes if recognize_log(file)]
+    loose_files = [file for file in files if packed_files or file.parent == path]
+    found = [file for file in files if recognize_log(file)]
     if not found and any(_is_loose_log(file, packed_files.get(file)) for file in loose_files):
         found = loose_files
     if not found:
@@ -90,19 +105,24 @@ def _find_log_files(path: Path, on_problem: Callable[[str], None]) -> Mapping[Pa
         )
     for problem in problems:
         on_problem(problem)
-    return {file: packed_files.get(file) for file in sorted(found) if not _is_second_attempt(file, sizes)}
+    return {file: packed_files.get(file) for file in sorted(found)}
 
 
-def _measure_log_files(path: Path, problems: list[str]) -> dict[Path, int]:
-    """Return the size of each file below ``path`` that may be a log, and add to ``problems``."""
+def _may_be_packed_log(archive: str, name: str) -> bool:
+    is_loose = name.count("/") < _MAX_LOOSE_LOG_DEPTH and has_log_suffix(name)
+    return is_loose or is_known_log(f"{archive}/{name}")
+
+
+def _list_log_files(path: Path, problems: list[str]) -> list[Path]:
+    """Return each file below ``path`` that may be a log, and add to ``problems``."""
     errors: list[OSError] = []
     walk = os.walk(path, onerror=errors.append)
-    sizes = {
-        file: os.path.getsize(file)
+    files = [
+        file
         for directory, _, file_names in islice(walk, MAX_SEARCHED_DIRECTORIES)
         for file_name in file_names
-        if has_log_suffix(file := Path(directory, file_name)) and os.path.isfile(file)
-    }
+        if has_log_suffix(file_name) and os.path.isfile(file := Path(directory, file_name))
+    ]
     if next(walk, None):
         name = sanitize(str(path), 1000)
         problems.append(f"Only {MAX_SEARCHED_DIRECTORIES:,} directories of {name} were searched.")
@@ -110,9 +130,9 @@ def _measure_log_files(path: Path, problems: list[str]) -> dict[Path, int]:
     problems += [
         f"Cannot search {sanitize(str(error.filename), 1000)}: {describe_exception(error)}."
         for error in errors[:MAX_REPORTED_DIRECTORIES]
-        if not sizes or any(map(recognize_log, sizes))
+        if not files or any(map(recognize_log, files))
     ]
-    return sizes
+    return files
 
 
 def _is_loose_log(file: Path, packed: PackedFile | None) -> bool:
@@ -120,10 +140,13 @@ def _is_loose_log(file: Path, packed: PackedFile | None) -> bool:
     return ".log" in file.name.lower() or may_be_log(SavedLog(file, "", packed=packed))
 
 
-def _is_second_attempt(file: Path, sizes: Mapping[Path, int]) -> bool:
+def _is_second_attempt(file: Path, files: Mapping[Path, PackedFile | None]) -> bool:
     """Return whether must-gather fetched this log again although its first request had returned lines."""
     first_attempt = file.with_name(file.name.replace(".insecure.log", ".log"))
-    return first_attempt != file and sizes.get(first_attempt, 0) > 0
+    if first_attempt == file or first_attempt not in files:
+        return False
+    packed = files[first_attempt]
+    return (packed.size if packed else os.path.getsize(first_attempt)) > 0
 
 
 class SavedLogReader:

@@ -19,12 +19,11 @@ _SUFFIX_PATTERN = re.compile(r"(?:\.(?:log(?:[.-][\d-]+)?|txt|jsonl?)(?:\.gz)?|\
 
 @dataclass(frozen=True, slots=True)
 class PackedFile:
-    """A file from an archive. ``archive_problem`` says why the archive was not read to its end."""
+    """A file from an archive."""
 
     gzipped: bytes = field(repr=False)
     size: int
     modified_at: float
-    archive_problem: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -59,6 +58,14 @@ def recognize_log(path: Path) -> SavedLog | None:
     return None
 
 
+def is_known_log(path: str) -> bool:
+    """Like ``recognize_log``, for an absolute POSIX path. It is quick enough for every file of an archive."""
+    patterns = (_MUST_GATHER_PATTERN, _POD_LOGS_PATTERN, _JOURNAL_PATTERN)
+    if "/etcd/" not in path and "_service.log" not in path:
+        return False
+    return any(pattern.search(path) for pattern in patterns) and has_log_suffix(path)
+
+
 def mark_previous_logs(saved_logs: Sequence[SavedLog]) -> list[SavedLog]:
     """In a copy of /var/log/pods, mark the files with a pod's second-highest number as its previous log."""
     numbers = {
@@ -77,8 +84,8 @@ def mark_previous_logs(saved_logs: Sequence[SavedLog]) -> list[SavedLog]:
     ]
 
 
-def has_log_suffix(path: Path) -> bool:
-    return _SUFFIX_PATTERN.search(path.name) is not None
+def has_log_suffix(name: str) -> bool:
+    return _SUFFIX_PATTERN.search(name) is not None
 
 
 def name_unknown_logs(paths: Sequence[Path]) -> list[SavedLog]:

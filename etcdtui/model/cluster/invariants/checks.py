@@ -60,10 +60,20 @@ class InvariantCheck:
         return self.state is InvariantState.VIOLATED
 
 
+# For a saved view, in which a check that needs more time never ends.
+_UNFINISHED_SUMMARIES = {
+    Invariant.ONE_CLUSTER: "Hosts without a member were not checked",
+    Invariant.WRITES_COMMIT: "No write was seen to commit",
+    Invariant.SAME_REVISION: "The revisions seem to differ, but one answer does not prove it",
+    Invariant.PEERS_REACHABLE: "The peer ports were not checked",
+    Invariant.API_CURRENT: "The API servers were not checked for stale data",
+}
+
+
 def check_invariants(view: ClusterView, rows: Sequence[MemberHealth]) -> tuple[InvariantCheck, ...]:
     """Check every invariant among the members that respond, in the order of ``Invariant``."""
     one_cluster, same_revision = _check_one_cluster(view, rows), _check_revisions(view, rows)
-    return (
+    checks = (
         one_cluster,
         _check_alarms(rows),
         _check_commits(rows),
@@ -71,6 +81,13 @@ def check_invariants(view: ClusterView, rows: Sequence[MemberHealth]) -> tuple[I
         _check_peer_ports(view, rows),
         _check_api_caches(view, rows, do_members_differ=one_cluster.is_violated or same_revision.is_violated),
     )
+    return tuple(map(_give_up_pending_check, checks)) if view.origin else checks
+
+
+def _give_up_pending_check(check: InvariantCheck) -> InvariantCheck:
+    if check.state is not InvariantState.PENDING:
+        return check
+    return InvariantCheck(check.invariant, InvariantState.NOT_CHECKED, _UNFINISHED_SUMMARIES[check.invariant])
 
 
 # -- one cluster

@@ -1,0 +1,44 @@
+"""The option --from, which reads saved files instead of a cluster."""
+
+from __future__ import annotations
+
+import argparse
+from collections.abc import Collection, Sequence
+from typing import TYPE_CHECKING
+
+from etcdtui.cli.options import list_cluster_options
+from etcdtui.errors import ConfigError
+
+if TYPE_CHECKING:
+    from etcdtui.monitoring.saved.loading import SavedCluster
+
+
+def move_saved_paths_last(args: Sequence[str], commands: Collection[str]) -> list[str]:
+    """Move a --from that precedes the command behind it.
+
+    Otherwise it would take the command for a further path, or a command without that option would ignore it
+    and act on a live cluster.
+    """
+    for start, argument in enumerate(args):
+        name, has_value, _ = argument.partition("=")
+        if argument in commands:
+            break
+        if len(name) > 2 and "--from".startswith(name):
+            end = start + (1 if has_value else 2)
+            while end < len(args) and args[end] not in commands and not args[end].startswith("-"):
+                end += 1
+            return [*args[:start], *args[end:], *args[start:end]]
+    return list(args)
+
+
+def load_saved_files(options: argparse.Namespace) -> SavedCluster | None:
+    """Return what --from names, or None without that option. Raises EtcdTuiError."""
+    if "saved_paths" not in options:
+        return None
+    if cluster_options := list_cluster_options(options):
+        raise ConfigError(
+            f"--from reads saved files, and {cluster_options[0]} selects a cluster.", "Omit one."
+        )
+    from etcdtui.monitoring.saved.loading import load_saved_cluster
+
+    return load_saved_cluster(options.saved_paths)

@@ -1,0 +1,43 @@
+"""Where a view comes from if it is not of a live cluster."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+
+class OriginKind(StrEnum):
+    """The values appear in JSON output."""
+
+    MUST_GATHER = "must-gather"
+    FILES = "files"  # objects or logs without etcd's own answers
+    GATHER = "gather"  # etcdtui's own archive, which holds everything that the live view had
+
+
+@dataclass(frozen=True, slots=True)
+class Origin:
+    """The saved files behind a view, whose ``now`` is the time of their collection.
+
+    ``problems`` has a sentence for each part of them that could not be read.
+    """
+
+    kind: OriginKind
+    is_time_estimated: bool = False  # no time was recorded, so it is the newest one in the files
+    problems: tuple[str, ...] = ()
+
+    @property
+    def has_hosts(self) -> bool:
+        """Whether the hosts were read, and the members were measured."""
+        return self.kind is OriginKind.GATHER
+
+    @property
+    def label(self) -> str:
+        """A noun phrase such as "this must-gather"."""
+        return _LABELS[self.kind]
+
+
+_LABELS = {
+    OriginKind.MUST_GATHER: "this must-gather",
+    OriginKind.FILES: "these files",
+    OriginKind.GATHER: "this archive",
+}

@@ -1,0 +1,135 @@
+"""Makes a view from a must-gather, from saved objects, or from the archive of etcdtui gather."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from urllib.parse import urlsplit
+
+from etcdtui.errors import ConfigError, EtcdTuiError
+from etcdtui.guidance.hints import HintStyle
+from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
+from etcdtui.model.cluster.member_state import MemberState, build_member_rows
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.origin import Origin, OriginKind
+from etcdtui.model.sources.readings import Reading
+from etcdtui.monitoring.logs.saved_logs import describe_log_files
+from etcdtui.monitoring.saved import contents
+from etcdtui.monitoring.saved.files import SavedFiles, find_saved_files
+from etcdtui.monitoring.saved.probes import build_probe
+from etcdtui.openshift import api_objects
+from etcdtui.openshift.etcd_pod import format_pod_name
+from etcdtui.openshift.json_values import dicts_at, text_at
+from etcdtui.openshift.logs.saved_layout import SavedLog
+from etcdtui.openshift.must_gather.collection_time import estimate_collection_time
+from etcdtui.openshift.must_gather.layout import FileRole
+from etcdtui.openshift.must_gather.members import EtcdInfo, build_endpoint, list_configured_members
+from etcdtui.openshift.must_gather.saved_api import SavedApi
+from etcdtui.text import join_with_and, sanitize
+
+# The steps are for the live cluster, where no key of this dashboard applies.
+_LIVE_CLUSTER_HINTS = HintStyle(())
+_MAX_REPORTED_PROBLEMS = 5
+
+
+@dataclass(frozen=True, slots=True)
+class SavedCluster:
+    view: ClusterView
+    logs: Sequence[SavedLog]
+
+
+def load_saved_cluster(paths: Sequence[Path]) -> SavedCluster:
+    """Read files, directories and archives. Raises EtcdTuiError if they say nothing about a cluster."""
+    files = find_saved_files(paths)
+    logs = describe_log_files({path: files.packed[path] for path in files.logs})
+    view = _build_view(paths, files, logs)
+    return SavedCluster(replace(view, hints=_LIVE_CLUSTER_HINTS), logs)
+
+
+def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLog]) -> ClusterView:
+    api, info = contents.load_objects(files), contents.load_etcd_info(files)
+    recorded_time = contents.load_collection_time(files)
+    if api.is_empty and info.members is None:
+        raise _make_nothing_found_error(paths, files)
+    if len(api.cluster_ids) > 1:
+        message = f"The files are of {len(api.cluster_ids)} clusters."
+        raise ConfigError(message, "Pass the files of only one cluster to --from.")
+    now = recorded_time or estimate_collection_time(api) or paths[0].stat().st_mtime
+    pods = {text_at(pod, "metadata", "name"): pod for pod in api.list_objects("pods")}
+    members = info.members or list_configured_members(list(pods.values()))
+    _mark_partial_resources(api, members, has_etcd_info=info != EtcdInfo())
+    platform = api.read_facts(now)
+    endpoints = (
+        build_endpoint(member, info, platform, pods.get(format_pod_name(member.name), {}), now)
+        for member in (members.members if members else ())
+        if member.client_urls
+    )
+    alerts = contents.load_alerts(files, now)
+    kind = OriginKind.MUST_GATHER if files.select(FileRole.ETCD_INFO) else OriginKind.FILES
+    view = ClusterView(
+        _find_cluster_name(api) or sanitize(paths[0].resolve().name, 100),
+        now,
+        Reading(members, now) if members else Reading(),
+        tuple(endpoints),
+        api=Reading(platform, now),
+        api_configured=True,
+        prometheus=PrometheusData(Reading() if alerts is None else Reading(alerts, now)),
+        origin=Origin(kind, recorded_time is None, _limit_problems(files.problems)),
+    )
+    probes = {
+        row.member.id: build_probe(
+            view, row, pods.get(format_pod_name(row.member.name), {}), api, files, logs
+        )
+        for row in build_member_rows(view)
+        if row.state is not MemberState.UNKNOWN
+    }
+    return replace(view, probes=probes)
+
+
+def _mark_partial_resources(api: SavedApi, members: MemberList | None, *, has_etcd_info: bool) -> None:
+    """Single files do not show that they are all. They count if they cover every node that is known."""
+    statuses = (
+        item for etcd in api.list_objects("etcds") for item in dicts_at(etcd, "status", "nodeStatuses")
+    )
+    expected_names = {text_at(status, "nodeName") for status in statuses}
+    if members is not None and not (has_etcd_info and expected_names):  # the operator drops a deleted node
+        expected_names |= {member.name for member in members.members if member.name}
+    node_names = {node.name for node in api_objects.parse_nodes(api.list_objects("nodes"))}
+    pod_nodes = {pod.node for pod in api_objects.parse_pods(api.list_objects("pods"))}
+    if not node_names >= expected_names or not node_names:
+        api.mark_incomplete("nodes")
+    if not pod_nodes >= expected_names | node_names or not pod_nodes:
+        api.mark_incomplete("pods")
+    if not has_etcd_info and len(api.list_objects("machines")) < len(expected_names | node_names):
+        api.mark_incomplete("machines")
+
+
+def _find_cluster_name(api: SavedApi) -> str:
+    """Return the first label after "api." in the API's address, or else the name that the installer made."""
+    for infrastructure in api.list_objects("infrastructures"):
+        try:
+            host = urlsplit(text_at(infrastructure, "status", "apiServerURL")).hostname or ""
+        except ValueError:
+            host = ""
+        name = host.split(".")[1] if host.startswith("api.") else ""
+        return sanitize(name or text_at(infrastructure, "status", "infrastructureName"), 100)
+    return ""
+
+
+def _limit_problems(problems: Sequence[str]) -> tuple[str, ...]:
+    omitted_count = len(problems) - _MAX_REPORTED_PROBLEMS
+    more = [f"{omitted_count:,} more could not be read."] if omitted_count > 0 else []
+    return (*problems[:_MAX_REPORTED_PROBLEMS], *more)
+
+
+def _make_nothing_found_error(paths: Iterable[Path], files: SavedFiles) -> EtcdTuiError:
+    names = join_with_and([sanitize(str(path), 1000) for path in paths])
+    hint = "Pass a must-gather, the output of oc adm inspect, or files from oc get -o yaml."
+    if files.logs:
+        hint = "It has etcd's logs. To read them, run: etcdtui logs --from PATH"
+    return ConfigError(
+        " ".join((f"No objects of a control plane were found in {names}.", *_limit_problems(files.problems))),
+        hint,
+    )

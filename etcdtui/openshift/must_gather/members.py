@@ -1,0 +1,116 @@
+"""Builds the members and their endpoints from etcdctl's saved answers, or else from the etcd pods."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any
+
+from etcdtui.etcd.etcdctl_output import EndpointHealth
+from etcdtui.etcd.json_fields import MemberAlarm
+from etcdtui.model.cluster.invariants.observations import MemberProgress
+from etcdtui.model.cluster.measurements.latency import ReadTimes
+from etcdtui.model.cluster.platform_facts import PlatformFacts
+from etcdtui.model.cluster.view import EndpointTransport, EndpointView
+from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import get_seen
+from etcdtui.openshift.json_values import dicts_at, text_at
+from etcdtui.text import sanitize
+
+_MAX_MEMBERS = 20
+_NAME_VARIABLE_PATTERN = re.compile(r"(NODE_\w+)_ETCD_NAME")
+_NOT_QUERIED = Problem(Fault.NOT_QUERIED, "Its status was not saved.")
+
+
+@dataclass(frozen=True, slots=True)
+class EtcdInfo:
+    """The answers in etcd_info/. One that is missing, empty or unreadable is empty here."""
+
+    members: MemberList | None = None
+    statuses: Mapping[str, EndpointStatus] = field(default_factory=dict)
+    health: Sequence[EndpointHealth] = ()
+    alarms: Sequence[MemberAlarm] = ()
+
+
+def list_configured_members(pods: Sequence[Mapping[str, Any]]) -> MemberList | None:
+    """Return a provisional list of the members that the newest etcd pod was configured with."""
+    for pod in sorted(pods, key=lambda pod: text_at(pod, "metadata", "creationTimestamp"), reverse=True):
+        variables, members = _read_etcd_environment(pod), []
+        for variable, name in variables.items():
+            match = _NAME_VARIABLE_PATTERN.fullmatch(variable)
+            if match and (host := variables.get(f"{match[1]}_ETCD_URL_HOST")):
+                url = f"https://{sanitize(host, 300)}:2379"
+                members.append(Member(len(members) + 1, sanitize(name, 300), (), (url,), listed=False))
+        if members:
+            return MemberList(0, tuple(members[:_MAX_MEMBERS]))
+    return None
+
+
+def build_endpoint(
+    member: Member, info: EtcdInfo, platform: PlatformFacts, pod: Mapping[str, Any], now: float
+) -> EndpointView:
+    """Return the endpoint of a member that has a client URL. ``pod`` is empty if it was not saved."""
+    url = member.client_urls[0]
+    status = info.statuses.get(url)
+    health = next((entry for entry in info.health if entry.endpoint == url), None)
+    endpoint = EndpointView(url, member.id, transport=EndpointTransport.ETCDCTL)
+    if status is None:
+        problem = _explain_missing_status(member, info, health, platform)
+        failure: Reading[Any] = Reading(None, None, problem, _find_failure_time(member, platform, now))
+        return replace(endpoint, status=failure, reads=failure)
+    alarms = (f"memberID:{alarm.member_id} alarm:{alarm.kind}" for alarm in info.alarms)
+    status = status if status.alarms else replace(status, errors=(*status.errors, *alarms))
+    quota = _read_etcd_environment(pod).get("ETCD_QUOTA_BACKEND_BYTES", "")
+    if not status.quota and re.fullmatch("[0-9]{1,18}", quota):
+        endpoint = replace(endpoint, metrics=Reading(DiskMetrics(quota=int(quota) or None), now))
+    return replace(
+        endpoint,
+        status=Reading(status, now),
+        reads=_convert_health(health, status, now),
+        progress=MemberProgress().with_status(None, status, now),
+    )
+
+
+def _convert_health(health: EndpointHealth | None, status: EndpointStatus, now: float) -> Reading[ReadTimes]:
+    if health is None:
+        return Reading()
+    # etcdctl looks for alarms only after its read has succeeded, and then calls every member unhealthy.
+    if health.healthy or health.error.startswith("Active Alarm"):
+        return Reading(ReadTimes(health.took or 0.0, serializable=None), now)
+    fault = Fault.NO_QUORUM_READ if status.leader_id else Fault.NO_LEADER
+    return Reading(None, None, Problem(fault, f"endpoint health: {health.error or 'no reason given'}."), now)
+
+
+def _explain_missing_status(
+    member: Member, info: EtcdInfo, health: EndpointHealth | None, platform: PlatformFacts
+) -> Problem:
+    """etcdctl leaves out a member that does not answer, and reports every failure as a timeout."""
+    if health is not None and health.healthy:
+        return _NOT_QUERIED
+    pod = get_seen(platform.find_pod_on_node(member.name), None)
+    node = get_seen(platform.find_node(member.name), None)
+    if pod is not None and pod.etcd_error and pod.waiting and (node is None or node.ready):
+        return Problem(Fault.REFUSED, f"Its container was not running ({sanitize(pod.waiting, 60)}).")
+    if health is not None or (info.statuses and member.listed):
+        return Problem(Fault.SILENT, "It did not answer etcdctl.")
+    return _NOT_QUERIED
+
+
+def _find_failure_time(member: Member, platform: PlatformFacts, now: float) -> float:
+    """Return since when the member's node or pod has not been Ready, or else ``now``."""
+    pod = get_seen(platform.find_pod_on_node(member.name), None)
+    node = get_seen(platform.find_node(member.name), None)
+    if node is not None and not node.ready and node.ready_changed_at:
+        return min(now, node.ready_changed_at)
+    if pod is not None and pod.ready < pod.containers and pod.ready_changed_at:
+        return min(now, pod.ready_changed_at)
+    return now
+
+
+def _read_etcd_environment(pod: Mapping[str, Any]) -> dict[str, str]:
+    containers = (item for item in dicts_at(pod, "spec", "containers") if item.get("name") == "etcd")
+    variables = (variable for container in containers for variable in dicts_at(container, "env"))
+    return {text_at(variable, "name"): text_at(variable, "value") for variable in variables}
