@@ -14,12 +14,14 @@ from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import load_cluster_config, make_cluster, require_valid_kubeconfig_flags
 from etcdtui.cli.options import EXIT_INTERNAL_ERROR
+from etcdtui.cli.saved_files import load_saved_files
 from etcdtui.errors import ConfigError
 from etcdtui.guidance.current_hints import format_cli_command, use_hint_style
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.monitoring import Cluster
+    from etcdtui.monitoring.saved.loading import SavedCluster
     from etcdtui.ui.app import EtcdTui
 
     MakeApp = Callable[[Cluster], EtcdTui]
@@ -41,12 +43,31 @@ def _suspend_garbage_collection() -> Iterator[None]:
 @_suspend_garbage_collection()
 def run_dashboard(options: argparse.Namespace) -> int:
     """Open the dashboard, which is what ``etcdtui`` does without a command."""
+    if "saved_paths" in options:
+        _require_terminal(f"In a script, use {format_cli_command('status --from PATH')}")
+    if saved := load_saved_files(options):
+        return _show_saved_cluster(saved, mouse=not options.no_mouse)
     config = load_cluster_config(options)
     require_valid_kubeconfig_flags(options, config)
-    if not (sys.stdin.isatty() and sys.stdout.isatty()):
-        hint = f"In a script, use {format_cli_command('status')} or {format_cli_command('journal')}"
-        raise ConfigError("The dashboard needs a terminal.", hint)
+    _require_terminal(f"In a script, use {format_cli_command('status')} or {format_cli_command('journal')}")
     return _run_with_context_switching(options, config)
+
+
+def _require_terminal(hint: str) -> None:
+    if not (sys.stdin.isatty() and sys.stdout.isatty()):
+        raise ConfigError("The dashboard needs a terminal.", hint)
+
+
+@use_hint_style(None)
+def _show_saved_cluster(saved: SavedCluster, *, mouse: bool) -> int:
+    from etcdtui.ui.app import EtcdTui
+    from etcdtui.ui.saved_ports import NoProcedures, SavedClusterPort
+
+    app = EtcdTui(SavedClusterPort(saved), NoProcedures())
+    app.run(mouse=mouse)
+    if app.failure:
+        raise app.failure
+    return _get_exit_code(app)
 
 
 @use_hint_style(None)

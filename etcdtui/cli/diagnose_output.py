@@ -13,8 +13,9 @@ from etcdtui.cli.options import EXIT_UNKNOWN
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_node, list_members
 from etcdtui.cli.status_text import unread_to_json
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
-from etcdtui.model.assessment.headline import describe_collection
+from etcdtui.model.assessment.headline import describe_origin
 from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.unread_sources import describe_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, RecommendedAction, Trait, has_trait, list_causes
@@ -22,7 +23,7 @@ from etcdtui.model.diagnosis.check_names import INVARIANTS_CHECK, LOAD_CHECK, de
 from etcdtui.model.diagnosis.host_evidence_text import format_observations
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding, Severity
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.monitoring.readiness import are_invariants_checked
 from etcdtui.terminal_output import ColouredText, Tone, print_wrapped, wrap_for_terminal
@@ -32,13 +33,15 @@ from etcdtui.text import join_with_and, sanitize
 def list_diagnoses(view: ClusterView, name: str | None) -> list[DiagnosisReport]:
     """Return the main diagnosis of the node ``name`` or of all nodes, the most urgent first."""
     assessment = assess_cluster(view)
-    list_members(view)
+    if view.origin is None:  # Saved objects can show a fault without any member.
+        list_members(view)
     nodes = [find_node(view, name)] if name else assessment.nodes
     order = [problem.node for problem in assessment.problems]
     diagnoses = []
     for node in sorted(nodes, key=lambda node: order.index(node) if node in order else len(order)):
         if node.member_id is not None:
-            diagnosis = assessment.diagnose(node.member_id, view.probes[node.member_id])
+            probe = view.probes.get(node.member_id, MemberProbeResult(view.now, duration=0.0))
+            diagnosis = assessment.diagnose(node.member_id, probe)
             diagnoses.append(_mark_unsure_if_unmeasured(view, diagnosis))
         elif missing_member := assessment.problems[order.index(node)].diagnosis:
             diagnoses.append(missing_member)
@@ -63,7 +66,7 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
         lines = [line for diagnosis in diagnoses for line in _format_diagnosis(view, diagnosis)]
         lines += [(f"✗ {finding.summary}", Tone.BAD) for finding in findings]
         if view.origin is not None:
-            lines.insert(0, (f"{describe_collection(view)}. Steps are for the live cluster.", Tone.MUTED))
+            lines.insert(0, (describe_origin(view), Tone.MUTED))
             lines += [(f"? {problem}", Tone.WARN) for problem in view.origin.problems]
         if unread := describe_unread_sources(view):
             lines.append((f"? Not read: {unread}.", Tone.WARN))
@@ -71,12 +74,17 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
             print(wrap_for_terminal(ColouredText((sanitize(line, 1000), tone))))
         for line in format_next_steps(assessment.next_steps if findings or assessment.problems else ()):
             print(wrap_for_terminal(line))
-    return EXIT_PARTIAL if findings and exit_code == EXIT_OK else exit_code
+    is_fault_saved = view.is_saved_without_hosts and assessment.health.level is not HealthLevel.UNKNOWN
+    return EXIT_PARTIAL if findings and (exit_code == EXIT_OK or is_fault_saved) else exit_code
 
 
 def _list_cluster_faults(assessment: Assessment) -> list[Finding]:
     """Return the serious findings that no node's diagnosis covers."""
     unsettled_codes = (FindingCode.RESTORE_POD, FindingCode.ROLLOUT_STUCK)
+    if assessment.view.is_saved_without_hosts:  # Often only the findings can tell.
+        diagnosed_ids = {problem.node.member_id for problem in assessment.problems} - {None}
+        urgent = (finding for finding in assessment.findings if finding.severity in URGENT_SEVERITIES)
+        return [finding for finding in urgent if finding.member_id not in diagnosed_ids]
     return [
         finding
         for finding in assessment.findings
@@ -97,7 +105,7 @@ def _choose_exit_code(assessment: Assessment, diagnoses: Sequence[DiagnosisRepor
     causes |= {diagnosis.cause for diagnosis in diagnoses if diagnosis.advice is RecommendedAction.REPAIR}
     if not all(has_trait(cause, Trait.UNEXAMINED) for cause in causes):
         return EXIT_PARTIAL
-    if causes or any(diagnosis.confidence is Confidence.UNSURE for diagnosis in diagnoses):
+    if causes or not diagnoses or any(diagnosis.confidence is Confidence.UNSURE for diagnosis in diagnoses):
         return EXIT_UNKNOWN
     return EXIT_OK
 

@@ -9,7 +9,7 @@ from typing import Any
 from etcdtui import text
 from etcdtui.cli.next_steps import format_next_steps, step_to_json
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
-from etcdtui.model.assessment.headline import describe_collection, format_member_count
+from etcdtui.model.assessment.headline import describe_origin, format_member_count
 from etcdtui.model.backups.locations import Backup, LocationView
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
@@ -171,7 +171,7 @@ def format_status(assessment: Assessment) -> Iterator[str]:
         (name, Tone.STRONG), ": ", (label, _LEVEL_TONES[level]), f", {voters}" if quorum.voters else ""
     )
     if view.origin is not None:
-        yield ColouredText((f"  {describe_collection(view)}. Steps are for the live cluster.", Tone.MUTED))
+        yield ColouredText((f"  {describe_origin(view)}", Tone.MUTED))
     is_confirmed_healthy = health.level is HealthLevel.HEALTHY and health.source == "etcd"
     if not is_confirmed_healthy:  # otherwise the summary only repeats the first line
         yield f"  {text.sanitize(health.summary)}"

@@ -16,7 +16,7 @@ from textual.screen import ModalScreen, Screen
 from textual.widgets import Input
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.ui.read_only import is_write_action, make_read_only_error
+from etcdtui.ui.read_only import Restriction
 from etcdtui.ui.textual_private import QuietApp, count_toast_rows
 
 if TYPE_CHECKING:
@@ -72,9 +72,14 @@ class BaseApp(QuietApp):
         """Whether the user is typing or answering a dialog, in which case no other dialog may pop up."""
         return isinstance(self.screen, ModalScreen | CommandPalette) or isinstance(self.focused, Input)
 
+    @property
+    def restriction(self) -> Restriction:
+        if not self.cluster.read_only:
+            return Restriction.NONE
+        return Restriction.SAVED_FILES if self.cluster.view().origin else Restriction.READ_ONLY
+
     def is_action_disabled(self, action: str) -> bool:
-        """Return whether read-only mode is on and disables this action of the app or of a screen."""
-        return self.cluster.read_only and is_write_action(action)
+        return self.restriction.disables(action)
 
     def check_action(self, action: str, parameters: tuple[object, ...]) -> bool | None:
         return not self.is_action_disabled(action)
@@ -139,5 +144,5 @@ class BaseScreen(Screen[None]):
         for binding in self.list_explained_bindings():
             if self.app.is_action_disabled(binding.action) and event.key in binding.key.split(","):
                 event.prevent_default()
-                error = make_read_only_error(self.app.cluster.name, binding.action)
+                error = self.app.restriction.make_error(self.app.cluster.name, binding.action)
                 self.notify(str(error), severity="warning", markup=False)

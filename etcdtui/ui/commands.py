@@ -154,6 +154,19 @@ WRITE_ACTIONS = frozenset(command.action for command in COMMANDS if command.chan
 }
 """Actions that read-only mode disables."""
 
+_SAVED_FILES_COMMANDS = frozenset(
+    {
+        "diagnose", "logs", "details", "members", "latency", "backups", "findings", "graphs", "theme", "help",
+        "manual", "quit",
+    }
+)  # fmt: skip
+LIVE_ACTIONS = (
+    WRITE_ACTIONS
+    | {command.action for command in COMMANDS if command.name not in _SAVED_FILES_COMMANDS}
+    | {"audit", "reload", "compare", "explore"}
+)
+"""Actions that need the cluster itself, so that they are disabled for saved files."""
+
 # Similarity required between a typing mistake and a suggestion; higher if the command changes the cluster.
 MIN_SIMILARITY, MIN_WRITE_SIMILARITY = 0.7, 0.85
 

@@ -95,7 +95,7 @@ class MemberActions(BaseApp):
 
     def action_logs(self, member_name: str | None = None) -> None:
         """Open the log view. The key passes None for the current member, and :logs passes "" for all."""
-        from etcdtui.ui.logs.cluster_screen import ClusterLogScreen
+        from etcdtui.ui.logs.cluster_screen import ClusterLogScreen, find_log_name
         from etcdtui.ui.members.screen import MemberScreen
 
         screen, host_name = self.screen, ""
@@ -104,12 +104,11 @@ class MemberActions(BaseApp):
             row = self._resolve_member(member_name or "")
             if row is None:
                 return
-            host = self.cluster.view().find_member_host(row.member)
-            if host is None:
+            host_name = find_log_name(self.cluster.view(), row.member)
+            if not host_name:
                 message = f"The host of {row.member.label} is unknown, so its log cannot be read."
                 self.show_error(NotAllowed(message, "Run :logs to see what the other members logged."))
                 return
-            host_name = host.name
             if isinstance(screen, MemberScreen) and screen.member_id == row.member.id:
                 cited_lines = screen.cited_log_lines
         if isinstance(screen, ClusterLogScreen):

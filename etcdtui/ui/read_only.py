@@ -1,27 +1,46 @@
-"""Messages for read-only mode, which disables the keys that change the cluster."""
+"""Which keys are disabled in read-only mode and for saved files, and the messages that say so."""
 
 from __future__ import annotations
 
+from enum import Enum
+
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.ui.commands import COMMANDS, WRITE_ACTIONS
+from etcdtui.ui.commands import COMMANDS, LIVE_ACTIONS, WRITE_ACTIONS
 from etcdtui.ui.rendering.styled_text import Line, Role
 
 READ_ONLY_HINT = "To do that, start without --read-only and without read_only in the configuration."
 READ_ONLY_BADGE: Line = ((" ", Role.PLAIN), (" READ-ONLY ", Role.NOTICE))
 READ_ONLY_NOTICE: Line = (*READ_ONLY_BADGE, (" start without --read-only to change anything", Role.PLAIN))
+SAVED_FILES_HINT = "Start etcdtui without --from to work on the cluster."
+SAVED_FILES_BADGE: Line = ((" ", Role.PLAIN), (" SAVED ", Role.NOTICE))
 
 
-def is_write_action(action: str) -> bool:
-    """Return whether read-only mode disables this action of the app or of a screen."""
-    return action.removeprefix("app.") in WRITE_ACTIONS
+class Restriction(Enum):
+    """What the dashboard may not do."""
 
+    NONE = "", frozenset[str]()
+    READ_ONLY = "read-only", WRITE_ACTIONS
+    SAVED_FILES = "saved", LIVE_ACTIONS
 
-def make_read_only_error(cluster_name: str, action: str) -> NotAllowed:
-    """Return the error for an action that read-only mode disables."""
-    help_text = next(
-        (command.help for command in COMMANDS if command.action == action.removeprefix("app.")), ""
-    )
-    lowercase_help = help_text[:1].lower() + help_text[1:]
-    detail = f" Disabled: {lowercase_help}." if help_text else ""
-    return NotAllowed(f"{cluster_name} is open read-only.{detail}", READ_ONLY_HINT, code=Refusal.READ_ONLY)
+    def disables(self, action: str) -> bool:
+        """``action`` is one of the app or of a screen."""
+        return action.removeprefix("app.") in self.value[1]
+
+    @property
+    def notice(self) -> Line:
+        if self is Restriction.SAVED_FILES:
+            return (*SAVED_FILES_BADGE, (" start without --from to work on the cluster", Role.PLAIN))
+        return READ_ONLY_NOTICE if self is Restriction.READ_ONLY else ()
+
+    def make_error(self, cluster_name: str, action: str) -> NotAllowed:
+        """Return the error for an action that is disabled."""
+        help_text = next(
+            (command.help for command in COMMANDS if command.action == action.removeprefix("app.")), ""
+        )
+        detail = f" Disabled: {help_text[:1].lower()}{help_text[1:]}." if help_text else ""
+        if self is Restriction.SAVED_FILES:
+            return NotAllowed(f"These are saved files.{detail}", SAVED_FILES_HINT, code=Refusal.READ_ONLY)
+        return NotAllowed(
+            f"{cluster_name} is open read-only.{detail}", READ_ONLY_HINT, code=Refusal.READ_ONLY
+        )

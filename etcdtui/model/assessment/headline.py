@@ -54,11 +54,17 @@ def format_member_count(health: ClusterHealth) -> str:
     return f"{health.quorum.healthy}/{health.quorum.voters} {'voting' if health.violations else 'healthy'}"
 
 
-def describe_collection(view: ClusterView) -> str:
-    """Return when a saved view was collected, such as "Collected 2026-01-31 14:05 UTC"."""
+def format_collection_time(view: ClusterView) -> str:
+    """Return when a saved view was collected, such as "2026-01-31 14:05 UTC"."""
     moment = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(view.now))
     is_estimated = view.origin is not None and view.origin.is_time_estimated
-    return f"Collected {moment}{' or later' if is_estimated else ''}"
+    return f"{moment}{' or later' if is_estimated else ''}"
+
+
+def describe_origin(view: ClusterView) -> str:
+    return (
+        f"Collected {format_collection_time(view)}. Ages count from then, and steps are for the live cluster."
+    )
 
 
 def describe_missing_checks(health: ClusterHealth) -> str:

@@ -21,6 +21,7 @@ from etcdtui.model.cluster.invariants.observations import MemberProgress, Networ
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.latency import SLOW_FSYNC_SECONDS, LatencySeries, ReadTimes
+from etcdtui.model.cluster.measurements.log_review import LogReview
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.platform import HostFacts
@@ -147,6 +148,7 @@ class ClusterView:
     audit: AuditSample | None = None  # fetched only on request
     history: MetricHistory = field(default_factory=MetricHistory, hash=False, repr=False)
     prometheus: PrometheusData = field(default_factory=PrometheusData, hash=False, repr=False)
+    log_review: LogReview | None = None  # only where the whole logs were read
     origin: Origin | None = None  # None for a live cluster
 
     @property

@@ -9,7 +9,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.health import HealthLevel, describe_member_state
+from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_member_state
 from etcdtui.model.cluster.operator_progress import (
     count_pod_unready_seconds,
     count_quiet_seconds,
@@ -511,7 +511,10 @@ def diagnose_failed_probe(evidence: Evidence) -> Diagnosis | None:
     if evidence.client_attempts or evidence.row.is_current:
         return None
     if evidence.view.origin is not None and not evidence.view.origin.has_hosts:
-        summary = f"{evidence.name} did not answer, and there is no cause in {evidence.view.origin.label}"
+        label = evidence.view.origin.label
+        summary = f"{evidence.name} did not answer, and there is no cause in {label}"
+        if evidence.row.state is MemberState.UNKNOWN:
+            summary = f"the status of {evidence.name} is not in {label}"
         step = f"Diagnose it on the live cluster: {evidence.view.hints.format_cli_command('diagnose')}"
         known = ("its container was running",) if evidence.is_container_running else ()
         return Diagnosis(Cause.CANNOT_PROBE, summary, known, Confidence.UNSURE, step)

@@ -63,6 +63,7 @@ class FindingCode(StrEnum):
     QUORUM_GUARD_OFF = "quorum-guard-off", 4
     API_INCOMPLETE = "api-incomplete", 6
     NOT_READ = "not-read", 6
+    LOGGED_HARM = "logged-harm", 5
     OPERATOR_DISAGREES = "operator-disagrees", 4
     NODES_DIFFER = "nodes-differ", 4
     NODE_NOT_READY = "node-not-ready", 3

@@ -13,9 +13,10 @@ from etcdtui import __version__
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.gather.typed_json import InvalidValue, from_json, to_json
+from etcdtui.openshift.must_gather.layout import OWN_VIEW_FILE
 from etcdtui.text import format_size, sanitize
 
-VIEW_FILE = "etcdtui/view.json"
+VIEW_FILE = OWN_VIEW_FILE
 FORMAT = 1
 MAX_VIEW_BYTES = 16 * 1024 * 1024
 READER_FIELDS = ("hints", "read_only", "origin")  # They describe who opens the view.

@@ -10,14 +10,17 @@ from urllib.parse import urlsplit
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
-from etcdtui.model.cluster.member_state import MemberState, build_member_rows
+from etcdtui.model.cluster.member_state import build_member_rows
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.origin import Origin, OriginKind
 from etcdtui.model.sources.readings import Reading
+from etcdtui.monitoring.gather.view_file import decode_view
+from etcdtui.monitoring.logs.saved_file import READ_ERRORS
 from etcdtui.monitoring.logs.saved_logs import describe_log_files
 from etcdtui.monitoring.saved import contents
 from etcdtui.monitoring.saved.files import SavedFiles, find_saved_files
+from etcdtui.monitoring.saved.log_review import add_log_review
 from etcdtui.monitoring.saved.probes import build_probe
 from etcdtui.openshift import api_objects
 from etcdtui.openshift.etcd_pod import format_pod_name
@@ -27,7 +30,7 @@ from etcdtui.openshift.must_gather.collection_time import estimate_collection_ti
 from etcdtui.openshift.must_gather.layout import FileRole
 from etcdtui.openshift.must_gather.members import EtcdInfo, build_endpoint, list_configured_members
 from etcdtui.openshift.must_gather.saved_api import SavedApi
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.text import describe_exception, join_with_and, sanitize
 
 # The steps are for the live cluster, where no key of this dashboard applies.
 _LIVE_CLUSTER_HINTS = HintStyle(())
@@ -44,8 +47,22 @@ def load_saved_cluster(paths: Sequence[Path]) -> SavedCluster:
     """Read files, directories and archives. Raises EtcdTuiError if they say nothing about a cluster."""
     files = find_saved_files(paths)
     logs = describe_log_files({path: files.packed[path] for path in files.logs})
-    view = _build_view(paths, files, logs)
+    view = _load_own_view(files) or _build_view(paths, files, logs)
     return SavedCluster(replace(view, hints=_LIVE_CLUSTER_HINTS), logs)
+
+
+def _load_own_view(files: SavedFiles) -> ClusterView | None:
+    """Return the view that etcdtui gather saved. If it is unreadable, the rest is still a must-gather."""
+    for path in files.select(FileRole.OWN_VIEW):
+        try:
+            view = decode_view(files.read(path))
+        except READ_ERRORS as error:
+            files.report_unreadable(path, describe_exception(error))
+        except EtcdTuiError as error:
+            files.problems.append(str(error))
+        else:
+            return replace(view, origin=Origin(OriginKind.GATHER, problems=_limit_problems(files.problems)))
+    return None
 
 
 def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLog]) -> ClusterView:
@@ -76,14 +93,14 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
         api=Reading(platform, now),
         api_configured=True,
         prometheus=PrometheusData(Reading() if alerts is None else Reading(alerts, now)),
-        origin=Origin(kind, recorded_time is None, _limit_problems(files.problems)),
     )
+    view = add_log_review(view, logs, files.problems.append)
+    view = replace(view, origin=Origin(kind, recorded_time is None, _limit_problems(files.problems)))
     probes = {
         row.member.id: build_probe(
             view, row, pods.get(format_pod_name(row.member.name), {}), api, files, logs
         )
         for row in build_member_rows(view)
-        if row.state is not MemberState.UNKNOWN
     }
     return replace(view, probes=probes)
 

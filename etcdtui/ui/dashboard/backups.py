@@ -143,7 +143,7 @@ class BackupsPane(SortableTable[BackupRow]):
         has_listing = any(host.facts.value is not None for host in view.hosts) or any(
             location.is_listed for location in view.locations
         )
-        self.empty_text = "Looking for backups…"
+        self.empty_text = "Not saved." if view.origin else "Looking for backups…"
         if has_listing:
             instruction = get_hint_style().format_instruction(WriteKey.BACKUP, "back up now", view.read_only)
             self.empty_text = f"{describe_missing_backups(view)} {instruction}"

@@ -22,7 +22,7 @@ from etcdtui.ui.members.node_ref import (
     get_step_target,
     shorten_node_labels,
 )
-from etcdtui.ui.read_only import is_write_action
+from etcdtui.ui.read_only import Restriction
 from etcdtui.ui.rendering.long_names import shorten_names
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.footer import KeyHint
@@ -30,7 +30,6 @@ from etcdtui.ui.widgets.footer import KeyHint
 _BINDINGS = {
     binding.key.partition(",")[0]: binding for binding in (*keys.DASHBOARD, *keys.MEMBERS, *keys.BACKUPS)
 }
-_WRITE_KEYS = frozenset(key for key, binding in _BINDINGS.items() if is_write_action(binding.action))
 _KEYS_BY_STEP = {NextStepKind.REPAIR: "F", NextStepKind.REPLACE: "X", NextStepKind.RESTORE: "R"}
 _CODES_SOLVED_BY_BACKUP = frozenset(
     {
@@ -53,7 +52,7 @@ def list_footer_keys(
     state: ScreenState | None,
     selection: Selection,
     *,
-    read_only: bool,
+    restriction: Restriction,
     upload_pending: bool,
     shows_run: bool = False,
 ) -> list[KeyHint]:
@@ -74,7 +73,8 @@ def list_footer_keys(
         _make_hint("question_mark", "Help"),
         _make_hint("q", "Quit", 3),
     ]
-    allowed = [hint for hint in hints if not (read_only and hint.key in _WRITE_KEYS)]
+    disabled_keys = {key for key, binding in _BINDINGS.items() if restriction.disables(binding.action)}
+    allowed = [hint for hint in hints if hint.key not in disabled_keys]
     recommended = [
         replace(hint, drop_rank=0, is_recommended=True) for hint in allowed if hint.key == recommended_key
     ]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from etcdtui.model.assessment.headline import (
     describe_missing_checks,
+    format_collection_time,
     format_member_count,
 )
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
@@ -17,7 +18,7 @@ from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.readiness import are_members_queried, is_verdict_awaiting_login, is_view_complete
 from etcdtui.text import format_duration, sanitize
-from etcdtui.ui.read_only import READ_ONLY_BADGE
+from etcdtui.ui.read_only import READ_ONLY_BADGE, SAVED_FILES_BADGE
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, wrap_line
 from etcdtui.ui.rendering.symbols import LEVEL_SYMBOLS, format_api_age_if_stale
 from etcdtui.ui.screen_state import ScreenState
@@ -53,7 +54,9 @@ def render_identity(state: ScreenState) -> Line:
     """Render the name, badges and versions, as in "prod · OpenShift 4.16.3 · etcd 3.5.14"."""
     view = state.view
     spans: list[Span] = [(f" {sanitize(view.name, 40)} ", Role.BADGE)]
-    if state.read_only or view.read_only:
+    if view.origin is not None:
+        spans += SAVED_FILES_BADGE
+    elif state.read_only or view.read_only:
         spans += READ_ONLY_BADGE
     spans += state.paused_badge
     if (cluster_version := get_seen(view.last_platform.version, None)) and cluster_version.version:
@@ -121,6 +124,8 @@ def render_operator_count(state: ScreenState) -> Line:
 
 
 def _format_data_age(state: ScreenState) -> Span:
+    if state.view.origin is not None:
+        return f"collected {format_collection_time(state.view)}", Role.STRONG
     seconds = state.health.age
     if seconds is None:
         waited = state.view.now - state.view.started if state.view.started else 0.0
@@ -134,7 +139,7 @@ def _format_data_age(state: ScreenState) -> Span:
 
 def is_connecting(view: ClusterView, health: ClusterHealth) -> bool:
     """Return whether etcdtui has just started and has too little data to judge the cluster's health."""
-    if health.level is HealthLevel.HEALTHY or not view.started:
+    if health.level is HealthLevel.HEALTHY or not view.started or view.origin is not None:
         return False
     waited = view.now - view.started
     is_first_query_pending = not view.endpoints or any(

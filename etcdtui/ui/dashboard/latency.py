@@ -58,9 +58,12 @@ class LatencyPane(TextView):
         self.border_subtitle = SCALE_LEGEND
         self._health: ClusterHealth | None = None
         self._now = 0.0
+        self._is_measured = True
 
-    def show_latencies(self, health: ClusterHealth, now: float) -> None:
-        self._health, self._now = health, now
+    def show_latencies(self, health: ClusterHealth, now: float, *, is_measured: bool = True) -> None:
+        self._health, self._now, self._is_measured = health, now, is_measured
+        if not is_measured and self.border_subtitle:
+            self.border_subtitle = None
         if self.display:
             self._rewrap()
 
@@ -70,12 +73,14 @@ class LatencyPane(TextView):
 
     def count_lines(self, width: int) -> int:
         """Return the number of lines that the pane needs below its column titles at this width."""
-        rows = _list_queried_members(self._health) if self._health else []
+        rows = _list_queried_members(self._health) if self._health and self._is_measured else []
         return len(rows) + sum(len(wrap_line(note, width)) for note in _render_notes(rows, self._now))
 
     def _wrap_paragraphs(self, width: int) -> list[tuple[int, Line]]:
         """Render the lines for this width instead of wrapping them, so that the bars fill the free space."""
         lines = render_latency_table(self._health, self._now, width) if self._health else []
+        if not self._is_measured:
+            lines = [muted_line("Not measured. Press 5 to see the delays that etcd logged.")]
         self._paragraphs = tuple(Paragraph(line) for line in lines)
         return super()._wrap_paragraphs(width)
 

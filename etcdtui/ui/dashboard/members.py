@@ -147,6 +147,8 @@ class MembersPane(SortableTable[ClusterNode]):
         if needs_node:
             state = "No node was reached" if view.hosts else "No node is known"
             empty_text = f"{state}. Press Enter to connect to one over SSH."
+        if view.is_saved_without_hosts:
+            empty_text = "The member list was not saved."
         if empty_text != self.empty_text:
             self.empty_text = empty_text
             self.refresh()

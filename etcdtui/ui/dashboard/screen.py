@@ -146,7 +146,9 @@ class DashboardScreen(BaseScreen, CachedWidget):
         # While keys act on the selected finding, a worse one must not take the cursor from it.
         self.findings.stick_to_top = self._get_focused_pane_number() != FINDINGS
         self.findings.show_findings(list_pane_findings(state), choose_empty_text(state))
-        self.latency.show_latencies(state.health, state.view.now)
+        self.latency.show_latencies(
+            state.health, state.view.now, is_measured=not state.view.is_saved_without_hosts
+        )
         self._rearrange_panes()
         self._follow_selection()
         self._update_graphs(state)
@@ -251,7 +253,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
             footer_keys = list_footer_keys(
                 state,
                 selection,
-                read_only=self.app.cluster.read_only,
+                restriction=self.app.restriction,
                 upload_pending=self._upload_pending,
                 shows_run=self.app.controller.has_run_to_view,
             )

@@ -12,7 +12,7 @@ from etcdtui.ui import keys
 from etcdtui.ui.commands import COMMANDS, AppCommand
 from etcdtui.ui.documents.section_columns import SectionColumns
 from etcdtui.ui.page import TextPage
-from etcdtui.ui.read_only import READ_ONLY_NOTICE, is_write_action
+from etcdtui.ui.read_only import Restriction
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit_to_width
 
 SYMBOL_LEGEND: tuple[Line, ...] = (
@@ -37,10 +37,9 @@ class HelpScreen(TextPage):
         self._page_keys = page_keys
 
     def on_mount(self) -> None:
-        read_only = self.app.cluster.read_only
-        notice = READ_ONLY_NOTICE if read_only else ()
-        self.title_bar.set_line((("Help", Role.STRONG), (" · etcdtui", Role.PLAIN), *notice))
-        self.body.set_paragraphs(render_help(self._page_keys, read_only=read_only))
+        restriction = self.app.restriction
+        self.title_bar.set_line((("Help", Role.STRONG), (" · etcdtui", Role.PLAIN), *restriction.notice))
+        self.body.set_paragraphs(render_help(self._page_keys, restriction))
 
 
 def list_active_keys(screen: Screen[Any]) -> HelpRows:
@@ -62,15 +61,15 @@ def render_key_section(title: str, rows: HelpRows) -> list[Paragraph]:
     return [*paragraphs, Paragraph(())]
 
 
-def render_help(page_keys: HelpRows = (), *, read_only: bool = False) -> list[Paragraph]:
+def render_help(page_keys: HelpRows = (), restriction: Restriction = Restriction.NONE) -> list[Paragraph]:
     """Render the keys by section, then the commands and the symbols.
 
-    In read-only mode, disabled keys and commands are left out.
+    Disabled keys and commands are left out.
     """
     paragraphs: list[Paragraph] = []
 
     def describe_bindings(bindings: Sequence[Binding]) -> HelpRows:
-        allowed = [binding for binding in bindings if not (read_only and is_write_action(binding.action))]
+        allowed = [binding for binding in bindings if not restriction.disables(binding.action)]
         return [(keys.format_keys(binding), binding.tooltip or binding.description) for binding in allowed]
 
     def add_section(title: str, rows: HelpRows) -> None:
@@ -83,13 +82,14 @@ def render_help(page_keys: HelpRows = (), *, read_only: bool = False) -> list[Pa
     add_section("In the list of members", describe_bindings(keys.MEMBERS))
     add_section("In the list of backups and on a backup's page", describe_bindings(keys.BACKUP))
     add_section("In the graphs", describe_bindings(keys.GRAPHS))
-    if not read_only:
+    if restriction is Restriction.NONE:
         add_section(
             "On the restore pages",
             describe_bindings([*keys.RESTORE, *keys.RESTORE_BACKUP, *keys.RESTORE_HOST]),
         )
-    add_section("While a procedure is shown", describe_bindings(keys.PROCEDURE))
-    allowed = [command for command in COMMANDS if not (read_only and command.changes_cluster)]
+    if restriction is not Restriction.SAVED_FILES:
+        add_section("While a procedure is shown", describe_bindings(keys.PROCEDURE))
+    allowed = [command for command in COMMANDS if not restriction.disables(command.action)]
     add_section("Commands", [(f":{command.name}", _describe_command(command)) for command in allowed])
     paragraphs.append(Paragraph((("Symbols", Role.STRONG),)))
     paragraphs.extend(Paragraph((("  ", Role.PLAIN), *line)) for line in SYMBOL_LEGEND)

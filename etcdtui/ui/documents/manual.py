@@ -14,7 +14,6 @@ from etcdtui.manual.pages import TOPIC_GROUPS, find_page, read_page
 from etcdtui.ui import keys
 from etcdtui.ui.documents.page_text import PageText, list_sections
 from etcdtui.ui.page import BasePage
-from etcdtui.ui.read_only import READ_ONLY_NOTICE
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, fit_to_width
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import ItemList, ListEntry
@@ -110,7 +109,7 @@ class ManualPageScreen(BasePage):
         self.section = section or self.page.section_anchor
 
     def compose_content(self) -> ComposeResult:
-        notice = READ_ONLY_NOTICE if self.app.cluster.read_only else ()
+        notice = self.app.restriction.notice
         self.title_bar.set_line((("Manual", Role.STRONG), (f" · {self.page.topic}", Role.PLAIN), *notice))
         with Horizontal():
             with VerticalScroll(id="page"):

@@ -18,6 +18,7 @@ from etcdtui.model.cluster.measurements.history import (
     TimelineEvent,
 )
 from etcdtui.model.cluster.measurements.metric_display import (
+    LOGGED_METRIC_TITLES,
     METRIC_TITLES,
     describe_event,
     format_metric_value,
@@ -83,11 +84,20 @@ def list_page_metrics(metric: GraphMetric, width: int, height: int) -> tuple[Gra
 
 def choose_first_metric(state: ScreenState) -> GraphMetric:
     """Return the metric of the first page. Prometheus has no history of read latencies."""
+    if state.view.log_review is not None:
+        recorded = {metric for metric, _ in state.view.history.series}
+        return next((metric for metric in METRICS if metric in recorded), GraphMetric.READ)
     return GraphMetric.FSYNC if state.view.prometheus.get_history(HOUR).value else GraphMetric.READ
 
 
 def list_spans(state: ScreenState) -> list[float]:
     """Return the time spans on offer, shortest first. The long ones appear once Prometheus has responded."""
+    if state.view.log_review is not None:
+        whole_span = choose_span(state, opened=True)
+        return [
+            *(span for span in sorted({*SPAN_SECONDS, *STEP_SECONDS_BY_SPAN}) if span < whole_span),
+            whole_span,
+        ]
     spans = set(SPAN_SECONDS)
     if state.view.prometheus.alerts.read_at is not None:
         spans.update(STEP_SECONDS_BY_SPAN)
@@ -101,6 +111,8 @@ def choose_span(state: ScreenState, opened: bool) -> float:
     the shortest span that covers all of etcdtui's own samples.
     """
     prometheus = state.view.prometheus
+    if state.view.log_review is not None:  # the whole log
+        return max(SPAN_SECONDS[0], 60.0 * ceil((state.view.now - state.view.log_review.start) / 60 + 1))
     if prometheus.get_history(HOUR).value and (opened or prometheus.list_firing_alerts(state.view.now)):
         return HOUR
     history_seconds = state.view.now - (state.view.history.start_time or state.view.now)
@@ -120,7 +132,7 @@ def render_graphs(state: ScreenState, options: GraphOptions, width: int, height:
     )
     notes = _render_prometheus_notes(view, options.span, width) if height >= MIN_HEIGHT_FOR_NOTES else []
     if not history.series and not prometheus_history.series:
-        return [muted_line("No metrics yet."), *notes]
+        return [muted_line("Nothing was recorded." if view.origin else "No metrics yet."), *notes]
     end = ceil(view.now / AXIS_STEP_SECONDS) * AXIS_STEP_SECONDS
     start = end - options.span
     names = _list_member_names(state, prometheus_history, start)
@@ -195,7 +207,7 @@ def _render_prometheus_notes(view: ClusterView, span: float, width: int) -> list
         note = sanitize(problem.message)
     elif alerts.read_at is None:
         note = ""
-    elif history.value is None:
+    elif history.value is None and view.origin is None:
         note = f"Querying Prometheus for the last {format_duration(max(span, HOUR))}."
     else:
         note = "No etcd alerts are firing in Prometheus." if not spans else ""
@@ -206,7 +218,9 @@ def _render_prometheus_notes(view: ClusterView, span: float, width: int) -> list
 
 def _render_graph(state: ScreenState, graph: Graph, labels: list[str], width: int, height: int) -> list[Line]:
     """Render one graph below its title and legend, in exactly ``height`` lines."""
-    title: Line = ((METRIC_TITLES[graph.metric], Role.STRONG),)
+    is_from_log = state.view.log_review is not None
+    titles = {**METRIC_TITLES, **LOGGED_METRIC_TITLES} if is_from_log else METRIC_TITLES
+    title: Line = ((titles[graph.metric], Role.STRONG),)
     if graph.metric is GraphMetric.READ and state.view.prometheus.get_history(HOUR).value:
         title += ((" · not in Prometheus", Role.MUTED),)
     member_indexes = sorted({member_index for member_index, _ in (*graph.lines, *graph.prometheus_lines)})
@@ -221,6 +235,8 @@ def _render_graph(state: ScreenState, graph: Graph, labels: list[str], width: in
             endpoint.transport is EndpointTransport.ETCDCTL for endpoint in state.view.endpoints
         )
         reason = "Not measured: etcd is queried via etcdctl." if uses_etcdctl else "No samples yet."
+        if is_from_log:
+            reason = "None was logged." if graph.metric in LOGGED_METRIC_TITLES else "etcd does not log this."
         lines += wrap_line(muted_line(reason), width)
     elif width >= MIN_PLOT_WIDTH and height - len(lines) >= MIN_PLOT_HEIGHT:
         lines += draw_graph(_drop_newest_points(graph, state.view.now), width, height - len(lines))
@@ -233,7 +249,9 @@ def _render_latest_value(state: ScreenState, graph: Graph, member_index: int) ->
     is_responding = member_index < len(rows) and rows[member_index].is_current
     series = dict(graph.lines).get(member_index)
     value = None
-    if series is not None and (is_responding or graph.metric is GraphMetric.READ):
+    if series is not None and state.view.log_review is not None:
+        value = max(value for _, value in series.points)
+    elif series is not None and (is_responding or graph.metric is GraphMetric.READ):
         value = series.get_current_value(state.view.now)
     text = format_metric_value(graph.metric, value)
     if value == FAILED_READ:

@@ -7,9 +7,11 @@ from typing import ClassVar
 from textual.binding import Binding, BindingType
 
 from etcdtui.model.cluster.probe import LogSignature
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS, LogRequest
 from etcdtui.model.logs.rows import LogFilter
+from etcdtui.model.membership.members import Member
 from etcdtui.monitoring.logs.session import CitedLines
 from etcdtui.procedures.reports.log_marks import list_procedure_marks
 from etcdtui.ui import keys
@@ -18,6 +20,14 @@ from etcdtui.ui.logs.screen import LogScreen
 from etcdtui.ui.messages import ReplaceRequested
 
 _CITED_MARGIN_SECONDS = 600.0  # of log before the oldest cited line
+
+
+def find_log_name(view: ClusterView, member: Member) -> str:
+    """Return the name under which the member's log is read, or "" if its host is unknown."""
+    if view.origin is not None:
+        return member.name
+    host = view.find_member_host(member)
+    return host.name if host else ""
 
 
 class ClusterLogScreen(LogScreen):
@@ -32,9 +42,14 @@ class ClusterLogScreen(LogScreen):
         now = app.cluster.view().now
         ages = [now - signature.at + _CITED_MARGIN_SECONDS for signature in signatures if signature.at]
         span_seconds = max((DEFAULT_SPAN_SECONDS, *ages))
+        reader = app.cluster.make_log_reader()
         super().__init__(
-            app.cluster.make_log_reader(),
-            LogRequest(span_seconds=span_seconds, follow=True, shows_older_lines=True),
+            reader,
+            LogRequest(
+                span_seconds=span_seconds if reader.is_live else None,
+                follow=reader.is_live,
+                shows_older_lines=True,
+            ),
             LogFilter(host=host),
             list_marks=list_marks,
             cited_lines=CitedLines(host, signatures) if signatures else None,
@@ -45,8 +60,7 @@ class ClusterLogScreen(LogScreen):
         """The member whose log is shown alone. Commands without a member's name apply to it."""
         view = self.app.cluster.view()
         for member in view.members.value.members if view.members.value else ():
-            host = view.find_member_host(member)
-            if host is not None and host.name == self.filter.host:
+            if self.filter.host and find_log_name(view, member) == self.filter.host:
                 return member.id
         return None
 

@@ -14,6 +14,7 @@ from textual.screen import ModalScreen
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.assessment.headline import format_collection_time
 from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.text import format_duration
@@ -294,6 +295,8 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         return apply_next_step(diagnosis, next_step)
 
     def _describe_progress(self) -> str:
+        if self._state.view.origin is not None:
+            return f"collected {format_collection_time(self._state.view)}"
         if self._probe_finished_at is None:
             return f"checking for {format_duration(self.app.clock() - self._probe_started_at)}"
         return f"checked {format_duration(self.app.clock() - self._probe_finished_at)} ago"

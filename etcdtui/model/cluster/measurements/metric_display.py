@@ -24,6 +24,12 @@ METRIC_TITLES = {
     GraphMetric.REQUESTS: "Requests per second",
     GraphMetric.DATABASE: "Database size",
 }
+# A log has only the outliers, so its legend shows the highest value instead of the latest.
+LOGGED_METRIC_TITLES = {
+    GraphMetric.READ: "Logged slow requests, max ms",
+    GraphMetric.FSYNC: "Logged slow fsyncs, max ms",
+    GraphMetric.DATABASE: "Logged database size, max",
+}
 LATENCY_THRESHOLDS: dict[GraphMetric, tuple[Threshold, ...]] = {
     GraphMetric.READ: (("slow", SLOW_READ_SECONDS),),
     GraphMetric.FSYNC: (("advised", FSYNC_RECOMMENDED_SECONDS), ("alert", FSYNC_ALERT_SECONDS)),

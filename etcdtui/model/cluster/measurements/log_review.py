@@ -1,0 +1,29 @@
+"""What etcd's logs record over their whole length, as opposed to what is measured now."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+
+@dataclass(frozen=True, slots=True)
+class LoggedHarm:
+    """A period in epoch seconds that no routine event explains.
+
+    ``kind`` is a value of ``EpisodeKind``, and ``description`` says what happened, as in "crashed 3 times".
+    """
+
+    member: str
+    kind: str
+    start: float
+    end: float
+    description: str
+    is_severe: bool = False
+    shows_slow_disk: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class LogReview:
+    """``start`` is the time of the oldest line. The harms are sorted oldest first."""
+
+    start: float
+    harms: tuple[LoggedHarm, ...] = ()

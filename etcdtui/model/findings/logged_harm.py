@@ -1,0 +1,90 @@
+"""Reports the harm that etcd's logs record, even if it was over when they were read."""
+
+from __future__ import annotations
+
+import time
+from collections.abc import Iterator, Sequence
+
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.measurements.log_review import LoggedHarm
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import (
+    Finding,
+    Rule,
+    Severity,
+    list_failed_members,
+    make_failed_member_key,
+)
+from etcdtui.model.logs.episodes import EpisodeKind
+from etcdtui.text import format_count, format_duration, join_with_and, sanitize
+
+RECENT_SECONDS = 24 * 3600.0  # Older harm is no warning about the present.
+MAX_LISTED_HARMS = 3
+_PROCESS_KINDS = (EpisodeKind.CRASHES, EpisodeKind.KILLS, EpisodeKind.RESTART_LOOP)
+_LEADER_KINDS = (EpisodeKind.NO_LEADER, EpisodeKind.ELECTIONS)
+_LOGS_COMMAND = "etcdtui logs --summary --from PATH"
+
+
+def check_logged_harm(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    harms = view.log_review.harms if view.log_review else ()
+    slow = [harm for harm in harms if harm.kind == EpisodeKind.SLOWNESS]
+    if slow_disks := [harm for harm in slow if harm.shows_slow_disk]:
+        step = f"Check the storage of {_name_members(slow_disks)}, and what else used it at that time."
+        yield _make_finding(view, "slowness", f"The disk of {_name_members(slow_disks)} stalled", slow, step)
+    elif slow:
+        step = "No slow disk flush was logged, so look at the CPU, the network and the clients at that time."
+        yield _make_finding(view, "slowness", f"etcd on {_name_members(slow)} was slow", slow, step)
+    if leaderless := [harm for harm in harms if harm.kind in _LEADER_KINDS]:
+        step = "Check the leader's disk and CPU, and the network between the members, at that time."
+        summary = f"{_name_members(leaderless)} lost the leader"
+        yield _make_finding(
+            view, "leader", summary, leaderless, step, effect_of=("logged-slowness",) * bool(slow)
+        )
+    failed_keys = {row.member.name: make_failed_member_key(row.member) for row in list_failed_members(health)}
+    for member in dict.fromkeys(harm.member for harm in harms if harm.kind in _PROCESS_KINDS):
+        own = [harm for harm in harms if harm.member == member and harm.kind in _PROCESS_KINDS]
+        summary = f"etcd on {_name_members(own)} {'crashed' if _has_crash(own) else 'was restarted'}"
+        effect_of = (failed_keys[member],) if member in failed_keys else ()
+        yield _make_finding(view, f"exit-{member}", summary, own, "Read how its last run ended.", effect_of)
+
+
+def _make_finding(
+    view: ClusterView,
+    key: str,
+    subject: str,
+    harms: Sequence[LoggedHarm],
+    step: str,
+    effect_of: tuple[str, ...] = (),
+) -> Finding:
+    age = max(0.0, view.now - max(harm.end for harm in harms))
+    is_warning = any(harm.is_severe and view.now - harm.end <= RECENT_SECONDS for harm in harms)
+    listed = sorted(harms, key=lambda harm: (harm.is_severe, harm.end))[-MAX_LISTED_HARMS:]
+    lines = [_describe_harm(harm) for harm in sorted(listed, key=lambda harm: harm.start)]
+    if omitted_count := len(harms) - len(listed):
+        lines.append(f"The logs have {format_count(omitted_count, 'more such period')}.")
+    return Finding(
+        FindingCode.LOGGED_HARM,
+        f"logged-{key}",
+        Severity.WARNING if is_warning else Severity.ADVICE,
+        f"{subject}, last {format_duration(age)} before the collection.",
+        " ".join(lines),
+        f"{step} To see the lines, run: {_LOGS_COMMAND}",
+        effect_of=effect_of,
+    )
+
+
+def _describe_harm(harm: LoggedHarm) -> str:
+    moment = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(harm.start))
+    return f"From {moment} on {sanitize(harm.member, 100)}, {harm.description}."
+
+
+def _name_members(harms: Sequence[LoggedHarm]) -> str:
+    return join_with_and(sorted({sanitize(harm.member, 100) for harm in harms}))
+
+
+def _has_crash(harms: Sequence[LoggedHarm]) -> bool:
+    return any(harm.kind == EpisodeKind.CRASHES for harm in harms)
+
+
+RULES: tuple[Rule, ...] = (check_logged_harm,)

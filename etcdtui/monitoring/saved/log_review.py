@@ -1,0 +1,81 @@
+"""Reads the whole of etcd's saved logs, for the harm and the series that they record."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Sequence
+from dataclasses import replace
+
+from etcdtui.etcd.logs.graph_points import build_logged_history, states_database_size
+from etcdtui.etcd.logs.timeline import build_log_timeline
+from etcdtui.model.cluster.measurements.log_review import LoggedHarm, LogReview
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.logs import warning_codes
+from etcdtui.model.logs.entries import LogEntry
+from etcdtui.model.logs.episodes import LogEpisode
+from etcdtui.model.logs.request import LogSource
+from etcdtui.monitoring.logs.saved_file import READ_ERRORS, SavedFileParser
+from etcdtui.openshift.logs.saved_layout import SavedLog
+from etcdtui.text import describe_exception, sanitize
+
+MAX_REVIEWED_ENTRIES = 250_000  # of all members together; each takes about 600 bytes
+
+
+def add_log_review(
+    view: ClusterView, logs: Sequence[SavedLog], on_problem: Callable[[str], None]
+) -> ClusterView:
+    """Return the view with what the logs record. ``on_problem`` receives a sentence for each gap."""
+    etcd_logs = sorted((log for log in logs if log.belongs_to(LogSource.ETCD)), key=_rank_by_age)
+    hosts = dict.fromkeys(log.host for log in etcd_logs)
+    entries: list[LogEntry] = []
+    for host in hosts:
+        own_logs = [log for log in etcd_logs if log.host == host]
+        entries += _read_telling_entries(own_logs, view.now, MAX_REVIEWED_ENTRIES // len(hosts), on_problem)
+    times = [entry.at for entry in entries if entry.has_own_time]
+    if not times:
+        return view
+    members = view.members.value.members if view.members.value else ()
+    names_by_id = {member.hex_id: member.name for member in members if member.listed and member.name}
+    harms = tuple(map(_convert_episode, build_log_timeline(entries, names_by_id).episodes))
+    history = build_logged_history(entries, names_by_id)
+    return replace(view, log_review=LogReview(min(times), harms), history=history)
+
+
+def _rank_by_age(log: SavedLog) -> tuple[bool, bool, str]:
+    """Rotated files come first, in the order of their stamps."""
+    return log.path.parent.name != "rotated", log.source is LogSource.ETCD, log.path.name.partition(".")[2]
+
+
+def _read_telling_entries(
+    logs: Sequence[SavedLog], now: float, limit: int, on_problem: Callable[[str], None]
+) -> deque[LogEntry]:
+    kept: deque[LogEntry] = deque(maxlen=limit)
+    for log in logs:
+        try:
+            for entries in SavedFileParser(log, now).parse_all():
+                kept.extend(filter(_is_telling, entries))
+        except READ_ERRORS as error:
+            on_problem(f"Cannot read {sanitize(str(log.path), 1000)}: {describe_exception(error)}.")
+    if len(kept) == limit:
+        on_problem(f"Only the last {limit:,} warnings in the log of {logs[0].host} were judged.")
+    return kept
+
+
+def _is_telling(entry: LogEntry) -> bool:
+    kind = entry.kind
+    return bool(
+        kind.is_problem or kind.event or kind.delay or kind.is_sign_of_life or states_database_size(entry)
+    )
+
+
+def _convert_episode(episode: LogEpisode) -> LoggedHarm:
+    shows_slow_disk = bool(episode.counts_by_code.get(warning_codes.SLOW_FSYNC))
+    return LoggedHarm(
+        episode.host,
+        episode.kind,
+        episode.start,
+        episode.end,
+        episode.describe(),
+        episode.is_severe,
+        shows_slow_disk,
+    )
