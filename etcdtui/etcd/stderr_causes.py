@@ -19,6 +19,10 @@ _NOISE_PATTERN = re.compile(r"DONE|depth=|verify return:|Can't use SSL_get_serve
 _WARNING_PATTERN = re.compile(
     r"sudo: (unable to (resolve host|send audit message)|setrlimit)|.*\bsetlocale: |perl: warning: "
 )
+# crictl exec and oc exec print this after the error of the command that they ran.
+_EXEC_STATUS_PATTERN = re.compile(
+    r'(.*execing command in container[^:]*: )?command terminated with exit code \d+"?\s*\Z'
+)
 _CLIENT_CERT_HINT = (
     "Check the validity dates and the CA of the client certificate on the host that runs the query."
 )
@@ -82,6 +86,13 @@ _CAUSES = (
         r"|executable file not found|sudo: \S+: command not found",
         Fault.NO_TOOLS,
         "a program is missing on the host",
+    ),
+    _make_cause(
+        r"dial unix \S*crio\.sock",
+        Fault.NO_TOOLS,
+        "CRI-O is not responding",
+        "Check crio.service on that host.",
+        quote=False,
     ),
     _make_cause(r"certificate is not yet valid", Fault.TLS, "a certificate is not valid yet", _CLOCK_HINT),
     _make_cause(
@@ -186,7 +197,12 @@ def find_last_error_line(stderr: str, limit: int = 200) -> str:
     lines = [
         line.strip() for line in _extract_messages(stderr) if line.strip() and not _NOISE_PATTERN.match(line)
     ]
-    return sanitize(lines[-1], limit) if lines else ""
+    return sanitize(drop_exec_status(lines)[-1], limit) if lines else ""
+
+
+def drop_exec_status(lines: list[str]) -> list[str]:
+    """Remove the line in which crictl or oc reports a command's exit code, unless there is no other line."""
+    return [line for line in lines if not _EXEC_STATUS_PATTERN.match(line)] or lines
 
 
 def _extract_messages(stderr: str) -> list[str]:

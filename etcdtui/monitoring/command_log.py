@@ -205,5 +205,7 @@ def _describe_error(error: BaseException) -> str:
 
 
 def _get_last_line(output: bytes) -> str:
-    lines = output.decode("utf-8", "replace").strip().splitlines()
+    from etcdtui.etcd.stderr_causes import drop_exec_status  # slow to import
+
+    lines = drop_exec_status(output.decode("utf-8", "replace").strip().splitlines())
     return lines[-1].strip() if lines else ""

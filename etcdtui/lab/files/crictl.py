@@ -19,7 +19,13 @@ if TYPE_CHECKING:
 
 
 def report_fatal(text: str) -> int:
-    print(f"FATA[0000] {text}", file=sys.stderr)
+    """Print an error as logrus does, whose format depends on whether it writes to a terminal."""
+    if sys.stderr.isatty():
+        line = f"FATA[0000] {text}"
+    else:
+        now = time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime())
+        line = f'time="{now}" level=fatal msg={json.dumps(text)}'
+    print(line, file=sys.stderr)
     return 1
 
 
@@ -285,7 +291,10 @@ def run_inspect(container: ContainerRecord) -> int:
 
 
 def run_exec(container: ContainerRecord, args: list[str], system_path: str, image: str) -> int:
-    """Replace this process with a command in the container's environment. Return only on failure."""
+    """Run a command in the container's environment.
+
+    If it fails, crictl adds a line of its own and exits with 1 (cri-tools 1.25 to 1.35, cmd/crictl/exec.go).
+    """
     if container["state"] != "running":
         return report_fatal(
             f"execing command in container: rpc error: code = Unknown desc = container {container['id']} "
@@ -298,13 +307,18 @@ def run_exec(container: ContainerRecord, args: list[str], system_path: str, imag
     mounts = container["mounts"]
     env = {**os.environ, **container["env"], "PATH": f"{image}:{system_path}"}
     args = [translate_mount_paths(arg, mounts) for arg in args]
+    os.environ["PATH"] = env["PATH"]  # posix_spawnp searches that of this process
+    failure = f"execing command in container {container['id']}"
     try:
-        os.execvpe(args[0], args, env)
+        pid = os.posix_spawnp(args[0], args, env)
     except OSError:
         return report_fatal(
-            f"execing command in container: executable file `{args[0]}` not found in $PATH: "
-            "No such file or directory"
+            f"{failure}: executable file `{args[0]}` not found in $PATH: No such file or directory"
         )
+    code = os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
+    if code == 0:
+        return 0
+    return report_fatal(f"{failure}: command terminated with exit code {code if code > 0 else 128 - code}")
 
 
 def translate_mount_paths(text: str, mounts: dict[str, str]) -> str:

@@ -11,6 +11,7 @@ from functools import partial
 from typing import Protocol
 
 from etcdtui.errors import EtcdTuiError, Unreachable
+from etcdtui.etcd.stderr_causes import drop_exec_status
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, JobWatch, Step, StepContext
 from etcdtui.procedures.engine.session import CancelRequested, LeftRunning, RunSession, Stopwatch
@@ -428,7 +429,7 @@ def describe_command_failure(step: Step, outcome: CommandOutcome) -> str:
     explanation = explain(outcome.status, outcome.output) if explain else ""
     if explanation:
         return explanation
-    lines = [line for line in outcome.output.splitlines() if line.strip()]
+    lines = drop_exec_status([line for line in outcome.output.splitlines() if line.strip()])
     last_lines = " / ".join(lines[-MAX_QUOTED_LINES:])
     details = f": {sanitize(last_lines)}" if lines else " and no output."
     return f"The command on {step.host} ended with exit code {outcome.status}{details}"

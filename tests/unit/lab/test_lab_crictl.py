@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import os
+import re
 import subprocess
 import sys
 from pathlib import Path
@@ -41,7 +42,7 @@ def node(tmp_path_factory: pytest.TempPathFactory) -> paths.LabNode:
 def run_crictl(command: list[str], *args: str) -> tuple[int, str, str]:
     environment = {**os.environ, "LAB_SUDO": "yes"}
     result = subprocess.run([*command, *args], capture_output=True, text=True, env=environment, check=False)
-    return result.returncode, result.stdout, result.stderr
+    return result.returncode, result.stdout, re.sub(r'time="\S+" ', "", result.stderr)
 
 
 @parametrize_by_tier(

@@ -67,3 +67,29 @@ def test_sudo_refusal_is_reported_instead_of_the_login_banner():
     stream.feed(banner, refusal.encode())
     assert stream.flush() == b""
     assert find_last_error_line(stream.stderr().decode()) == refusal
+
+
+@pytest.mark.parametrize(
+    "status_line",
+    [
+        'time="2026-01-05T10:00:00Z" level=fatal msg="execing command in container 3333: '
+        'command terminated with exit code 1"',
+        "FATA[0000] execing command in container: command terminated with exit code 128 ",
+        "command terminated with exit code 1",
+    ],
+    ids=["crictl", "crictl-terminal", "oc"],
+)
+def test_exit_code_line_of_crictl_is_reported_only_if_the_command_printed_nothing(status_line):
+    error = "Error: etcdserver: mvcc: required revision is a future revision"
+    assert CommandResult((), 1, b"", f"{error}\n{status_line}\n".encode()).reason == error
+    assert "terminated with exit code" in CommandResult((), 1, b"", status_line.encode()).reason
+
+
+def test_refusal_by_the_container_runtime_is_not_taken_for_a_refusal_by_etcd():
+    output = (
+        'time="2026-01-05T10:00:00Z" level=fatal msg="validate service connection: validate CRI v1 runtime '
+        'API for endpoint \\"unix:///var/run/crio/crio.sock\\": rpc error: code = Unavailable desc = '
+        'connection error: desc = \\"transport: Error while dialing: dial unix /var/run/crio/crio.sock: '
+        'connect: connection refused\\""\nno container of etcd runs here\n'
+    )
+    assert find_cause(output).fault is Fault.NO_TOOLS
