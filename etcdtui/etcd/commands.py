@@ -15,10 +15,16 @@ _ENV_TO_FLAGS_SCRIPT = (
     '${ETCDCTL_KEY:+"--key=$ETCDCTL_KEY"} "$@"'
 )
 # The static pod of a restore has no etcdctl container, but its etcd container has the program.
-_EXEC_IN_CONTAINER_SCRIPT = (
+_TRY_CONTAINERS = (
     'for name in etcdctl etcd; do id=$("$0" ps -q --state Running --label '
     '"io.kubernetes.container.name=$name" --label io.kubernetes.pod.namespace=openshift-etcd | head -n 1); '
-    '[ -z "$id" ] || exec "$0" exec "$id" "$@"; done; echo "no container of etcd runs here" >&2; exit 1'
+    '[ -z "$id" ] || exec "$0" exec "$id" "$@"; done'
+)
+_EXEC_IN_CONTAINER_SCRIPT = f'{_TRY_CONTAINERS}; echo "no container of etcd runs here" >&2; exit 1'
+# On the host, the command gets the variables that the container has. crictl's errors would pass for its own.
+_EXEC_IN_CONTAINER_OR_ON_HOST_SCRIPT = (
+    f"bin=$1 ca=$2 cert=$3 key=$4; shift 4; {_TRY_CONTAINERS.replace(' | head', ' 2>/dev/null | head')}; "
+    'exec env "PATH=$bin:$PATH" "ETCDCTL_CACERT=$ca" "ETCDCTL_CERT=$cert" "ETCDCTL_KEY=$key" "$@"'
 )
 # Found in the journals of earlier versions. It wrongly matches the containers of other pods too.
 _LEGACY_EXEC_IN_CONTAINER_SCRIPT = (
@@ -33,7 +39,8 @@ class ClientAccess:
     """How etcdctl runs on a host, and which client certificate it uses.
 
     If ``container`` is set, etcdctl runs in that container. The certificate then comes from the container's
-    environment, because the host's paths do not exist inside it.
+    environment, because the host's paths do not exist inside it. If ``fallback_directory`` is set too, the
+    container is always looked up, and the etcdctl in that directory is used if there is none.
     """
 
     ca: str = ""
@@ -45,6 +52,7 @@ class ClientAccess:
     crictl: str = "crictl"
     sudo: tuple[str, ...] = ("sudo", "-n")
     find_container_by_name: bool = False  # the container is looked up when the command runs
+    fallback_directory: str = ""
 
     @property
     def with_container_lookup(self) -> ClientAccess:
@@ -94,6 +102,9 @@ def make_etcdctl_command(
 
 def _make_container_prefix(access: ClientAccess) -> tuple[str, ...]:
     """Return the prefix that runs a command in the container."""
+    if access.fallback_directory:
+        host_paths = (access.fallback_directory, access.ca, access.certificate, access.key)
+        return (*access.sudo, "sh", "-c", _EXEC_IN_CONTAINER_OR_ON_HOST_SCRIPT, access.crictl, *host_paths)
     if access.find_container_by_name:
         return (*access.sudo, "sh", "-c", _EXEC_IN_CONTAINER_SCRIPT, access.crictl)
     return (*access.sudo, access.crictl, "exec", access.container)

@@ -22,6 +22,7 @@ class LabRelease:
     ``features`` selects the parts of its scripts and the behavior of its operator:
 
     - checked: backups and snapshots are verified.
+    - cached-tools: the scripts keep the host's etcdctl instead of overwriting it each time.
     - host-pod: a restore uses the host's restore pod instead of the backup's.
     - first: a restore stops etcd before the other pods.
     - bump: a restore can raise the revision.
@@ -86,7 +87,7 @@ LAB_RELEASES = {
     release.name: release
     for release in (
         LabRelease("4.5", "4.5.41", "v1.18.3", _BASE_CONTAINERS, _make_feature_set("split")),
-        LabRelease("4.10", "4.10.67", "v1.23.17", _BASE_CONTAINERS, _SINCE_4_10),
+        LabRelease("4.10", "4.10.67", "v1.23.17", _BASE_CONTAINERS, _SINCE_4_10 | {"cached-tools"}),
         LabRelease("4.12", "4.12.45", "v1.25.14", _WITH_READYZ, _SINCE_4_12),
         LabRelease("4.16", "4.16.3", "v1.29.6", _WITH_READYZ, _SINCE_4_12),
         LabRelease("4.19", "4.19.7", "v1.32.6", _WITH_ETCD_REV, _SINCE_4_19),

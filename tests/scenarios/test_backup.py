@@ -12,7 +12,8 @@ from etcdtui.procedures.backup.recent_backup import check_fresh_backup
 from etcdtui.procedures.repair.disk_steps import find_superseded_data
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.faults import inject
-from tests.sim.files import LAYOUT
+from tests.sim.files import LAYOUT, File
+from tests.sim.openshift_scripts import ETCDCTL
 from tests.sim.sweeps import complete_with_kills
 from tests.sim.user import User
 from tests.support.procedures.fakes import FakeContext
@@ -100,3 +101,31 @@ def test_copy_that_cannot_be_listed_now_is_no_fresh_backup_and_allows_no_deletio
     )
     view = replace(view, locations=tuple(failed))
     assert not find_superseded_data(view, host, ()) and not check_fresh_backup(FakeContext(view)).allowed
+
+
+def plan_backup_beside_running_etcdctl(cluster, etcdtui):
+    plan = etcdtui.plan(BackupRequest(second_node=False))
+    host = cluster.hosts[plan.decision.host]
+    host.files[ETCDCTL], host.running_etcdctl_count = File(), 1
+    return plan, host
+
+
+def test_backup_is_retried_without_a_question_while_the_hosts_etcdctl_is_running(simulate):
+    cluster, etcdtui = simulate()
+    plan, host = plan_backup_beside_running_etcdctl(cluster, etcdtui)
+    user = User().when(
+        lambda event: "Text file busy" in str(event), lambda: setattr(host, "running_etcdctl_count", 0)
+    )
+    assert etcdtui.run(plan, user).ending is Ending.DONE
+    assert ("take", StepState.FAILED) not in user.states
+    assert len(list_snapshots(cluster)[host.name]) == 1
+
+
+@pytest.mark.tier("ci")
+def test_backup_fails_with_the_reason_if_the_hosts_etcdctl_keeps_running(simulate):
+    cluster, etcdtui = simulate()
+    plan, host = plan_backup_beside_running_etcdctl(cluster, etcdtui)
+    user = User()
+    assert etcdtui.run(plan, user).ending is not Ending.DONE
+    assert f"Another program on {host.name} is running etcdctl" in user.questions[-1].message
+    assert len(cluster.list_changes("cluster-backup.sh")) == 4 and not list_snapshots(cluster)

@@ -69,6 +69,7 @@ class Host:
         self.jobs, self.lock = {}, None
         self.debug_pods = set()
         self.is_installer_running = False
+        self.running_etcdctl_count = 0  # processes of the host's own copy, which cannot be written meanwhile
         self.must_register = True  # a kubelet creates its Node only when it starts
         self.kubelet_certificates = set()  # their signers
         # Faults

@@ -36,11 +36,13 @@ from etcdtui.monitoring.quorum_recheck import OBSERVATION_SECONDS
 from etcdtui.monitoring.watchers.api_watcher import FACTS_INTERVAL
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.openshift import etcd_pod
+from etcdtui.openshift.host.host_output import HostAccess
 from tests.sim import observations
 from tests.sim.api import ApiClient, ApiReader
 from tests.sim.cluster import OPENSHIFT_ID
 from tests.sim.connections import CONNECT_TIMEOUT, ApiConnection, SshConnection
 from tests.sim.files import LAYOUT
+from tests.sim.openshift_scripts import ETCDCTL
 
 ENDPOINT_INTERVAL, LINK_INTERVAL, HOST_INTERVAL = 1.0, 3.0, 15.0  # seconds
 REFRESH_SECONDS, PROBE_SECONDS = 0.2, 0.5
@@ -402,7 +404,14 @@ class Monitor:
         sudo = self._transports[host.name].etcd_query_layout.sudo
         if etcd_pod.has_exec_prefix(sudo):
             return host.name, ClientAccess(sudo=sudo)
-        return host.name, ClientAccess(container=cluster.find_etcdctl_container(host)).with_container_lookup
+        access = HostAccess(
+            ca="ca.crt",
+            certificate="peer.crt",
+            key="peer.key",
+            etcdctl=ETCDCTL if host.files.exists(ETCDCTL) else "",
+            container=cluster.find_etcdctl_container(host),
+        )
+        return host.name, access.make_client_access(sudo).with_container_lookup
 
     def get_api_client(self):
         if not self._has_api:

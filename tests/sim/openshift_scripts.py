@@ -78,6 +78,15 @@ def _announce(shell, line):
     shell.print(line)
 
 
+def _download_etcdctl(shell):
+    """Copy etcdctl out of the image, in place (etcd-common-tools, release-4.10 to release-5.0)."""
+    if "cached-tools" in shell.cluster.release.features and shell.files.exists(ETCDCTL):
+        return
+    if shell.host.running_etcdctl_count:
+        raise ScriptFailed(f"cp: cannot create regular file '{ETCDCTL}': Text file busy")
+    shell.files[ETCDCTL] = File()
+
+
 def _take_backup(shell, *args):
     cluster, host, directory = shell.cluster, shell.host, args[-1]
     is_forced = args[0] == "--force"
@@ -87,7 +96,7 @@ def _take_backup(shell, *args):
             raise ScriptFailed("Could not find the status of the etcd. Check if the API server is running.")
         for operator in cluster.operators.list_progressing():
             raise ScriptFailed(f"Currently the {operator} operator is progressing. Aborting!")
-    shell.files[ETCDCTL] = File()
+    _download_etcdctl(shell)
     revisions = tuple((pod, _find_installed_revision(shell, pod)) for pod in STATIC_PODS)
     stamp = time.strftime("%Y-%m-%d_%H%M%S", time.gmtime(cluster.now + host.clock_offset))
     stamp += "__POSSIBLY_DIRTY__" * is_forced
@@ -138,7 +147,7 @@ def _restore_backup(shell, directory):
     snapshot, archive = (
         _find_newest(shell, directory, name) for name in ("snapshot_", "static_kuberesources_")
     )
-    files[ETCDCTL] = File()
+    _download_etcdctl(shell)
     if not shell.cluster.etcd.is_snapshot_intact(snapshot.content):
         raise ScriptFailed("Backup integrity verification failed. Backup appears corrupted. Aborting!")
     pods = ("etcd",) if "only" in features else STATIC_PODS

@@ -93,13 +93,17 @@ class Shell:
                     return self.fail("sh: write error: No space left on device")
                 return SCRIPTS[script](self, *args)
             case ("sh", "-c", commands._EXEC_IN_CONTAINER_SCRIPT, "crictl", *command):
-                if "etcd" not in self.host.pods:
+                if not self._find_container():
                     return self.fail("no container of etcd runs here")
-                return self.run(command)
+                return self._run_in_container(command)
+            case ("sh", "-c", commands._EXEC_IN_CONTAINER_OR_ON_HOST_SCRIPT, "crictl", _, _, _, _, *command):
+                if not self._find_container():
+                    return self._run_with_host_etcdctl(command)
+                return self._run_in_container(command)
             case ("crictl", "exec", container, *command):
                 if container != self.cluster.find_etcdctl_container(self.host):
                     return self.fail(f'could not find container "{container}"')
-                return self.run(command)
+                return self._run_in_container(command)
             case ("sh", "-c", commands._ENV_TO_FLAGS_SCRIPT, *command) | ("env", "-u", _, *command):
                 return self.run(command if argv[0] == "sh" else ("env", *command))
             case ("env", assignment, *command) if "=" in assignment:
@@ -107,11 +111,33 @@ class Shell:
                 return self.run(("env", *command))
             case ("env", *command) | ("timeout", "-k", _, _, *command):
                 return self.run(command)
+            case (openshift_scripts.ETCDCTL, *_):
+                return self._run_with_host_etcdctl(("etcdctl", *argv[1:]))
             case (program, *args) if program.rpartition("/")[2] == "etcdctl":
                 return run_etcdctl(self, *args)
             case (program, *args) if program.removeprefix("/usr/local/bin/") in self.cluster.release.scripts:
                 return openshift_scripts.run_script(self, program.rpartition("/")[2], *args)
         return self._run_utility(argv)
+
+    def _find_container(self):
+        return self.cluster.find_etcdctl_container(self.host) if self.host.is_runtime_up else ""
+
+    def _run_in_container(self, command):
+        """After a failed command, crictl adds a line of its own and exits with 1 (cri-tools, exec.go)."""
+        container = self.cluster.find_etcdctl_container(self.host)
+        if status := self.run(command):
+            message = f"execing command in container {container}: command terminated with exit code {status}"
+            return self.fail(f'time="2026-01-01T00:00:00Z" level=fatal msg="{message}"')
+        return 0
+
+    def _run_with_host_etcdctl(self, command):
+        if not self.files.exists(openshift_scripts.ETCDCTL):
+            return self.fail("env: 'etcdctl': No such file or directory", 127)
+        self.host.running_etcdctl_count += 1
+        try:
+            return self.run(command)
+        finally:
+            self.host.running_etcdctl_count -= 1
 
     def _run_utility(self, argv):
         host = self.host

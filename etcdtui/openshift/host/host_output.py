@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import ipaddress
+import posixpath
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field, replace
@@ -66,13 +67,20 @@ class HostAccess:
         return bool(self.container or (self.etcdctl and self.ca and self.certificate and self.key))
 
     def make_client_access(self, sudo: Sequence[str], endpoints: Sequence[str] | None = None) -> ClientAccess:
-        """Return the access for etcdctl commands: the program if it is installed, otherwise the container."""
+        """Return the access for etcdctl commands: the container while it runs, otherwise the host's program.
+
+        OpenShift's backup and restore scripts overwrite that program, and fail if it is running. It is also
+        only as new as the host's last backup.
+        """
         target_endpoints = tuple(self.endpoints if endpoints is None else endpoints)
-        if self.etcdctl and self.certificate:
-            return ClientAccess(
-                self.ca, self.certificate, self.key, target_endpoints, etcdctl=self.etcdctl, sudo=tuple(sudo)
-            )
-        return ClientAccess(endpoints=target_endpoints, container=self.container, sudo=tuple(sudo))
+        if not (self.etcdctl and self.certificate):
+            return ClientAccess(endpoints=target_endpoints, container=self.container, sudo=tuple(sudo))
+        on_host = ClientAccess(
+            self.ca, self.certificate, self.key, target_endpoints, etcdctl=self.etcdctl, sudo=tuple(sudo)
+        )
+        if not self.container:
+            return on_host
+        return replace(on_host, container=self.container, fallback_directory=posixpath.dirname(self.etcdctl))
 
 
 def make_script_error(host: str, status: int, output: str) -> EtcdTuiError:

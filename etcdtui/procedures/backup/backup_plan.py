@@ -25,7 +25,7 @@ from etcdtui.procedures.backup import checks, download, host_selection, verified
 from etcdtui.procedures.backup.decision import BackupDecision, Retention
 from etcdtui.procedures.backup.local_copy import make_local_copy_condition
 from etcdtui.procedures.backup.prune_steps import BACKUPS_REMOVED, LISTING_TIMEOUT, Pruner
-from etcdtui.procedures.backup.script_errors import make_error_explainer
+from etcdtui.procedures.backup.script_errors import ETCDCTL_BUSY_ERROR, make_error_explainer
 from etcdtui.procedures.backup.second_node import (
     choose_second_node,
     explain_missing_copy,
@@ -330,6 +330,7 @@ def _make_host_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...]
                 expected_bytes=decision.expected or None,
                 explain=make_error_explainer(host, directory, script),
                 after_cancel=checks.check_no_leftover_files(decision),
+                retry_on=ETCDCTL_BUSY_ERROR,
             ),
             host=host,
             make_gate=checks.make_new_cluster_gate(cluster),

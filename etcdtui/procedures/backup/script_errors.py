@@ -8,6 +8,8 @@ from etcdtui.etcd import stderr_causes
 from etcdtui.procedures.engine.procedure import FailureExplainer
 from etcdtui.text import sanitize
 
+# The script overwrites the host's etcdctl before it takes the snapshot, and removes its files if that fails.
+ETCDCTL_BUSY_ERROR = "Text file busy"
 _MISSING_POD_FILES = r"error finding static-pod-resources for the (?P<what>[\w-]+) pod"
 
 _KNOWN_ERRORS = (
@@ -38,6 +40,11 @@ _KNOWN_ERRORS = (
         r"[Bb]ackup integrity verification failed",
         "The script found that the snapshot it had saved on {host} was corrupted, and removed both "
         "files. Take the backup on another host, and check the disk of this one.",
+    ),
+    (
+        ETCDCTL_BUSY_ERROR,
+        "Another program on {host} is running etcdctl or etcdutl, so the script could not update them and "
+        "wrote no backup. Try again when it has finished, or take the backup on another host.",
     ),
     (
         r"[Nn]o space left on device|[Dd]isk quota exceeded",

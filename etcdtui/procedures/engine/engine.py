@@ -68,6 +68,8 @@ FINAL_REFUSALS = {Refusal.DATABASE_FULL, Refusal.ALL_REFUSED}
 
 log = logging.getLogger(__name__)
 
+MAX_AUTOMATIC_ATTEMPTS = 4  # of a job, before the user is asked
+
 
 class Engine:
     """One run of one procedure. ``run`` blocks. The other methods are for other threads and never block."""
@@ -299,6 +301,7 @@ class _StepSequence:
         if step_history.cancelling and command_result is not None:
             self._end_cancelled_run(step, command_result)
         if command_result is not None and command_result.status != 0:
+            self._retry_passing_failure(step, step_history, command_result)
             diagnosis = self._checker.diagnose_failure(step, command_result.status, command_result.output)
             if diagnosis is not None:
                 continue_message = prompt_after_diagnosis(self._session, step, diagnosis)
@@ -313,6 +316,18 @@ class _StepSequence:
             return CheckResult(True, f"The command on {step.host} succeeded.")
         is_work = isinstance(step.action, LocalWork | ApiWrites)
         return self._work_result if is_work else self._guard.precheck_result
+
+    def _retry_passing_failure(self, step: Step, step_history: StepHistory, outcome: CommandOutcome) -> None:
+        """Pause and raise Retry if the job failed with its ``retry_on`` and has attempts left."""
+        text = step.action.retry_on if isinstance(step.action, HostJob) else ""
+        if not text or text not in outcome.output or step_history.attempt >= MAX_AUTOMATIC_ATTEMPTS:
+            return
+        session = self._session
+        message = f"The command on {step.host} failed with “{text}”. Trying again."
+        session.set_step_state(step, StepState.RUNNING, message)
+        session.wait_for_answer(step, session.intervals.max_backoff)
+        session.raise_if_interrupted()
+        raise Retry
 
     def _check_already_done(self, step: Step, step_history: StepHistory) -> CheckResult | None:
         """Return the step's result if its goal is already reached, and None if its action has to run.

@@ -299,6 +299,8 @@ class HostJob:
     diagnose: FailureDiagnoser | None = None
     watch: JobWatch | None = None
     after_cancel: Check | None = None  # determines the state after a cancellation
+    # Output that shows a passing failure with no effects, after which the job is retried without a question.
+    retry_on: str = ""
 
 
 @dataclass(frozen=True, slots=True)

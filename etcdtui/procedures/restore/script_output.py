@@ -32,6 +32,7 @@ KNOWN_ERRORS = {
     "required dependencies not found": "etcd's static pod was never installed on this host",
     "Path to the directory containing backup files is required": "the backup directory does not exist",
     "Backup integrity verification failed": "the host's own check of the snapshot failed",
+    "Text file busy": "it could not update the host's etcdctl, because another program is running it",
     "is not empty, please review": "etcd's data directory contains other files, which block the restore",
     "failed to create restore pod yaml": "neither the backup nor the host has the restore pod's manifest",
 }

@@ -6,15 +6,15 @@
 umask 077
 snapshot=$1 raised=$2 amount=$3 work=${2%/*}.raising-$$
 PATH=$4:$PATH
-if ! command -v etcdctl >/dev/null; then
-  # As cluster-restore.sh does, take the tools out of etcd's image.
-  bash -c '. "$1" && . "$2" && dl_etcdctl' bash "$5" "$6" >&2 || exit 1
-fi
+# As cluster-restore.sh does, take the tools out of etcd's image: the host's are as old as its last backup. If
+# that fails they may still do, but they then say nothing about etcd's version.
+without_tool=3
+bash -e -c '. "$1"; . "$2"; dl_etcdctl' bash "$5" "$6" >&2 || without_tool=1
 tool=
 for name in etcdctl etcdutl; do
   "$name" snapshot restore --help 2>&1 | grep -q -e --bump-revision && tool=$name
 done
-[ -n "$tool" ] || exit 3
+[ -n "$tool" ] || exit "$without_tool"
 set -e
 # An earlier attempt that is still running loses its files, and so cannot finish.
 rm -rf -- "${work%-*}"-*

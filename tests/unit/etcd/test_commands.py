@@ -79,6 +79,28 @@ def test_container_lookup_prefers_etcdctl_then_etcd_and_fails_without_either(
     assert (result.returncode, expected in result.stdout + result.stderr) == (status, True), result
 
 
+@pytest.mark.parametrize(
+    ("listing", "expected"),
+    [("echo 4f2a", "in 4f2a"), (":", "/ca /crt /key"), ("echo refused >&2; exit 1", "/ca /crt /key")],
+    ids=["container", "stopped", "runtime-down"],
+)
+def test_hosts_etcdctl_runs_only_if_no_container_does(tmp_path, listing, expected):
+    for name, text in {
+        "crictl": f'[ "$1" = ps ] || exec echo "in $2"; {listing}',
+        "etcdctl": 'echo "$ETCDCTL_CACERT $ETCDCTL_CERT $ETCDCTL_KEY"',
+    }.items():
+        (tmp_path / name).write_text(f"#!/bin/sh\n{text}\n")
+        (tmp_path / name).chmod(0o755)
+    crictl, tools = str(tmp_path / "crictl"), str(tmp_path)
+    access = ClientAccess(
+        "/ca", "/crt", "/key", container="old", crictl=crictl, sudo=(), fallback_directory=tools
+    )
+    result = subprocess.run(
+        commands.make_member_list_command(access), capture_output=True, text=True, check=True
+    )
+    assert (result.stdout.strip(), result.stderr) == (expected, "")
+
+
 def test_member_ids_are_passed_in_hexadecimal():
     assert commands.make_member_remove_command(ACCESS, 0xFFFFFFFFFFFFFFFF)[-1] == "f" * 16
     assert commands.make_move_leader_command(ACCESS, 5, "https://10.0.0.9:2379")[-1] == "5"

@@ -196,9 +196,11 @@ class TestAccess:
         tool = fake_host.write(f"{fake_host.layout.client_tools}/etcdctl", "#!/bin/sh\n", 0o755)
         access = fake_host.read_access()
         assert access.etcdctl == str(tool)
-        assert access.make_client_access(()).container == "" and access.make_client_access(()).etcdctl == str(
-            tool
-        )
+        client = access.make_client_access(())
+        assert (client.container, client.fallback_directory) == ("4f2a9c", str(tool.parent))
+        fake_host.add_stub("crictl", "exit 1")
+        client = fake_host.read_access().make_client_access(())
+        assert (client.container, client.etcdctl) == ("", str(tool))
 
     def test_http_port_is_read_from_the_etcd_manifest(self, fake_host):
         fake_host.write(

@@ -16,6 +16,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.surviving_data import find_newest_survivor
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.backup import verify_on_host
+from etcdtui.procedures.backup.script_errors import ETCDCTL_BUSY_ERROR
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory
@@ -97,6 +98,7 @@ def _make_fresh_backup_step(decision: RestoreDecision) -> Step:
             progress_files=ProgressFiles(directory, "snapshot_"),
             expected_bytes=fresh.size or None,
             explain=_make_failure_explainer(node),
+            retry_on=ETCDCTL_BUSY_ERROR,
         ),
         host=node.host,
         prechecks=(make_host_identity_check(node),),

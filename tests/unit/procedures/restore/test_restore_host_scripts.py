@@ -106,11 +106,16 @@ def test_raft_index_is_created_or_replaced_and_a_failure_is_reported(root):
     assert run_script("set_raft_index", path.parent, 7).returncode != 0
 
 
-def raise_snapshot(root, content, tools):
-    """Return the exit code and the new snapshot, if there is one. Nothing else may change."""
+def raise_snapshot(root, content, tools, download=":"):
+    """Return the exit code and the new snapshot, if there is one. Nothing else may change.
+
+    ``download`` is the body of OpenShift's dl_etcdctl.
+    """
+    common_tools = write_file(root.parent / "etcd-common-tools", f"dl_etcdctl() {{ {download}; }}")
     snapshot, raised = write_file(root / "restore/snapshot_1.db"), root / "restore/snapshot_raised.db"
     snapshot.write_bytes(content)
-    result = run_script("raise_snapshot", snapshot, raised, BUMP, Path(tools).absolute(), "", "")
+    args = (BUMP, Path(tools).absolute(), os.devnull, common_tools)
+    result = run_script("raise_snapshot", snapshot, raised, *args)
     assert set(root.rglob("*")) - {raised} == {snapshot.parent, snapshot} and snapshot.read_bytes() == content
     return result.returncode, raised if raised.exists() else None
 
@@ -134,10 +139,34 @@ def test_damaged_snapshot_is_not_raised_and_not_blamed_on_the_etcd_version(root)
     assert status not in (0, NO_BUMP_EXIT_CODE) and raised is None
 
 
-def test_etcd_without_the_bump_flag_is_reported_by_the_exit_code(root, tmp_path):
+OLD_TOOL = "#!/bin/sh\necho ' --skip-hash-check'\n"
+NEW_TOOL = """#!/bin/sh
+[ "$3" != --help ] || exec echo ' --bump-revision'
+mkdir -p "$5/member/snap" && cp "$3" "$5/member/snap/db"
+"""
+
+
+def write_tools(directory, text):
     for name in ("etcdctl", "etcdutl"):
-        write_file(tmp_path / "tools" / name, "#!/bin/sh\necho ' --skip-hash-check'\n").chmod(0o700)
-    assert raise_snapshot(root, b"snapshot", tmp_path / "tools") == (NO_BUMP_EXIT_CODE, None)
+        write_file(directory / name, text).chmod(0o700)
+    return directory
+
+
+def test_etcd_without_the_bump_flag_is_reported_by_the_exit_code(root, tmp_path):
+    tools = write_tools(tmp_path / "tools", OLD_TOOL)
+    assert raise_snapshot(root, b"snapshot", tools) == (NO_BUMP_EXIT_CODE, None)
+
+
+def test_tools_left_by_an_old_backup_are_refreshed_before_the_snapshot_is_raised(root, tmp_path):
+    tools, image = write_tools(tmp_path / "tools", OLD_TOOL), write_tools(tmp_path / "image", NEW_TOOL)
+    status, raised = raise_snapshot(root, b"snapshot", tools, f"cp {image}/* {tools}/")
+    assert status == 0 and raised is not None
+
+
+@pytest.mark.parametrize(("tool", "expected"), [(NEW_TOOL, 0), (OLD_TOOL, 1)], ids=["new", "old"])
+def test_failed_refresh_matters_only_for_old_tools_and_is_not_blamed_on_etcd(root, tmp_path, tool, expected):
+    tools = write_tools(tmp_path / "tools", tool)
+    assert raise_snapshot(root, b"snapshot", tools, "false; etcdctl version")[0] == expected
 
 
 @pytest.mark.parametrize(("former_revision", "expected"), [(9, 9), (2, 10)], ids=["kept", "pruned"])
