@@ -13,6 +13,8 @@ from etcdtui.errors import (
 )
 from etcdtui.etcd import cluster_version
 from etcdtui.model.cluster.platform import (
+    CONTROL_PLANE_OPERATORS,
+    FailedInstaller,
     MachineFacts,
     MachineSetFacts,
     NodeFacts,
@@ -20,12 +22,13 @@ from etcdtui.model.cluster.platform import (
     OperatorCondition,
     OperatorFacts,
     OperatorMemberReport,
+    OperatorReport,
     PodFacts,
     PoolFacts,
 )
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts, VersionFacts
 from etcdtui.model.cluster.restore_pod import recognize_restore_pod
-from etcdtui.openshift import machine_api, quorum_guard
+from etcdtui.openshift import machine_api, operator_quotes, quorum_guard
 from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, parse_timestamp, text_at
 
 NAMESPACE = "openshift-etcd"
@@ -61,6 +64,8 @@ def parse_etcd_operator(etcd: Any) -> EtcdOperatorFacts:
         nodes_behind=behind,
         installing_node=installing,
         replicas=parse_replicas(etcd),
+        unready_nodes=operator_quotes.parse_unready_nodes(conditions),
+        failed_installer=_find_failed_installer(etcd, latest),
     )
 
 
@@ -119,6 +124,14 @@ def _parse_node_statuses(etcd: Any, latest: int) -> tuple[tuple[str, ...], str]:
     behind = [status for status in statuses if count_at(status, "currentRevision") != latest]
     installing = next((status for status in behind if count_at(status, "targetRevision")), {})
     return tuple(text_at(status, "nodeName") for status in behind), text_at(installing, "nodeName")
+
+
+def _find_failed_installer(etcd: Any, latest: int) -> FailedInstaller | None:
+    """A failure stays in the status after a retry has succeeded."""
+    for status in dicts_at(etcd, "status", "nodeStatuses"):
+        if count_at(status, "currentRevision") < latest == count_at(status, "lastFailedRevision"):
+            return FailedInstaller(text_at(status, "nodeName"), count_at(status, "targetRevision") > 0)
+    return None
 
 
 def parse_conditions(resource: Any) -> tuple[OperatorCondition, ...]:
@@ -244,10 +257,26 @@ def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
         else:
             worst = "Progressing"
         message = conditions[worst].message if worst in conditions else ""
-        backup = conditions["RecentBackup"].message if "RecentBackup" in true_conditions else ""
+        backup = conditions["RecentBackup"] if "RecentBackup" in true_conditions else None
         since = conditions["Progressing"].changed_at if progressing else None
-        operators.append(OperatorFacts(name, available, progressing, degraded, message, backup, since))
+        operator = OperatorFacts(name, available, progressing, degraded, message, progressing_since=since)
+        if backup:
+            operator = replace(
+                operator,
+                recent_backup=backup.message,
+                recent_backup_node=operator_quotes.parse_backup_node(backup.message),
+                recent_backup_at=backup.changed_at,
+            )
+        if name in CONTROL_PLANE_OPERATORS:
+            operator = replace(operator, quoted=_parse_quoted_report(conditions.values()))
+        operators.append(operator)
     return tuple(sorted(operators, key=lambda operator: operator.name))
+
+
+def _parse_quoted_report(summaries: Iterable[OperatorCondition]) -> OperatorReport:
+    conditions = tuple(operator_quotes.split_quoted_conditions(summaries))
+    unready_nodes = operator_quotes.parse_unready_nodes(conditions)
+    return OperatorReport(conditions, parse_member_availability(conditions), unready_nodes)
 
 
 def parse_pools(items: Iterable[Any]) -> tuple[PoolFacts, ...]:
@@ -315,6 +344,7 @@ def _parse_node(node: Mapping[str, Any], name: str) -> NodeFacts:
         cordoned_at=_parse_cordon_time(spec),
         uid=text_at(meta, "uid"),
         update_report=text_at(meta, "annotations", f"{_MACHINE_CONFIG_GROUP}/reason"),
+        message=ready.message if ready and ready.status != "True" else "",
     )
 
 

@@ -5,7 +5,7 @@ import pytest
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.operator_progress import RESTART_OPERATOR_COMMAND
+from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR_COMMAND
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.replace.csr_steps import list_expected_nodes

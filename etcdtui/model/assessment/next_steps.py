@@ -10,6 +10,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.nodes import find_member_node, join_nodes
+from etcdtui.model.cluster.operators.degraded_conditions import get_meaning, list_degraded
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.unread_sources import may_procedure_be_running
@@ -153,7 +154,11 @@ def _may_be_outdated(view: ClusterView, operator: str) -> bool:
     facts = view.platform
     if operator not in CONTROL_PLANE_OPERATORS:
         return False
-    report = facts.seen_etcd_operator.member_report if operator == "etcd" else None
+    for condition in list_degraded(facts.list_conditions(operator)):
+        is_old = view.now - (condition.changed_at or view.now) > REPORT_OVERDUE_SECONDS
+        if is_old and not get_meaning(condition).follows_member:
+            return False  # no recovery of a member ends it
+    report = facts.etcd_report.member_report if operator == "etcd" else None
     counts_too_few = report is not None and report.available < assess_cluster_health(view).quorum.healthy
     return (counts_too_few and not _is_report_overdue(facts, view.now)) or facts.may_operators_lag(view.now)
 

@@ -6,12 +6,17 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from functools import partial
 
+from etcdtui.model.cluster.operators.messages import shorten_message
+from etcdtui.model.cluster.operators.node_faults import (
+    UPDATE_LOG_COMMAND,
+    explain_failed_update,
+    explain_unready_node,
+)
 from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS, NodeFacts, NodeUpdate, PoolFacts
 from etcdtui.text import sanitize
 
 DELETION_OVERDUE_SECONDS = 2 * 3600.0  # its successor has to join first
 UPDATE_OVERDUE_SECONDS = 3600.0  # a node takes 5 to 15 minutes, and its drain is given up after an hour
-_UPDATE_LOG_COMMAND = "oc logs -n openshift-machine-config-operator deploy/machine-config-controller"
 
 
 @dataclass(frozen=True, slots=True)
@@ -22,7 +27,7 @@ class Departure:
     reason: str
     next_step: str
     wait_seconds: float = 0.0  # how long it may take to end by itself
-    is_overdue: bool = False
+    is_stuck: bool = False
     report: str = ""  # what the machine-config operator last said, as a sentence
     later_step: str = ""  # what to do if it lasts, where the cluster has not recorded its start
 
@@ -47,7 +52,7 @@ def _find_departure(
     name = sanitize(node.name, 100)
     if node.deleting and now - (node.changed_at or now) > DELETION_OVERDUE_SECONDS:
         next_step = "To see what holds it up, run: oc describe machines -n openshift-machine-api"
-        return Departure(node.name, f"The deletion of {name} is stuck.", next_step, is_overdue=True)
+        return Departure(node.name, f"The deletion of {name} is stuck.", next_step, is_stuck=True)
     if node.deleting:
         next_step = "Wait until another node has taken its place."
         return Departure(node.name, f"{name} is being deleted.", next_step, DELETION_OVERDUE_SECONDS)
@@ -62,20 +67,26 @@ def _find_departure(
 def _describe_update(node: NodeFacts, since: float, pools: Sequence[PoolFacts], now: float) -> Departure:
     name = sanitize(node.name, 100)
     message = node.update_report or next((pool.report for pool in pools if pool.report), "")
-    report = f"The machine-config operator reports: {sanitize(message, 300).rstrip('.')}." if message else ""
+    report = f"The machine-config operator reports: {shorten_message(message, 400)}." if message else ""
     describe = partial(Departure, node.name, report=report)
     stuck = f"The update of {name} is stuck."
     if node.count_unready_seconds(now) > REBOOT_OVERDUE_SECONDS:
-        return describe(stuck, f"To see why, run: oc describe node {name}", is_overdue=True)
-    if since and now - since > UPDATE_OVERDUE_SECONDS:
-        return describe(stuck, f"To see why, run: {_UPDATE_LOG_COMMAND}", is_overdue=True)
+        fault = explain_unready_node(node)
+        return describe(
+            stuck, fault.step if fault else f"To see why, run: oc describe node {name}", is_stuck=True
+        )
     if node.update is NodeUpdate.FAILED:
-        return describe(f"{name} could not be updated and may be drained again.", "Fix the update first.")
+        if fault := explain_failed_update(node, message):
+            return describe(f"{name} could not be updated: {fault.cause}.", fault.step, is_stuck=True)
+        reason = f"{name} could not be updated and may be drained again."
+        return describe(reason, "Fix the error that stops the update, which is then retried.", is_stuck=True)
+    if since and now - since > UPDATE_OVERDUE_SECONDS:
+        return describe(stuck, f"To see why, run: {UPDATE_LOG_COMMAND}", is_stuck=True)
     return describe(
         f"{name} is being updated by the machine-config operator.",
         "Wait until it is back.",
         UPDATE_OVERDUE_SECONDS,
-        later_step="" if since else f"If it lasts longer, run: {_UPDATE_LOG_COMMAND}",
+        later_step="" if since else f"If it lasts longer, run: {UPDATE_LOG_COMMAND}",
     )
 
 

@@ -20,9 +20,10 @@ class KnownDefect:
     advice: str  # a template; see ``format_advice``
     issue: str = ""
 
-    def format_advice(self, hints: HintStyle) -> str:
-        """Return the advice with the keys or commands filled in."""
-        return self.advice.format(hashes=hints.format_key(ReadKey.HASHES))
+    def format_advice(self, hints: HintStyle, *, is_openshift: bool = False) -> str:
+        """Return the advice with the keys or commands filled in. OpenShift's etcd comes with the release."""
+        upgrade, etcd = ("Update OpenShift", "get etcd ") if is_openshift else ("Upgrade", "")
+        return self.advice.format(upgrade=upgrade, etcd=etcd, hashes=hints.format_key(ReadKey.HASHES))
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,19 +59,19 @@ _DEFECTS = (
     _DefectEntry(
         _make_ranges_before_fixes("3.5.3"),
         "data inconsistency after a member is killed under load",
-        "Upgrade to 3.5.6 or newer now, then compare members: {hashes}",
+        "{upgrade} to {etcd}3.5.6 or newer now, then compare members: {hashes}",
         "#13766",
     ),
     _DefectEntry(
         (_make_version_range("3.5.0", "3.5.6"),),
         "members can diverge, and committed writes can be lost",
-        "Upgrade to 3.5.6 or newer.",
+        "{upgrade} to {etcd}3.5.6 or newer.",
         "#14139, #14424, #14429",
     ),
     _DefectEntry(
         (_make_version_range("3.4.18", "3.4.19"),),
         "members have been reported to diverge",
-        "Upgrade to a newer 3.4, then to 3.5.",
+        "{upgrade} to {etcd}3.4.19 or newer, then 3.5.",
         "#14211",
     ),
     _DefectEntry(
@@ -96,19 +97,19 @@ _DEFECTS = (
     _DefectEntry(
         (_make_version_range("3.5.1", "3.5.20"),),
         "members can become learners after an upgrade to 3.6",
-        "Upgrade to 3.5.26 or newer before 3.6.",
+        "{upgrade} to {etcd}3.5.26 or newer before 3.6.",
         "#19557",
     ),
     _DefectEntry(
         (_make_version_range("3.5.20", "3.5.26"),),
         "removed members can return after an upgrade to 3.6",
-        "Upgrade to 3.5.26 or newer before 3.6.",
+        "{upgrade} to {etcd}3.5.26 or newer before 3.6.",
         "#20797, #20967",
     ),
     _DefectEntry(
         (_make_version_range("3.6.0", "3.6.4"),),
         "a member can fail to start after a promotion",
-        "Upgrade to 3.6.4 or newer.",
+        "{upgrade} to {etcd}3.6.4 or newer.",
         "#20387",
     ),
     _DefectEntry(
@@ -126,47 +127,47 @@ _DEFECTS = (
     _DefectEntry(
         _make_ranges_before_fixes("3.5.28", "3.6.9"),
         "reads can be stale and authorisation can be bypassed",
-        "Upgrade.",
+        "{upgrade}.",
         "#21387, CVE-2026-33413, CVE-2026-33343",
     ),
     _DefectEntry(
         _make_ranges_before_fixes("3.5.17"),
         "a transaction can be applied partially",
-        "Upgrade to 3.5.17 or newer.",
+        "{upgrade} to {etcd}3.5.17 or newer.",
         "#18799",
     ),
     _DefectEntry(
         _make_ranges_before_fixes("3.4.32", "3.5.14"),
         "the revision can decrease after a crash",
-        "Upgrade to 3.4.32, 3.5.14 or newer.",
+        "{upgrade} to {etcd}3.4.32, 3.5.14 or newer.",
         "#17864",
     ),
     _DefectEntry(
         _make_ranges_before_fixes("3.5.12"),
         "reads can miss a deletion",
-        "Upgrade to 3.5.12 or newer.",
+        "{upgrade} to {etcd}3.5.12 or newer.",
         "#17230",
     ),
     _DefectEntry(
         _make_ranges_before_fixes("3.5.13"),
         "watchers can lose events",
-        "Upgrade: the API server watches etcd.",
+        "{upgrade}: the API server watches etcd.",
         "#17612",
     ),
     _DefectEntry(
         _make_ranges_before_fixes("3.4.36", "3.5.18"),
         "watchers can miss a deletion during a compaction",
-        "Upgrade: the API server watches etcd.",
+        "{upgrade}: the API server watches etcd.",
     ),
     _DefectEntry(
         _make_ranges_before_fixes("3.4.25", "3.5.8"),
         "a watch can go back in time after it reconnects",
-        "Upgrade.",
+        "{upgrade}.",
     ),
     _DefectEntry(
         _make_ranges_before_fixes("3.5.32", "3.6.13"),
         "gRPC accepts revoked certificates if HTTP has its own port",
-        "Upgrade if you use revocation lists.",
+        "{upgrade} if you use revocation lists.",
     ),
     _DefectEntry(
         _make_ranges_before_fixes("3.5.22", "3.6.1"),
@@ -183,7 +184,7 @@ _DEFECTS = (
     _DefectEntry(
         _make_ranges_before_fixes("3.5.33", "3.6.14"),
         "a restricted user's watch can see other keys",
-        "Upgrade if any user besides the API server logs in.",
+        "{upgrade} if any user besides the API server logs in.",
         "GHSA-xg4h-6gfc-h4m8",
     ),
     _DefectEntry(
@@ -195,7 +196,7 @@ _DEFECTS = (
     _DefectEntry(
         (_make_version_range("3.0.0", "3.5.0"),),
         "this minor version is no longer maintained",
-        "Plan the upgrade, one minor version at a time.",
+        "{upgrade}, one minor version at a time.",
     ),
 )
 

@@ -163,7 +163,7 @@ def _assess_from_operator_report(
     """Return the health that the etcd operator reports through the API, or None if there is no current
     report.
     """
-    report = view.platform.seen_etcd_operator.member_report
+    report = view.platform.etcd_report.member_report
     if report is None:
         return None
     quorum = Quorum(max(report.members, observed_quorum.voters), report.available)

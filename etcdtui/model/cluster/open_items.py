@@ -8,15 +8,21 @@ from __future__ import annotations
 
 import json
 import shlex
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.operator_progress import RESTART_OPERATOR_COMMAND, count_quiet_seconds
-from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE, OperatorCondition
+from etcdtui.model.cluster.operator_progress import count_quiet_seconds
+from etcdtui.model.cluster.operators.degraded_conditions import (
+    GUARD_REFUSAL,
+    RESTART_OPERATOR_COMMAND,
+    get_meaning,
+    list_degraded,
+)
+from etcdtui.model.cluster.platform import QUORUM_GUARD_OVERRIDE, OperatorCondition, OperatorReport
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import (
@@ -29,7 +35,8 @@ from etcdtui.text import format_duration, join_with_and, sanitize
 
 NODE_STARTUP_SECONDS = 600.0  # for a new Node to become Ready
 ROLLOUT_OVERDUE_SECONDS = 3600.0  # one takes about ten minutes, and several may follow each other
-_GUARD_REFUSALS = ("can't evaluate whether quorum is safe", "due to insufficient quorum")
+INSTALLER_OVERDUE_SECONDS = 1800.0  # by then, the operator has tried about ten times
+_FIX_ERROR_FIRST = "fix the error that the operator reports"
 _GUARD_OFF_PATCH = json.dumps({"spec": {"unsupportedConfigOverrides": {QUORUM_GUARD_OVERRIDE: True}}})
 GUARD_OFF_COMMAND = f"oc patch etcd/cluster --type=merge -p '{_GUARD_OFF_PATCH}'"
 # This is the documented command. It removes all overrides, because even an empty set blocks OpenShift
@@ -47,6 +54,7 @@ class OpenItem:
 
     state: str
     next_step: str
+    command: str = ""  # of that step, if it can be run now
 
 
 def find_restore_pods(view: ClusterView) -> dict[str, RestorePod]:
@@ -89,20 +97,17 @@ def is_rollout_due(view: ClusterView) -> bool | Unknown:
     return voters if isinstance(voters, Unknown) else is_revision_pending(view, voters)
 
 
-def is_guard_blocking(facts: EtcdOperatorFacts, health: ClusterHealth) -> bool:
+def is_guard_blocking(report: OperatorReport, health: ClusterHealth) -> bool:
     """Return whether the operator refuses a revision while the quorum guard is on and no failure is
     tolerated.
     """
-    refuses = any(map(_is_refusal_of_guard, facts.conditions))
-    return refuses and not facts.quorum_guard_off and not health.quorum.fault_tolerance
+    refuses = any(map(_is_refusal_of_guard, list_degraded(report.conditions)))
+    is_guard_off = isinstance(report, EtcdOperatorFacts) and report.quorum_guard_off
+    return refuses and not is_guard_off and not health.quorum.fault_tolerance
 
 
 def _is_refusal_of_guard(condition: OperatorCondition) -> bool:
-    """Before 4.18, each controller that would cause a revision reports the refusal in its own condition."""
-    if condition.status != "True" or not condition.type.endswith("Degraded"):
-        return False
-    has_refusal = any(text in condition.message for text in _GUARD_REFUSALS)
-    return has_refusal or condition.type == "RevisionControllerDegraded"
+    return get_meaning(condition) is GUARD_REFUSAL or condition.type == "RevisionControllerDegraded"
 
 
 def format_node_deletion_command(name: str) -> str:
@@ -151,19 +156,70 @@ def describe_blocked_rollout(view: ClusterView) -> OpenItem | None:
 
 def describe_overdue_rollout(view: ClusterView) -> OpenItem | None:
     facts = view.platform.seen_etcd_operator
+    if failure := _describe_failed_installer(view):
+        return failure
     condition = facts.find_condition("NodeInstallerProgressing")
     since = condition.changed_at if condition and condition.status == "True" else None
     if facts.nodes_behind and since is not None:
-        if view.now - since < ROLLOUT_OVERDUE_SECONDS:
+        installer = facts.find_condition("NodeInstallerDegraded")
+        recovered_at = installer.changed_at if installer and installer.status == "False" else None
+        if view.now - max(since, recovered_at or 0.0) < ROLLOUT_OVERDUE_SECONDS:
             return None
         state = f"the rollout has not finished after {format_duration(view.now - since)}"
-        return OpenItem(state, "To see why, run: oc describe clusteroperator etcd")
+        return explain_overdue_rollout(view, "etcd", state)
     if is_rollout_due(view) is not True or (seconds := count_quiet_seconds(view)) < ROLLOUT_OVERDUE_SECONDS:
         return None
     state = f"the rollout has not started after {format_duration(seconds)}"
     if is_guard_blocking(facts, assess_cluster_health(view)):
         return OpenItem(state, f"Turn the quorum guard off until all members vote: {GUARD_OFF_COMMAND}")
+    if find_rollout_obstacle(facts.conditions):
+        return explain_overdue_rollout(view, "etcd", state)
     return OpenItem(state, f"Restart the etcd operator: {RESTART_OPERATOR_COMMAND}")
+
+
+def _describe_failed_installer(view: ClusterView) -> OpenItem | None:
+    """Return an open item if a failed installer is not retried, or has long been retried in vain."""
+    facts = view.platform.seen_etcd_operator
+    failure, condition = facts.failed_installer, facts.find_condition("NodeInstallerDegraded")
+    if failure is None or condition is None or condition.status != "True":
+        return None
+    installer = f"the installer of revision {facts.latest_revision}"
+    node = sanitize(failure.node, 100)
+    if not failure.is_retried:
+        return _advise_new_revision(view, "etcd", f"{installer} failed on {node}, and is not retried")
+    if view.now - (condition.changed_at or view.now) < INSTALLER_OVERDUE_SECONDS:
+        return None
+    return _advise_new_revision(view, "etcd", f"{installer} keeps failing on {node}", _FIX_ERROR_FIRST)
+
+
+def find_rollout_obstacle(conditions: Sequence[OperatorCondition]) -> OperatorCondition | None:
+    """Return the Degraded condition that best explains why a rollout does not advance."""
+    meanings = ((condition, get_meaning(condition)) for condition in list_degraded(conditions))
+    return next((c for c, meaning in meanings if meaning.blocks_rollout or meaning.follows_member), None)
+
+
+def explain_overdue_rollout(view: ClusterView, operator: str, state: str) -> OpenItem:
+    """Add the cause and the step to the state of a control plane operator's overdue rollout."""
+    condition = find_rollout_obstacle(view.platform.list_conditions(operator))
+    if condition is None:
+        command = f"oc get pods -n openshift-{operator} -o wide"
+        step = "Look for an installer that has not completed, or a pod that is not ready. If there is none, "
+        return OpenItem(state, f"{step}restart the operator's pod. To list them, run: {command}")
+    meaning = get_meaning(condition)
+    state = f"{state}, because {meaning.meaning}"
+    if meaning.needs_revision:
+        return _advise_new_revision(view, operator, state, _FIX_ERROR_FIRST)
+    return OpenItem(state, meaning.format_step(operator))
+
+
+def _advise_new_revision(view: ClusterView, operator: str, state: str, *first_steps: str) -> OpenItem:
+    """A new revision restarts the pod on every node, for which etcd must be able to spare a member."""
+    health, command = assess_cluster_health(view), format_redeployment_command(operator)
+    is_safe = health.level is HealthLevel.HEALTHY and health.is_confirmed_by_etcd
+    if not is_safe:
+        first_steps = (*first_steps, "make sure that all members are healthy")
+    step = ", then ".join((*first_steps, f"force a new revision: {command}"))
+    return OpenItem(state, f"{step[0].upper()}{step[1:]}", command if is_safe else "")
 
 
 def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:

@@ -8,37 +8,23 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.operators.degraded_conditions import get_meaning, list_degraded, quote_condition
 from etcdtui.model.cluster.platform import OperatorCondition
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import get_seen
-from etcdtui.text import sanitize
 
 MAX_CONDITIONS_SHOWN = 2
 _METRICS_MAX_AGE_SECONDS = 30.0
-RESTART_OPERATOR_COMMAND = "oc delete pod -n openshift-etcd-operator -l app=etcd-operator"
-# These stop a rollout. All other conditions only describe members and nodes that it has not reached yet.
-_BLOCKING_CONDITION_PREFIXES = (
-    "RevisionController",
-    "NodeInstaller",
-    "InstallerPod",
-    "ClusterMember",
-    "EtcdCertSigner",
-    "EtcdEndpoints",
-    "TargetConfigController",
-)
 
 
 def quote_conditions(conditions: Sequence[OperatorCondition]) -> str:
     """Quote the conditions that block a rollout, or else the one that best explains a wait."""
-    degraded = [c for c in conditions if c.type.endswith("Degraded") and c.status == "True"]
-    blocking = [c for c in degraded if c.type.startswith(_BLOCKING_CONDITION_PREFIXES)]
+    degraded = list_degraded(conditions)
+    blocking = [condition for condition in degraded if get_meaning(condition).blocks_rollout]
     others = sorted(filter(_reports_pending_work, conditions), key=lambda c: c.changed_at or 0.0)
     selected = blocking[:MAX_CONDITIONS_SHOWN] or degraded[:1] or others[-1:]
-    return " ".join(
-        f"The operator reports {sanitize(c.type, 60)}: {sanitize(c.message or c.reason, 150).rstrip('.')}."
-        for c in selected
-    )
+    return " ".join(f"The operator reports {quote_condition(condition)}" for condition in selected)
 
 
 def _reports_pending_work(condition: OperatorCondition) -> bool:

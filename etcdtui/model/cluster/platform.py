@@ -213,6 +213,7 @@ class NodeFacts:
     cordoned_at: float = field(default=0.0, compare=False)
     uid: str = field(default="", compare=False)
     update_report: str = ""  # why its update fails, according to the machine-config operator
+    message: str = field(default="", compare=False)  # of its Ready condition, unless it is Ready
 
     @property
     def is_kubelet_silent(self) -> bool:
@@ -311,6 +312,14 @@ class OperatorFacts:
     message: str = ""
     recent_backup: str = ""  # the etcd operator's message about its backup before an update
     progressing_since: float | None = None
+    recent_backup_node: str = ""
+    recent_backup_at: float | None = None
+    # What the messages of a control plane operator quote from its own resource.
+    quoted: OperatorReport | None = None
+
+    @property
+    def is_failing(self) -> bool:
+        return self.degraded or not self.available
 
 
 @dataclass(frozen=True, slots=True)
@@ -322,6 +331,11 @@ class OperatorMemberReport:
     message: str
     changed_at: float | None = None  # epoch seconds
 
+    @property
+    def failed_names(self) -> tuple[str, ...]:
+        """The started members that it calls unhealthy."""
+        return tuple(dict.fromkeys(re.findall(r", ([\w.-]{1,253}) is unhealthy", self.message)))
+
     def is_reported_failed(self, member: Member) -> bool:
         hosts = map(parse_url_host, member.peer_urls)
         names = [member.name] if member.name else [f"NAME-PENDING-{host}" for host in hosts]
@@ -331,3 +345,20 @@ class OperatorMemberReport:
         return bool(
             re.search(rf"(?<![\w.-]){re.escape(name)} (?:is unhealthy|has not started)", self.message)
         )
+
+
+@dataclass(frozen=True, slots=True)
+class OperatorReport:
+    """The conditions of an operator of static pods, and what their messages say."""
+
+    conditions: tuple[OperatorCondition, ...] = ()
+    member_report: OperatorMemberReport | None = None
+    unready_nodes: tuple[NodeFacts, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
+class FailedInstaller:
+    """An installer that failed on the latest revision. Before 4.8, the operator does not try it again."""
+
+    node: str
+    is_retried: bool

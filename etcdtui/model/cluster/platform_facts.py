@@ -11,12 +11,13 @@ from typing import Any
 from etcdtui.model.cluster.platform import (
     CONTROL_PLANE_OPERATORS,
     OPERATOR_LAG_SECONDS,
+    FailedInstaller,
     MachineFacts,
     MachineSetFacts,
     NodeFacts,
     OperatorCondition,
     OperatorFacts,
-    OperatorMemberReport,
+    OperatorReport,
     PodFacts,
     PoolFacts,
 )
@@ -52,17 +53,16 @@ class ApiPart(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class EtcdOperatorFacts:
+class EtcdOperatorFacts(OperatorReport):
     """The resource etcd/cluster of OpenShift's etcd operator."""
 
-    conditions: tuple[OperatorCondition, ...] = ()
-    member_report: OperatorMemberReport | None = None
     # If set, the operator rolls out changes even when the cluster cannot tolerate a failure.
     quorum_guard_off: bool = False
     latest_revision: int = 0
     nodes_behind: tuple[str, ...] = ()  # not yet at that revision
     installing_node: str = ""  # the node that the operator is updating
     replicas: int = 0  # control plane nodes at installation; 0 if the resource does not say
+    failed_installer: FailedInstaller | None = None
 
     def find_condition(self, kind: str) -> OperatorCondition | None:
         return next((condition for condition in self.conditions if condition.type == kind), None)
@@ -146,6 +146,34 @@ class PlatformFacts:
         Like ``get_seen``, this is not for code that concludes something from an empty report.
         """
         return get_seen(self.etcd_operator, None) or EtcdOperatorFacts()
+
+    @property
+    def etcd_report(self) -> OperatorReport:
+        """The operator's conditions or, without its resource, those that its ClusterOperator quotes.
+
+        Like ``get_seen``, this is not for code that concludes something from an empty report.
+        """
+        operator = self.find_operator("etcd")
+        return get_seen(self.etcd_operator, None) or (operator and operator.quoted) or OperatorReport()
+
+    @property
+    def unready_nodes(self) -> tuple[NodeFacts, ...]:
+        """The control plane nodes that are seen not to be Ready. Only the operator may know of some."""
+        nodes = get_seen(self.nodes, ())
+        names = {node.name for node in nodes}
+        reported = (node for node in self.etcd_report.unready_nodes if node.name not in names)
+        return (*(node for node in nodes if not node.ready), *reported)
+
+    def find_operator(self, name: str) -> OperatorFacts | None:
+        """Return the ClusterOperator if it is seen."""
+        return next((operator for operator in get_seen(self.operators, ()) if operator.name == name), None)
+
+    def list_conditions(self, name: str) -> tuple[OperatorCondition, ...]:
+        """Return the conditions that are seen of a control plane operator's own resource."""
+        if name == "etcd":
+            return self.etcd_report.conditions
+        operator = self.find_operator(name)
+        return operator.quoted.conditions if operator and operator.quoted else ()
 
     @property
     def progressing_operators(self) -> tuple[str, ...] | Unknown:

@@ -14,11 +14,11 @@ from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_memb
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.operator_progress import (
-    RESTART_OPERATOR_COMMAND,
     count_quiet_seconds,
     count_seconds_without_change,
     quote_conditions,
 )
+from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR_COMMAND
 from etcdtui.model.cluster.probe import ConnectionAttempt, Port
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.diagnosis import (

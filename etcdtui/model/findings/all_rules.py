@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import logging
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from etcdtui.model.cluster.health import ClusterHealth
@@ -20,9 +20,11 @@ from etcdtui.model.findings import (
     logged_harm,
     machines,
     members,
+    operators,
     performance,
     platform,
     quorum,
+    reported_members,
     traffic,
     unread,
     unsettled,
@@ -32,17 +34,19 @@ from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.findings.firing_alerts import make_alert_findings
 from etcdtui.model.findings.slow_leader import offer_leadership_transfer
 from etcdtui.model.problems.ordering import list_problems
-from etcdtui.text import sanitize
+from etcdtui.text import join_with_and, sanitize
 
 RULES: tuple[Rule, ...] = (
     *quorum.RULES,
     *invariants.RULES,
     *members.RULES,
+    *reported_members.RULES,
     *bottlenecks.RULES,
     *performance.RULES,
     *traffic.RULES,
     *logged_harm.RULES,
     *platform.RULES,
+    *operators.RULES,
     *machines.RULES,
     *unsettled.RULES,
     *unread.RULES,
@@ -53,6 +57,7 @@ RULES: tuple[Rule, ...] = (
     *backup_copies.RULES,
 )
 _SEVERITY_RANK = {severity: rank for rank, severity in enumerate(Severity)}
+_NOTE_END_LENGTH = 40  # characters that identify a quoted report
 
 log = logging.getLogger(__name__)
 
@@ -122,8 +127,7 @@ def _find_root_cause(finding: Finding, by_key: Mapping[str, Finding]) -> Finding
 
 def _attach_effects(finding: Finding, effects: Sequence[Finding]) -> Finding:
     """Return the finding with its effects added to the evidence, and with the worst of their severities."""
-    evidence_parts = [finding.evidence, *(_describe_effect(effect) for effect in effects)]
-    evidence = " ".join(part for part in evidence_parts if part)
+    evidence = " ".join(filter(None, (finding.evidence, *_describe_effects(finding, effects))))
     severities = [finding.severity, *(effect.severity for effect in effects)]
     worst_severity = min(severities, key=lambda severity: _SEVERITY_RANK[severity])
     if finding.is_routine and worst_severity is not Severity.CRITICAL:
@@ -136,6 +140,21 @@ def _attach_effects(finding: Finding, effects: Sequence[Finding]) -> Finding:
         harms_clients=harms_clients,
         effect_keys=tuple(effect.key for effect in effects),
     )
+
+
+def _describe_effects(cause: Finding, effects: Sequence[Finding]) -> Iterator[str]:
+    """Yield a sentence for each effect, and one for all degraded operators."""
+    operators = [effect for effect in effects if effect.code is FindingCode.OPERATOR_DEGRADED]
+    for effect in effects:
+        if effect not in operators:
+            yield _describe_effect(effect)
+        # The cause may already quote the same report.
+        yield from (note for note in effect.effect_notes if note[-_NOTE_END_LENGTH:] not in cause.evidence)
+    if len(operators) == 1:
+        yield _describe_effect(operators[0])
+    elif operators:
+        names = join_with_and(sorted(sanitize(effect.subject, 100) for effect in operators))
+        yield f"As a result, the operators {names} are degraded or not available."
 
 
 def _describe_effect(effect: Finding) -> str:

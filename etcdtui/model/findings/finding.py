@@ -76,6 +76,7 @@ class Finding:
     effect_keys: tuple[str, ...] = ()
     is_routine: bool = False  # work in progress, whose expected effects are not warnings
     wait: Wait | None = None
+    effect_notes: tuple[str, ...] = ()  # sentences that its cause keeps besides the summary
 
 
 Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]
@@ -84,6 +85,11 @@ Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]
 def make_failed_member_key(member: Member) -> str:
     """Return the key of the finding about a failed member."""
     return f"member-{member.hex_id}"
+
+
+def make_reported_member_key(name: str) -> str:
+    """Return the key of the finding about a member whose failure only the operator reports."""
+    return f"reported-member-{name}"
 
 
 def make_slow_member_key(member: Member) -> str:

@@ -15,6 +15,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES
 from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
 from etcdtui.model.cluster.operator_progress import count_seconds_without_change, quote_conditions
+from etcdtui.model.cluster.operators.degraded_conditions import format_log_command
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait
 from etcdtui.model.diagnosis.exchange_rules import is_exchange_running
@@ -244,7 +245,7 @@ def check_version_skew(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 def _limit_version_wait(view: ClusterView, finding: Finding) -> Finding:
     step = "finish the update, so that all members run the same version."
     if view.last_platform.has_etcd_operator is True:
-        step = "find out why the update has stopped: oc describe clusteroperator etcd"
+        step = f"find out why the update has stopped: {format_log_command('etcd')}"
     seconds = count_seconds_without_change(view)
     if seconds <= ROLLOUT_OVERDUE_SECONDS:
         return replace(finding, wait=Wait(ROLLOUT_OVERDUE_SECONDS, "" if seconds else f"After that, {step}"))
@@ -280,7 +281,7 @@ def check_known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             Severity.ADVICE,
             f"etcd {text.sanitize(version, 20)}: {worst.summary}.",
             " ".join(evidence),
-            worst.format_advice(view.hints),
+            worst.format_advice(view.hints, is_openshift=has_operator),
         )
 
 

@@ -1,21 +1,14 @@
-"""Rules about the Kubernetes API and what it reports: operators, nodes, pods and certificate requests."""
+"""Rules about the Kubernetes API and what it reports: nodes, pods and certificate requests."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 
 from etcdtui import text
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.departures import find_departures
-from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
-from etcdtui.model.cluster.nodes import join_nodes
-from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS, advise_enabling_quorum_guard
-from etcdtui.model.cluster.operator_status import count_operator_discrepancy
-from etcdtui.model.cluster.platform import (
-    CONTROL_PLANE_OPERATORS,
-    OperatorFacts,
-    OperatorMemberReport,
-)
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.operators.node_faults import explain_unready_node, quote_unready_node
 from etcdtui.model.cluster.shared_hosts import find_shared_hosts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
@@ -26,8 +19,8 @@ from etcdtui.model.findings.finding import (
     Rule,
     Severity,
     Wait,
-    list_failed_members,
     make_failed_member_key,
+    make_reported_member_key,
 )
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.problems.remedies import make_approval_step
@@ -73,114 +66,6 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
 
 
-def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Report degraded and progressing operators, and check the etcd operator's report on the members."""
-    operators, facts = get_seen(view.platform.operators, ()), view.platform.seen_etcd_operator
-    for operator in operators:
-        name = text.sanitize(operator.name)
-        if operator.degraded or not operator.available:
-            lead_in = view.hints.choose_wording("Press Enter for details, or run", "More")
-            yield Finding(
-                FindingCode.OPERATOR_DEGRADED,
-                f"operator-{operator.name}",
-                Severity.WARNING,
-                f"Operator {name} is {'degraded' if operator.degraded else 'not available'}.",
-                text.sanitize(operator.message),
-                f"{lead_in}: oc describe clusteroperator {name}",
-                operator.name,
-                effect_of=_list_degraded_operator_causes(view, operator.name),
-            )
-        elif operator.progressing and operator.name in CONTROL_PLANE_OPERATORS:
-            yield Finding(
-                FindingCode.OPERATOR_PROGRESSING,
-                f"rolling-{operator.name}",
-                Severity.ADVICE,
-                f"Operator {name} is rolling out. Backups have to wait.",
-                f"{text.sanitize(operator.message)} cluster-backup.sh refuses to run during a rollout, "
-                "because the parts of a backup might not match.".strip(),
-                "Wait until it has finished before you back up or reboot.",
-                operator.name,
-                wait=Wait(ROLLOUT_OVERDUE_SECONDS),
-            )
-    yield from _check_rollouts_of_degraded_operators(operators)
-    if facts.quorum_guard_off:
-        yield Finding(
-            FindingCode.QUORUM_GUARD_OFF,
-            "guard",
-            Severity.WARNING,
-            "The etcd quorum guard is off. A rollout can break quorum.",
-            "It is turned off in the etcd operator's unsupportedConfigOverrides. This is expected while a "
-            "member is being replaced.",
-            advise_enabling_quorum_guard(view, health),
-        )
-    if facts.member_report and health.source == "etcd":
-        yield from _check_operator_report(view, health, facts.member_report)
-
-
-def _check_rollouts_of_degraded_operators(operators: Sequence[OperatorFacts]) -> Iterator[Finding]:
-    """Report in one finding the rollouts of degraded operators, whose own findings merge into their cause."""
-    names = [
-        operator.name
-        for operator in operators
-        if operator.progressing
-        and operator.name in CONTROL_PLANE_OPERATORS
-        and (operator.degraded or not operator.available)
-    ]
-    if not names:
-        return
-    subject = f"Operator {names[0]} is" if len(names) == 1 else f"{len(names)} operators are"
-    yield Finding(
-        FindingCode.OPERATOR_PROGRESSING,
-        "rolling-degraded",
-        Severity.ADVICE,
-        f"{subject} rolling out. Backups have to wait.",
-        f"Progressing, but also degraded or not available: {text.join_with_and(names)}. "
-        "cluster-backup.sh refuses to run during a rollout.",
-        "The rollout may not finish until the other findings are resolved.",
-        wait=Wait(ROLLOUT_OVERDUE_SECONDS),
-    )
-
-
-def _list_degraded_operator_causes(view: ClusterView, name: str) -> tuple[str, ...]:
-    """Return the keys of the findings that would explain a degraded operator.
-
-    Any failed member explains the etcd operator. For the other control plane operators, the member's node
-    must be down too. A node that is down and has no member explains all of them.
-    """
-    if name not in CONTROL_PLANE_OPERATORS:
-        return ()
-    nodes = [n for n in join_nodes(view) if name == "etcd" or (n.api_node and not n.api_node.ready)]
-    keys = tuple(make_failed_member_key(n.row.member) for n in nodes if n.row and not n.row.is_healthy)
-    return (*keys, "voters") if name == "etcd" or any(node.row is None for node in nodes) else keys
-
-
-def _check_operator_report(
-    view: ClusterView, health: ClusterHealth, report: OperatorMemberReport
-) -> Iterator[Finding]:
-    """Report the operator's member count if it differs from what etcd itself reports."""
-    discrepancy = count_operator_discrepancy(report, health)
-    if health.level is not HealthLevel.UNKNOWN and not discrepancy:
-        return
-    detail = f"etcd itself reports {health.quorum.healthy} of {health.quorum.voters} healthy."
-    if health.level is HealthLevel.UNKNOWN:
-        detail = "The operator depends on the API, so its status stops updating without quorum."
-    if discrepancy >= 0:
-        step = "The operator's status may lag behind etcd."
-    else:
-        step = "etcd's own count is current. If this lasts for minutes, read the operator's log."
-    # A failed member explains why the operator counts too many, but not why it counts too few.
-    failed_members = list_failed_members(health) if discrepancy > 0 else ()
-    yield Finding(
-        FindingCode.OPERATOR_DISAGREES,
-        "operator-disagrees",
-        Severity.ADVICE,
-        f"The etcd operator reports {report.available} of {report.members} members available.",
-        f"The operator says “{text.sanitize(report.message)}”. {detail}",
-        step,
-        effect_of=tuple(make_failed_member_key(row.member) for row in failed_members),
-    )
-
-
 def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report nodes that are not Ready, are going down or are missing, and pods that are waiting."""
     nodes = get_seen(view.platform.nodes, ())
@@ -203,16 +88,23 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 row.member == member and row.is_voting for row in health.members
             ):
                 step = f"Restart its kubelet. If the host was reinstalled, delete its old Node first. {step}"
+            fault, report = explain_unready_node(node), quote_unready_node(node)
+            cause = f": {fault.cause}" if fault else ""
+            keys: tuple[str, ...] = (make_failed_member_key(member),) if member else ("voters",)
+            keys += (make_reported_member_key(node.name),)
+            if member or health.source == "operator":
+                keys += (f"leaving-{node.name}",)
             yield Finding(
                 FindingCode.NODE_NOT_READY,
                 f"node-{node.name}",
                 Severity.WARNING,
-                f"Node {text.sanitize(node.name)} is not Ready.",
-                text.sanitize(node.reason),
-                step,
+                f"Node {text.sanitize(node.name)} is not Ready{cause}.",
+                report,
+                fault.step if fault else step,
                 node.name,
                 member_id=member.id if member else None,
-                effect_of=(make_failed_member_key(member), f"leaving-{node.name}") if member else ("voters",),
+                effect_of=keys,
+                effect_notes=() if node.is_kubelet_silent else (report,),
             )
         elif node.disk_pressure:
             yield Finding(
@@ -233,18 +125,21 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if departure.node in explained:
             continue  # the finding about its member says so
         # The deletion of a Machine also cordons its node, which must then stay so.
-        may_be_deleted = isinstance(view.platform.machines, Unknown) and not departure.ends_by_itself
+        is_only_cordoned = not (departure.ends_by_itself or departure.is_stuck)
+        may_be_deleted = is_only_cordoned and isinstance(view.platform.machines, Unknown)
         machine = get_seen(view.platform.find_machine(departure.node), None)
         machine_report = f"Its Machine reports: {machine.report}." if machine and machine.report else ""
         caution = "Do not take another control plane node down in the meantime."
         yield Finding(
             FindingCode.NODE_LEAVING,
             f"leaving-{departure.node}",
-            Severity.WARNING if departure.is_overdue else Severity.ADVICE,
+            Severity.WARNING if departure.is_stuck else Severity.ADVICE,
             departure.reason,
             " ".join(filter(None, (departure.report, machine_report, caution))),
             "" if may_be_deleted else departure.next_step,
             departure.node,
+            effect_of=(make_reported_member_key(departure.node),),
+            effect_notes=(departure.report,) if departure.is_stuck else (),
             is_routine=departure.ends_by_itself,
             wait=Wait(departure.wait_seconds, departure.later_step) if departure.ends_by_itself else None,
         )
@@ -252,6 +147,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         is_recent = view.now - pod.ready_changed_at < Cause.STARTING.info.wait_seconds
         if pod.waiting and not (pod.waiting in _STARTING_REASONS and is_recent):
             member = members.get(pod.node)
+            member_key = make_failed_member_key(member) if member else "voters"
             yield Finding(
                 FindingCode.POD_WAITING,
                 f"pod-{pod.name}",
@@ -262,7 +158,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"To see why, run: oc describe pod -n openshift-etcd {text.sanitize(pod.name)}",
                 pod.node,
                 member_id=member.id if member else None,
-                effect_of=(make_failed_member_key(member),) if member else ("voters",),
+                effect_of=(member_key, make_reported_member_key(pod.node)),
             )
 
 
@@ -329,7 +225,6 @@ def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iter
 
 RULES: tuple[Rule, ...] = (
     check_api,
-    check_operators,
     check_nodes,
     check_shared_hosts,
     check_certificate_requests,

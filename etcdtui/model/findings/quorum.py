@@ -14,8 +14,6 @@ from etcdtui.model.cluster.health import (
     advise_on_api_access,
 )
 from etcdtui.model.cluster.nodes import join_nodes
-from etcdtui.model.cluster.open_items import describe_blocked_rollout
-from etcdtui.model.cluster.operator_progress import count_pod_unready_seconds
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
@@ -32,6 +30,7 @@ from etcdtui.model.findings.finding import (
     Severity,
     list_failed_members,
     make_failed_member_key,
+    make_reported_member_key,
 )
 from etcdtui.model.findings.locks import check_locks
 from etcdtui.model.findings.unread import LATE_WARNING_SECONDS
@@ -39,7 +38,6 @@ from etcdtui.model.obstacles.votes import compute_dependable_quorum
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.problems.quorum_step import choose_quorum_step
 from etcdtui.model.sources.problems import NO_RESPONSE_FAULTS
-from etcdtui.model.sources.unknown import Unknown
 
 
 def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -122,25 +120,11 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             effect_of=(NO_LOGIN_FINDING_KEY, NO_NETWORK_FINDING_KEY),
             action=step,
         )
-    elif node := _find_node_in_reported_rollout(view, health):
-        message = "Wait up to 5 minutes for it to come back, and do not reboot other nodes."
-        seconds = Cause.ROLLOUT.info.wait_seconds
-        yield Finding(
-            FindingCode.WORK_IN_PROGRESS,
-            "tolerance",
-            Severity.ADVICE,
-            f"etcd on {text.sanitize(node, 100)} is restarting in a rollout.",
-            health.summary,
-            message,
-            node,
-            cause=Cause.ROLLOUT,
-            action=NextStep(
-                NextStepKind.WAIT, message, node=node, problem=Cause.ROLLOUT, wait_seconds=seconds
-            ),
-            is_routine=True,
-        )
     elif _has_no_fault_tolerance(health) and not health.expected_members:
         names = text.join_with_and([row.member.label for row in list_failed_members(health)])
+        causes = [make_failed_member_key(row.member) for row in list_failed_members(health)]
+        if report := view.platform.etcd_report.member_report:
+            causes += map(make_reported_member_key, report.failed_names)
         yield Finding(
             FindingCode.NO_TOLERANCE,
             "tolerance",
@@ -148,7 +132,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "One more failure will lose quorum.",
             health.summary,
             f"Do not reboot any control plane node. Recover {names or 'the failed member'} first.",
-            effect_of=tuple(make_failed_member_key(row.member) for row in list_failed_members(health)),
+            effect_of=tuple(causes),
         )
 
 
@@ -157,21 +141,6 @@ def _is_api_silent(view: ClusterView) -> bool:
     if gap is None or gap.problem is None:
         return gap is not None and gap.is_late and view.now - view.started >= LATE_WARNING_SECONDS
     return gap.problem.fault in NO_RESPONSE_FAULTS
-
-
-def _find_node_in_reported_rollout(view: ClusterView, health: ClusterHealth) -> str:
-    """Return the node that the operator is installing, if it reports only that member as failed."""
-    operator = view.platform.seen_etcd_operator
-    report, name = operator.member_report, operator.installing_node
-    if health.source != "operator" or report is None or report.members - report.available != 1:
-        return ""
-    node, pod = view.platform.find_node(name), view.platform.find_pod_on_node(name)
-    if isinstance(node, Unknown) or isinstance(pod, Unknown) or node is None:
-        return ""
-    # The installer also waits for a member that has failed.
-    is_failing = (pod is not None and bool(pod.etcd_error and pod.waiting)) or describe_blocked_rollout(view)
-    is_overdue = count_pod_unready_seconds(view, name) > Cause.ROLLOUT.info.wait_seconds
-    return name if report.is_name_reported_failed(name) and not (is_failing or is_overdue) else ""
 
 
 def check_missing_members(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:

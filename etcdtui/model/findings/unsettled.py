@@ -8,13 +8,16 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.open_items import (
     ROLLOUT_OVERDUE_SECONDS,
+    OpenItem,
     describe_blocked_rollout,
     describe_restore_pod,
+    explain_overdue_rollout,
     find_restore_pods,
     format_redeployment_command,
     is_rollout_due,
 )
 from etcdtui.model.cluster.operator_progress import find_last_member_start, quote_conditions
+from etcdtui.model.cluster.operators.messages import end_sentence, shorten_message
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.unread_sources import (
@@ -23,7 +26,7 @@ from etcdtui.model.cluster.unread_sources import (
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Rule, Severity, Wait
+from etcdtui.model.findings.finding import Finding, Rule, Severity, Wait, make_reported_member_key
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import format_duration, join_with_and, sanitize
@@ -64,6 +67,7 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
     facts = view.platform.seen_etcd_operator
     is_rebooting = any(problem.cause is Cause.NODE_UPDATE for problem in list_problems(view))
     if not is_rebooting and (status := describe_blocked_rollout(view)):
+        node = facts.failed_installer.node if facts.failed_installer else facts.installing_node
         yield Finding(
             FindingCode.ROLLOUT_STUCK,
             "rollout-stuck",
@@ -71,8 +75,9 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             f"{status.state[:1].upper()}{status.state[1:]}.",
             quote_conditions(facts.conditions) or "The etcd operator does not skip a node.",
             status.next_step,
-            facts.installing_node,
-            effect_of=("voters",),
+            node,
+            effect_of=("voters", make_reported_member_key(node)),
+            action=_make_rollout_step(status, node),
         )
     elif facts.nodes_behind and "etcd" not in get_seen(view.platform.progressing_operators, ()):
         # The ClusterOperator is updated after the operator's own status, and this login may not read it.
@@ -118,16 +123,26 @@ def check_other_rollouts(view: ClusterView, health: ClusterHealth) -> Iterator[F
             # The installer waits for a pod whose manifest was moved away, until there is a newer revision.
             is_missing = _is_healthy_and_idle(view, health) and _list_hosts_without_pod(view, operator.name)
             action = _make_redeployment_step(operator.name) if is_missing else None
+            state = f"The rollout of {operator.name} has not finished after {format_duration(seconds)}"
+            status = explain_overdue_rollout(view, operator.name, state)
+            quote = quote_conditions(view.platform.list_conditions(operator.name))
             yield Finding(
                 FindingCode.ROLLOUT_STUCK,
                 f"rollout-stuck-{operator.name}",
                 Severity.WARNING,
-                f"The rollout of {operator.name} has not finished after {format_duration(seconds)}.",
-                sanitize(operator.message),
-                action.message if action else f"To see why, run: oc describe clusteroperator {operator.name}",
+                f"{status.state}.",
+                quote or end_sentence(shorten_message(operator.message)),
+                action.message if action else status.next_step,
                 operator.name,
-                action=action,
+                action=action or _make_rollout_step(status),
             )
+
+
+def _make_rollout_step(status: OpenItem, node: str = "") -> NextStep | None:
+    if not status.command:
+        return None
+    problem = FindingCode.ROLLOUT_STUCK
+    return NextStep(NextStepKind.MANUAL, status.next_step, node=node, command=status.command, problem=problem)
 
 
 def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcdtui.lab.object_store import MACHINES, NODES
 from tests.sim.cluster import NODE_2, NODE_3
-from tests.sim.faults import inject
+from tests.sim.faults import inject, start_rollout
 from tests.sim.files import DATA
 
 UNUSED_PEER_URL = "https://192.168.50.99:2380"
@@ -92,7 +92,13 @@ def join_host_without_machine_as_successor(cluster):
     cluster.delete_object(MACHINES, "prod-master-2")
 
 
+def fail_installer_for_good(cluster):
+    cluster.hosts[NODE_3].installer_failures = 1_000_000
+    start_rollout(cluster)
+
+
 INCIDENTS = {
+    "installer-keeps-failing": fail_installer_for_good,
     "fourth-node-without-machine": join_host_without_machine,
     "successor-without-machine": join_host_without_machine_as_successor,
     "full-disk-still-running": fill_disk_of_running_member,

@@ -6,7 +6,7 @@ import json
 import shlex
 
 from etcdtui.lab.hosts.fleet import PowerState
-from etcdtui.lab.object_store import MACHINES, NODES
+from etcdtui.lab.object_store import ETCDS, MACHINES, NODES
 from etcdtui.model.diagnosis.causes import Cause, Trait, list_causes
 from etcdtui.model.findings.codes import FindingCode
 from tests.sim.etcd import EtcdError
@@ -166,6 +166,17 @@ def _redeploy(cluster, step):
     return False
 
 
+def _repair_installer(cluster, step):
+    """The step must name the host, and say that its error has to be fixed before the new revision."""
+    host = cluster.hosts.get(step.node)
+    if not (host and host.installer_failures and "Fix the error" in step.message):
+        return False
+    host.installer_failures = 0
+    if "forceRedeploymentReason" in step.command:
+        by_hand.redeploy(cluster, ETCDS)
+    return True
+
+
 def _delete_lost_node(cluster, step):
     host = cluster.hosts.get(step.node)
     if host is None or host.is_on:
@@ -235,6 +246,7 @@ _CLUSTER_CURES = {
     Cause.CATCHING_UP: _promote_learner,
     Cause.GUARD_BLOCKS: _turn_guard_off,
     Cause.POD_MISSING: _redeploy,
+    FindingCode.ROLLOUT_STUCK: _repair_installer,
     Cause.NODE_LOST: _delete_lost_node,
     FindingCode.MACHINE_SET_STUCK: _unblock_machine_set,
     FindingCode.MACHINE_UNLINKED: _link_machine,

@@ -46,7 +46,7 @@ def with_condition(view, minutes_ago):
 @pytest.mark.parametrize(
     ("code", "status", "limit", "advice"),
     [
-        ("versions-differ", {"version": "3.5.16"}, 60, "oc describe clusteroperator etcd"),
+        ("versions-differ", {"version": "3.5.16"}, 60, "deploy/etcd-operator"),
         ("member-lags", {"raft_applied": -9000}, 10, "disk"),
     ],
 )

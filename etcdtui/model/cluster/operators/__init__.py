@@ -1,0 +1,1 @@
+"""What the reports of OpenShift's operators and of the kubelet mean."""

@@ -1,0 +1,263 @@
+"""The meaning of each Degraded condition of the etcd operator, and what to do about it.
+
+Source: cluster-etcd-operator and its copy of library-go, release-4.8 to 4.22. The conditions of library-go
+are also those of the three other operators of static pods.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass
+
+from etcdtui.model.cluster.operators.messages import end_sentence, shorten_message
+from etcdtui.model.cluster.platform import OperatorCondition
+from etcdtui.text import sanitize
+
+RESTART_OPERATOR_COMMAND = "oc delete pod -n openshift-etcd-operator -l app=etcd-operator"
+_GUARD_MESSAGES = ("can't evaluate whether quorum is safe", "due to insufficient quorum")
+
+
+@dataclass(frozen=True, slots=True)
+class ConditionMeaning:
+    """``prefixes`` start the types of the conditions. ``meaning`` is a clause, and ``step`` a template."""
+
+    prefixes: tuple[str, ...]
+    meaning: str
+    step: str
+    follows_member: bool = False  # a failed member or node is enough to cause it
+    blocks_rollout: bool = False
+    needs_revision: bool = False  # if it lasts, only a new revision starts another installer at once
+
+    def format_step(self, operator: str) -> str:
+        return self.step.format(namespace=f"openshift-{operator}", log=format_log_command(operator))
+
+
+GUARD_REFUSAL = ConditionMeaning(
+    (),
+    "the quorum guard blocks new revisions",
+    "Bring back or replace the missing member. The guard gives way once a failure can be tolerated.",
+    follows_member=True,
+    blocks_rollout=True,
+)
+_UNKNOWN = ConditionMeaning((), "", "Look for the error in the operator's log: {log}")
+# Causes come before their effects.
+MEANINGS = (
+    ConditionMeaning(
+        ("ManagementState",),
+        "its managementState is not supported",
+        "Set spec.managementState of the operator's resource back to Managed.",
+    ),
+    ConditionMeaning(
+        ("NodeController",),
+        "a control plane node is not Ready",
+        "Bring back the node that it names, starting with its power and its kubelet.",
+        follows_member=True,
+    ),
+    ConditionMeaning(
+        ("InstallerPodNetworking",),
+        "an installer pod gets no network",
+        "Repair the network pods on its node: oc get pods -A -o wide | grep -E 'ovn|sdn|multus'",
+        blocks_rollout=True,
+        needs_revision=True,
+    ),
+    ConditionMeaning(
+        ("InstallerPod",),  # Pending and ContainerWaiting
+        "an installer pod does not start",
+        "Check the kubelet, CRI-O and the image pull on its node: oc get events -n {namespace}",
+        blocks_rollout=True,
+        needs_revision=True,
+    ),
+    ConditionMeaning(
+        ("NodeInstaller",),
+        "the installer of a new revision has failed",
+        "Fix the error in the installer's log: oc logs -n {namespace} -l app=installer --prefix --tail=20",
+        blocks_rollout=True,
+        needs_revision=True,
+    ),
+    ConditionMeaning(
+        ("StaticPodFallback", "StartupMonitor"),
+        "a new revision does not start, so the last good one is used",
+        "Undo the last change to its configuration. The reason is in: oc get events -n {namespace}",
+    ),
+    ConditionMeaning(
+        ("StaticPods",),
+        "a container of its pod is failing",
+        "Read the last log of that container: oc logs -n {namespace} POD -c CONTAINER --previous",
+        follows_member=True,
+    ),
+    ConditionMeaning(
+        ("MissingStaticPod",),
+        "a kubelet has not started the installed pod",
+        "Check the kubelet on the node that it names, and the pod's file in /etc/kubernetes/manifests.",
+        follows_member=True,
+        needs_revision=True,
+    ),
+    ConditionMeaning(
+        ("FSync",),
+        "the leader keeps changing, and a disk takes over 3 s to sync",
+        "Move etcd to faster disks, or stop the other load on them.",
+    ),
+    ConditionMeaning(
+        ("EtcdMembersController",),
+        "it cannot list the members",
+        f"If etcd itself is healthy, make the operator reconnect: {RESTART_OPERATOR_COMMAND}",
+        follows_member=True,
+    ),
+    ConditionMeaning(
+        ("EtcdMembers",),
+        "a member fails its health check",
+        "If that member is healthy, check that pods can reach its port 2379, and restart the operator: "
+        f"{RESTART_OPERATOR_COMMAND}",
+        follows_member=True,
+    ),
+    GUARD_REFUSAL,
+    ConditionMeaning(
+        ("ClusterMemberRemoval",),
+        "it cannot remove a member",
+        "Look for a member without a Machine or a Node, and make the other members healthy first: "
+        "oc get machines -n openshift-machine-api -o wide",
+        follows_member=True,
+        blocks_rollout=True,
+    ),
+    ConditionMeaning(
+        ("ClusterMember",),
+        "it cannot add or promote a member",
+        "Make all members healthy, and check that the new node has an internal IP and a Machine: "
+        "oc get nodes,machines -n openshift-machine-api -o wide",
+        follows_member=True,
+        blocks_rollout=True,
+    ),
+    ConditionMeaning(
+        ("MachineDeletionHooks",),
+        "it cannot update the hooks that protect members from a Machine's deletion",
+        "Delete no control plane Machine, and check the Machine API: oc get pods -n openshift-machine-api",
+        follows_member=True,
+    ),
+    ConditionMeaning(
+        ("EtcdMemberIPMigrator",),
+        "it cannot change a member's peer URL to its IP address",
+        "Check that the member's DNS name resolves to its node's internal IP: oc get nodes -o wide",
+    ),
+    ConditionMeaning(
+        ("BootstrapTeardown",),
+        "it cannot remove the installer's bootstrap member",
+        "Keep the bootstrap machine running until every control plane node has a healthy member.",
+        follows_member=True,
+    ),
+    ConditionMeaning(
+        ("EtcdCertSigner",),
+        "it cannot issue certificates",
+        "Check that the signers' secrets exist and that no node's IP has changed. Never delete a signer: "
+        "oc get secrets -A | grep -E 'etcd-(metric-)?signer'",
+        blocks_rollout=True,
+    ),
+    ConditionMeaning(
+        ("ConfigObservation",),
+        "it cannot use the cluster's configuration",
+        "Correct the setting that it names, such as the TLS profile: oc get apiserver cluster -o yaml",
+        blocks_rollout=True,
+    ),
+    ConditionMeaning(
+        ("EnvVar",),
+        "it cannot work out etcd's settings",
+        "Check that each node has an internal IP, and that the TLS profile has a cipher that etcd supports: "
+        "oc get nodes -o wide",
+        blocks_rollout=True,
+    ),
+    ConditionMeaning(
+        ("EtcdEndpoints",),
+        "it cannot update the API servers' list of members",
+        "Compare that list with the members, which must all be reachable: "
+        "oc get configmap etcd-endpoints -n openshift-etcd -o yaml",
+        follows_member=True,
+        blocks_rollout=True,
+    ),
+    ConditionMeaning(
+        ("TargetConfigController",),
+        "it cannot write the pod of the next revision",
+        "Look for a setting that it lacks, or a write that is rejected: {log}",
+        blocks_rollout=True,
+    ),
+    ConditionMeaning(
+        ("ScriptController",),
+        "it cannot update the backup and restore scripts",
+        "Look for a setting that it lacks, or a write that is rejected: {log}",
+    ),
+    ConditionMeaning(
+        ("RevisionController",),
+        "it cannot create a revision",
+        "Check that the ConfigMap or Secret that it names exists: oc get configmaps,secrets -n {namespace}",
+        follows_member=True,
+        blocks_rollout=True,
+    ),
+    ConditionMeaning(
+        ("InstallerController",),
+        "it cannot create an installer pod",
+        "Check that what it names exists, and that no webhook rejects pods: "
+        "oc get events -n {namespace}-operator",
+        blocks_rollout=True,
+    ),
+    ConditionMeaning(
+        ("ResourceSync", "BackingResource", "EtcdStaticResources", "MonitoringResource"),
+        "it cannot write its own objects",
+        "Look for a webhook or a quota that rejects the object that it names: "
+        "oc get validatingwebhookconfigurations,mutatingwebhookconfigurations,resourcequotas -A",
+    ),
+    ConditionMeaning(
+        ("GuardController", "QuorumGuardController"),
+        "a node lacks its pod or the guard pod that protects it from a drain",
+        "Drain no control plane node, and see which pod is missing: oc get pods -n {namespace} -o wide",
+        follows_member=True,
+    ),
+    ConditionMeaning(
+        ("DefragController",),
+        "its defragmentation keeps failing",
+        "Check that each member is healthy and has disk space for a second database, then defragment it.",
+        follows_member=True,
+    ),
+    ConditionMeaning(
+        ("UpgradeBackup",),
+        "it cannot take the backup that an update waits for",
+        "Fix the error in the backup pod's log: oc logs -n openshift-etcd cluster-backup",
+    ),
+    ConditionMeaning(
+        ("PeriodicBackup",),
+        "it cannot schedule the automatic backups",
+        "Correct their schedule, time zone or retention: oc get backups.config.openshift.io -o yaml",
+    ),
+    ConditionMeaning(
+        ("Pacemaker",),
+        "pacemaker reports a fault in this two-node cluster",
+        "On a node, see which resource or fencing device has failed: sudo pcs status --full",
+        follows_member=True,
+    ),
+    ConditionMeaning(
+        ("TNF", "tnf-"),
+        "a job that sets up pacemaker has failed",
+        "Fix the error in the failed job's log: oc get jobs -n openshift-etcd",
+    ),
+    _UNKNOWN,
+)
+
+
+def format_log_command(operator: str) -> str:
+    deployment = "openshift-kube-scheduler" if operator == "kube-scheduler" else operator
+    return f"oc logs -n openshift-{operator}-operator deploy/{deployment}-operator"
+
+
+def get_meaning(condition: OperatorCondition) -> ConditionMeaning:
+    """Before 4.18, each controller that would cause a revision reports the guard in its own condition."""
+    if any(refusal in condition.message for refusal in _GUARD_MESSAGES):
+        return GUARD_REFUSAL
+    return next((row for row in MEANINGS if condition.type.startswith(row.prefixes)), _UNKNOWN)
+
+
+def list_degraded(conditions: Iterable[OperatorCondition]) -> list[OperatorCondition]:
+    """Return the Degraded conditions that are true, with causes before their effects."""
+    degraded = (item for item in conditions if item.type.endswith("Degraded") and item.status == "True")
+    return sorted(degraded, key=lambda condition: MEANINGS.index(get_meaning(condition)))
+
+
+def quote_condition(condition: OperatorCondition) -> str:
+    message = shorten_message(condition.message or condition.reason)
+    return end_sentence(": ".join(filter(None, (sanitize(condition.type, 60), message))))

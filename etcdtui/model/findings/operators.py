@@ -1,0 +1,232 @@
+"""Rules about the cluster operators. Only those of the control plane are worth a warning."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+
+from etcdtui import text
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.nodes import join_nodes
+from etcdtui.model.cluster.open_items import (
+    ROLLOUT_OVERDUE_SECONDS,
+    advise_enabling_quorum_guard,
+    find_rollout_obstacle,
+    is_guard_blocking,
+)
+from etcdtui.model.cluster.operator_status import count_operator_discrepancy
+from etcdtui.model.cluster.operators.degraded_conditions import (
+    format_log_command,
+    get_meaning,
+    list_degraded,
+    quote_condition,
+)
+from etcdtui.model.cluster.operators.messages import end_sentence, shorten_message
+from etcdtui.model.cluster.platform import (
+    CONTROL_PLANE_OPERATORS,
+    NodeUpdate,
+    OperatorFacts,
+    OperatorMemberReport,
+)
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import (
+    Finding,
+    Rule,
+    Severity,
+    Wait,
+    list_failed_members,
+    make_failed_member_key,
+    make_reported_member_key,
+)
+from etcdtui.model.sources.unknown import get_seen
+
+MAX_CONDITIONS_QUOTED = 4
+# These have a pod or a Machine on every control plane node, and miss one that is down or drained.
+_NODE_DEPENDENT_OPERATORS = (
+    "authentication",
+    "control-plane-machine-set",
+    "machine-config",
+    "openshift-apiserver",
+)
+
+
+def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report the control plane's operators, and check the etcd operator's report on the members."""
+    operators, facts = get_seen(view.platform.operators, ()), view.platform.seen_etcd_operator
+    for operator in operators:
+        if operator.name not in CONTROL_PLANE_OPERATORS:
+            continue
+        if operator.is_failing:
+            yield _make_degraded_finding(view, health, operator)
+        elif operator.progressing:
+            yield Finding(
+                FindingCode.OPERATOR_PROGRESSING,
+                f"rolling-{operator.name}",
+                Severity.ADVICE,
+                f"Operator {operator.name} is rolling out. Backups have to wait.",
+                f"{end_sentence(shorten_message(operator.message))} cluster-backup.sh refuses to run "
+                "during a rollout, because the parts of a backup might not match.".strip(),
+                "Wait until it has finished before you back up or reboot.",
+                operator.name,
+                wait=Wait(ROLLOUT_OVERDUE_SECONDS),
+            )
+    yield from _check_rollouts_of_degraded_operators(operators)
+    if facts.quorum_guard_off:
+        yield Finding(
+            FindingCode.QUORUM_GUARD_OFF,
+            "guard",
+            Severity.WARNING,
+            "The etcd quorum guard is off. A rollout can break quorum.",
+            "It is turned off in the etcd operator's unsupportedConfigOverrides. This is expected while a "
+            "member is being replaced.",
+            advise_enabling_quorum_guard(view, health),
+        )
+    if facts.member_report and health.source == "etcd":
+        yield from _check_operator_report(view, health, facts.member_report)
+
+
+def _describe_state(operator: OperatorFacts) -> str:
+    state = "degraded" if operator.degraded else "not available"
+    return f"Operator {text.sanitize(operator.name, 100)} is {state}"
+
+
+def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: OperatorFacts) -> Finding:
+    name = operator.name
+    conditions = list_degraded(view.platform.list_conditions(name)) if operator.degraded else []
+    meanings = [get_meaning(condition) for condition in conditions]
+    summary, step = _describe_state(operator), f"Read its log: {format_log_command(name)}"
+    if meanings:
+        summary = ": ".join(filter(None, (summary, meanings[0].meaning)))
+        step = meanings[0].format_step(name)
+    evidence = " ".join(map(quote_condition, conditions[:MAX_CONDITIONS_QUOTED]))
+    causes = _list_degraded_operator_causes(view, name)
+    if conditions and find_rollout_obstacle(conditions) is conditions[0]:
+        causes += (f"rollout-stuck-{name}", "rollout-stuck") if name == "etcd" else (f"rollout-stuck-{name}",)
+    is_node_fault = bool(conditions) and conditions[0].type == "NodeControllerDegraded"
+    if name != "etcd" and is_node_fault and view.platform.etcd_report.unready_nodes:
+        causes += ("operator-etcd",)  # all four report the same node, even if the Nodes were not read
+    # A failed member does not explain these, so they must stay visible under its finding.
+    notes = [
+        f"Operator {name} reports {quote_condition(condition)}"
+        for condition, meaning in zip(conditions, meanings, strict=True)
+        if not meaning.follows_member
+    ][:MAX_CONDITIONS_QUOTED]
+    if name == "etcd" and is_guard_blocking(view.platform.etcd_report, health):
+        notes.append("The quorum guard blocks new revisions.")
+    return Finding(
+        FindingCode.OPERATOR_DEGRADED,
+        f"operator-{name}",
+        Severity.WARNING,
+        f"{summary}.",
+        evidence or end_sentence(shorten_message(operator.message, 400)),
+        step,
+        name,
+        effect_of=causes,
+        effect_notes=tuple(notes),
+    )
+
+
+def _check_rollouts_of_degraded_operators(operators: Sequence[OperatorFacts]) -> Iterator[Finding]:
+    """Report in one finding the rollouts of degraded operators, whose own findings merge into their cause."""
+    names = [
+        operator.name
+        for operator in operators
+        if operator.progressing and operator.name in CONTROL_PLANE_OPERATORS and operator.is_failing
+    ]
+    if not names:
+        return
+    subject = f"Operator {names[0]} is" if len(names) == 1 else f"{len(names)} operators are"
+    yield Finding(
+        FindingCode.OPERATOR_PROGRESSING,
+        "rolling-degraded",
+        Severity.ADVICE,
+        f"{subject} rolling out. Backups have to wait.",
+        f"Progressing, but also degraded or not available: {text.join_with_and(names)}. "
+        "cluster-backup.sh refuses to run during a rollout.",
+        "The rollout may not finish until the other findings are resolved.",
+        wait=Wait(ROLLOUT_OVERDUE_SECONDS),
+    )
+
+
+def _list_degraded_operator_causes(view: ClusterView, name: str) -> tuple[str, ...]:
+    """Return the keys of the findings that would explain a degraded operator.
+
+    Any failed member explains the etcd operator. For the other operators, the member's node must be down too.
+    A node that is down and has no member explains all of them.
+    """
+    nodes = [n for n in join_nodes(view) if name == "etcd" or (n.api_node and not n.api_node.ready)]
+    keys = [make_failed_member_key(n.row.member) for n in nodes if n.row and not n.row.is_healthy]
+    if name == "etcd" or any(node.row is None for node in nodes):
+        keys.append("voters")
+    unready_names = [node.name for node in view.platform.unready_nodes]
+    if report := view.platform.etcd_report.member_report:
+        names = (member for member in report.failed_names if name == "etcd" or member in unready_names)
+        keys += map(make_reported_member_key, names)
+    return (*keys, *(f"node-{node}" for node in unready_names))
+
+
+def check_other_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Attach the other operators to a failed control plane node, or else mention them in one line."""
+    operators = get_seen(view.platform.operators, ())
+    failing = [o for o in operators if o.is_failing and o.name not in CONTROL_PLANE_OPERATORS]
+    if not failing:
+        return
+    nodes = get_seen(view.platform.nodes, ())
+    causes = tuple(f"leaving-{node.name}" for node in nodes if node.update is NodeUpdate.FAILED)
+    if view.platform.unready_nodes:
+        causes += _list_degraded_operator_causes(view, "")
+    elif health.expected_members:
+        causes += ("voters",)
+    effects = [operator for operator in failing if causes and operator.name in _NODE_DEPENDENT_OPERATORS]
+    for operator in effects:
+        yield _make_operator_advice(f"operator-{operator.name}", [operator], causes)
+    if others := [operator for operator in failing if operator not in effects]:
+        yield _make_operator_advice("other-operators", others, ())
+
+
+def _make_operator_advice(key: str, operators: Sequence[OperatorFacts], causes: tuple[str, ...]) -> Finding:
+    first = operators[0]
+    if len(operators) == 1:
+        summary, evidence = _describe_state(first), end_sentence(shorten_message(first.message))
+    else:
+        summary = f"{len(operators)} other operators are degraded or not available"
+        evidence = f"They are {text.join_with_and([text.sanitize(o.name, 100) for o in operators])}."
+    return Finding(
+        FindingCode.OPERATOR_DEGRADED,
+        key,
+        Severity.ADVICE,
+        f"{summary}.",
+        evidence,
+        subject=first.name if len(operators) == 1 else "",
+        effect_of=causes,
+    )
+
+
+def _check_operator_report(
+    view: ClusterView, health: ClusterHealth, report: OperatorMemberReport
+) -> Iterator[Finding]:
+    """Report the operator's member count if it differs from what etcd itself reports."""
+    discrepancy = count_operator_discrepancy(report, health)
+    if health.level is not HealthLevel.UNKNOWN and not discrepancy:
+        return
+    detail = f"etcd itself reports {health.quorum.healthy} of {health.quorum.voters} healthy."
+    if health.level is HealthLevel.UNKNOWN:
+        detail = "The operator depends on the API, so its status stops updating without quorum."
+    if discrepancy >= 0:
+        step = "The operator's status may lag behind etcd."
+    else:
+        step = "etcd's own count is current. If this lasts for minutes, read the operator's log."
+    # A failed member explains why the operator counts too many, but not why it counts too few.
+    failed_members = list_failed_members(health) if discrepancy > 0 else ()
+    yield Finding(
+        FindingCode.OPERATOR_DISAGREES,
+        "operator-disagrees",
+        Severity.ADVICE,
+        f"The etcd operator reports {report.available} of {report.members} members available.",
+        f"The operator says “{text.sanitize(report.message)}”. {detail}",
+        step,
+        effect_of=tuple(make_failed_member_key(row.member) for row in failed_members),
+    )
+
+
+RULES: tuple[Rule, ...] = (check_operators, check_other_operators)
