@@ -93,7 +93,7 @@ def _make_failure_finding(view: ClusterView, name: str) -> Finding:
         f"etcd on {label} {state}, according to the operator.",
         subject=name,
     )
-    step = f"To find the cause, diagnose it over SSH: etcdtui diagnose {label} --ssh core@NODE"
+    step = f"To find the cause, diagnose {label} with access to the hosts: add --ssh core@NODE"
     problem: str = Cause.UNKNOWN
     pod = get_seen(view.platform.find_pod_on_node(name), None)
     if node := _find_unready_node(view, name):

@@ -35,7 +35,7 @@ class ConditionMeaning:
 GUARD_REFUSAL = ConditionMeaning(
     (),
     "the quorum guard blocks new revisions",
-    "Bring back or replace the missing member. The guard gives way once a failure can be tolerated.",
+    "Bring back or replace the missing member, so that a failure can be tolerated.",
     follows_member=True,
     blocks_rollout=True,
 )
@@ -205,7 +205,7 @@ MEANINGS = (
     ),
     ConditionMeaning(
         ("GuardController", "QuorumGuardController"),
-        "a node lacks its pod or the guard pod that protects it from a drain",
+        "a node lacks its pod, or the pod that protects it from a drain",
         "Drain no control plane node, and see which pod is missing: oc get pods -n {namespace} -o wide",
         follows_member=True,
     ),

@@ -45,7 +45,7 @@ _UPDATE_FAULTS = (
     NodeFault(
         ("failed to drain",),
         "it cannot be drained",
-        f"Find the pod that cannot be evicted, and never force out an etcd guard pod: {UPDATE_LOG_COMMAND}",
+        f"Find the pod that cannot be evicted, and never force out the pod that protects etcd: {UPDATE_LOG_COMMAND}",
     ),
     NodeFault(
         ("unexpected on-disk state", "content mismatch", "mode mismatch"),
