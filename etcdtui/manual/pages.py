@@ -14,7 +14,16 @@ PAGES_DIRECTORY = Path(__file__).parent
 
 TOPIC_GROUPS: Mapping[str, tuple[str, ...]] = {
     "Getting started": ("start", "install", "doctor", "drills"),
-    "Find what is wrong": ("dashboard", "health", "alerts", "diagnosis", "certificates", "slowness", "logs"),
+    "Find what is wrong": (
+        "dashboard",
+        "health",
+        "alerts",
+        "diagnosis",
+        "certificates",
+        "slowness",
+        "logs",
+        "must-gather",
+    ),
     "Replace a failed member": ("replace", "bare-metal"),
     "Back up before maintenance": ("backup", "stores", "schedule", "maintenance"),
     "Restore and recover": ("quorum-lost", "restore", "recover"),

@@ -22,6 +22,7 @@ from tests.bench import (
     idle_cpu,
     logs,
     many_backups,
+    must_gather,
     refresh,
     space,
     startup,
@@ -53,6 +54,7 @@ PARTS = (
     "extract",
     "growth",
     "logs",
+    "must-gather",
 )
 
 
@@ -98,6 +100,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
                     yield from logs.measure_following(lab, directory, quick)
         if "logs" in parts:
             yield from logs.measure_saved_logs(directory, quick)
+        if "must-gather" in parts:
+            yield from must_gather.run_benchmark(directory, quick)
         if "api" in parts:
             yield from api_transport.run_benchmark(directory, quick)
         if "ways" in parts:

@@ -60,6 +60,8 @@ def check_layers(evidence: Evidence) -> tuple[Layer, ...]:
     """Check every layer, outermost first."""
     layers = []
     for name, check in _LAYERS:
+        if evidence.view.is_saved_without_hosts and check not in (_check_raft, _check_container, _check_node):
+            continue
         title = "API" if evidence.is_accessed_via_api and check is _check_host_access else name
         status, summary, details = check(evidence)
         layers.append(Layer(title, status, summary, tuple(details)))
@@ -334,7 +336,11 @@ def _check_container(evidence: Evidence) -> _LayerResult:
     if evidence.host_runs_other_member and evidence.host_container is not None:
         peer_url = evidence.host_container.peer_url
         return LayerStatus.BAD, f"none; etcd on {own_host.name} is another member, {peer_url}", ()
-    details = [f"manifest {own_host.manifest_path}: {'exists' if own_host.has_manifest else 'missing'}"]
+    details = []
+    if own_host.has_manifest is not None:
+        details.append(
+            f"manifest {own_host.manifest_path}: {'exists' if own_host.has_manifest else 'missing'}"
+        )
     if own_host.kubelet:
         details.append(f"kubelet {own_host.kubelet}")
     # A fatal message is outdated once the member responds again.

@@ -98,7 +98,8 @@ def render_health(state: ScreenState) -> Line:
             quorum = state.assessment.dependable_quorum
             text = describe_fault_tolerance(state.view, quorum)
             spans.append((text, Role.PLAIN if quorum.fault_tolerance else Role.WARN))
-    if missing_checks := describe_missing_checks(health):
+    # For saved files, one finding lists what they lack.
+    if not state.view.is_saved_without_hosts and (missing_checks := describe_missing_checks(health)):
         spans += [(" · ", Role.MUTED), (missing_checks, Role.WARN)]
     spans.append((" · ", Role.MUTED))
     spans.append(_format_data_age(state))
@@ -125,7 +126,7 @@ def render_operator_count(state: ScreenState) -> Line:
 
 def _format_data_age(state: ScreenState) -> Span:
     if state.view.origin is not None:
-        return f"collected {format_collection_time(state.view)}", Role.STRONG
+        return f"as of {format_collection_time(state.view)}", Role.STRONG
     seconds = state.health.age
     if seconds is None:
         waited = state.view.now - state.view.started if state.view.started else 0.0

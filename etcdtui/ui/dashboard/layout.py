@@ -53,6 +53,7 @@ class PaneContents:
     finding_lines: int = 2
     urgent_lines: int = 0
     backup_columns: int = 0
+    empty_panes: tuple[int, ...] = ()  # shown only while they are selected
 
 
 def calculate_stack_width(screen_width: int, backup_columns: int = 0) -> int:
@@ -125,7 +126,11 @@ def _admit_panes(height: int, contents: PaneContents, selected: int) -> dict[int
     members_height = min(max(contents.member_lines, 1) + TABLE_FRAME_LINES, max_members_height)
     heights = {MEMBERS: members_height, selected: min(min_heights[selected], height - members_height)}
     requests = [
-        *((pane, min_heights[pane]) for pane in (LATENCY, FINDINGS, BACKUPS)),
+        *(
+            (pane, min_heights[pane])
+            for pane in (LATENCY, FINDINGS, BACKUPS)
+            if pane not in contents.empty_panes
+        ),
         (FINDINGS, urgent_lines + BORDER_LINES),
         (GRAPHS, MIN_GRAPH_LINES),
     ]
@@ -160,6 +165,6 @@ def _share_spare_lines(
     grow(GRAPHS, PREFERRED_GRAPH_LINES)
     grow(BACKUPS, backups_height)
     if has_detail:
-        grow(FINDINGS, PREFERRED_DETAIL_LINES - heights[LATENCY] - heights[BACKUPS])
+        grow(FINDINGS, PREFERRED_DETAIL_LINES - heights.get(LATENCY, 0) - heights.get(BACKUPS, 0))
     grow(GRAPHS, height)
     return heights

@@ -40,6 +40,7 @@ from etcdtui.ui.dashboard.layout import (
     DETAIL,
     FINDINGS,
     GRAPHS,
+    LATENCY,
     MEMBERS,
     STACKED_PANES,
     TABLE_FRAME_LINES,
@@ -418,6 +419,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
             finding_lines=self.findings.count_lines(stack_width - TEXT_MARGIN_COLUMNS),
             urgent_lines=self.findings.count_urgent_lines(guaranteed_width),
             backup_columns=backup_columns,
+            empty_panes=(LATENCY, BACKUPS) if self._state.view.is_saved_without_hosts else (),
         )
 
     def _rearrange_panes(self) -> None:

@@ -73,11 +73,12 @@ def make_member_document(state: ScreenState, member_id: int) -> Document | None:
         *error_paragraphs,
         *_render_identity(row),
         *_render_status(row, state),
-        *make_heading("Latency"),
-        *_render_latency(row),
-        *_render_pod(row, state),
-        *_render_host(row, state),
     ]
+    if state.view.is_saved_without_hosts:
+        paragraphs += _render_pod(row, state)
+    else:
+        paragraphs += [*make_heading("Latency"), *_render_latency(row)]
+        paragraphs += [*_render_pod(row, state), *_render_host(row, state)]
     return Document(title, tuple(paragraphs))
 
 
@@ -106,8 +107,9 @@ _FAULT_LABELS = {
 }
 
 
-def _format_reading_status(reading: Reading[Any], now: float) -> Span:
+def _format_reading_status(reading: Reading[Any], view: ClusterView) -> Span:
     """Describe how old a reading is, and its current problem if it has one."""
+    now = view.now
     if reading.problem is not None:
         description = _FAULT_LABELS.get(reading.problem.fault, reading.problem.fault.value)
         if reading.failing_since is not None:
@@ -118,8 +120,9 @@ def _format_reading_status(reading: Reading[Any], now: float) -> Span:
     if reading.read_at is None:
         return "still unknown", Role.MUTED
     seconds = reading.age(now) or 0.0
-    age_text = "live" if seconds < 1 else f"{text.format_duration(seconds)} ago"
-    return age_text, Role.MUTED
+    if seconds >= 1:
+        return f"{text.format_duration(seconds)} ago", Role.MUTED
+    return "as saved" if view.origin else "live", Role.MUTED
 
 
 def _mute_if_stale(paragraphs: Iterable[Paragraph], is_stale: bool) -> list[Paragraph]:
@@ -145,7 +148,7 @@ def _render_identity(row: MemberHealth) -> list[Paragraph]:
 def _render_status(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
     if row.endpoint is None:
         return [*make_heading("Status"), make_titled_row("", "It has no client URL to query.", Role.MUTED)]
-    note, role = _format_reading_status(row.endpoint.status, state.view.now)
+    note, role = _format_reading_status(row.endpoint.status, state.view)
     status = row.status
     if status is None:
         return make_heading("Status", note, role)
@@ -192,6 +195,8 @@ def _render_size_charts(view: ClusterView, size: int, quota: int | None) -> Iter
 
 
 def _describe_transport(endpoint: EndpointView, view: ClusterView) -> str:
+    if view.is_saved_without_hosts:
+        return "etcdctl, when the files were collected"
     host = sanitize(view.query_host, 100) or "no host at the moment"
     if endpoint.transport is EndpointTransport.ETCDCTL:
         return f"{host}, using etcdctl: {explain_etcdctl_fallback(view)}"
@@ -264,7 +269,7 @@ def _render_pod(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
         return []
     own_reading = view.last_platform.readings.get(ApiPart.PODS)
     reading = own_reading if own_reading is not None and view.api.problem is None else view.api
-    note, role = _format_reading_status(reading, view.now)
+    note, role = _format_reading_status(reading, view)
     waiting = f", {sanitize(pod.waiting)}" if pod.waiting else ""
     ready = f"{pod.ready}/{pod.containers}, {sanitize(pod.phase)}, {pod.restarts} restarts{waiting}"
     rows = [make_titled_row("Name", sanitize(pod.name)), make_titled_row("Ready", ready)]
@@ -279,7 +284,7 @@ def _render_host(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
     host = row.host
     if host is None:
         return [*paragraphs, make_titled_row("", "No host of this name is known.", Role.MUTED)]
-    link, link_role = _format_reading_status(host.link, now)
+    link, link_role = _format_reading_status(host.link, state.view)
     role = link_role if host.link.problem else Role.PLAIN
     round_trip = f"{text.format_milliseconds(host.link.value)} ms, " if host.link.value is not None else ""
     paragraphs.append(
@@ -288,7 +293,7 @@ def _render_host(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
     if host.link.problem is not None:
         paragraphs.append(make_titled_row("", sanitize(host.link.problem.message, 1000), Role.WARN))
     facts = host.facts.value
-    note, role = _format_reading_status(host.facts, now)
+    note, role = _format_reading_status(host.facts, state.view)
     paragraphs.append(make_titled_row("Last checked", note, role))
     if facts is None:
         return paragraphs

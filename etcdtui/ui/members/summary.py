@@ -61,7 +61,8 @@ def render_member_verdict(
         return list(make_finding_entry(finding).paragraphs)
     if row.problem is not None:
         paragraphs.append(Paragraph(((f"  {sanitize(row.problem.message, 1000)}", Role.PLAIN),), 2))
-    hint = (("  Press ", Role.MUTED), ("Enter", Role.KEY), (" to check it from every host.", Role.MUTED))
+    purpose = "see the evidence" if state.view.origin else "check it from every host"
+    hint = (("  Press ", Role.MUTED), ("Enter", Role.KEY), (f" to {purpose}.", Role.MUTED))
     return [*paragraphs, Paragraph(hint, 2)]
 
 
