@@ -14,7 +14,7 @@ from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_node, list_members
 from etcdtui.cli.status_text import unread_to_json
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.assessment.headline import describe_origin
-from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health import HealthLevel, MemberState
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.unread_sources import describe_unread_sources
 from etcdtui.model.cluster.view import ClusterView
@@ -39,6 +39,8 @@ def list_diagnoses(view: ClusterView, name: str | None) -> list[DiagnosisReport]
     order = [problem.node for problem in assessment.problems]
     diagnoses = []
     for node in sorted(nodes, key=lambda node: order.index(node) if node in order else len(order)):
+        if view.is_saved_without_hosts and node.row and node.row.state is MemberState.UNKNOWN:
+            continue  # It is among what was not read.
         if node.member_id is not None:
             probe = view.probes.get(node.member_id, MemberProbeResult(view.now, duration=0.0))
             diagnosis = assessment.diagnose(node.member_id, probe)
@@ -105,7 +107,13 @@ def _choose_exit_code(assessment: Assessment, diagnoses: Sequence[DiagnosisRepor
     causes |= {diagnosis.cause for diagnosis in diagnoses if diagnosis.advice is RecommendedAction.REPAIR}
     if not all(has_trait(cause, Trait.UNEXAMINED) for cause in causes):
         return EXIT_PARTIAL
-    if causes or not diagnoses or any(diagnosis.confidence is Confidence.UNSURE for diagnosis in diagnoses):
+    is_partly_saved = assessment.view.is_saved_without_hosts and not assessment.health.is_confirmed_by_etcd
+    if (
+        causes
+        or not diagnoses
+        or is_partly_saved
+        or any(diagnosis.confidence is Confidence.UNSURE for diagnosis in diagnoses)
+    ):
         return EXIT_UNKNOWN
     return EXIT_OK
 

@@ -166,8 +166,13 @@ def _assess_from_operator_report(
     report = view.platform.etcd_report.member_report
     if report is None:
         return None
-    quorum = Quorum(max(report.members, observed_quorum.voters), report.available)
+    voter_count = max(report.members, observed_quorum.voters)
+    # The report lags behind a saved pod. Live, a member that is down here was queried only earlier.
+    down = [row for row in rows if row.state is MemberState.DOWN and view.is_saved_without_hosts]
+    quorum = Quorum(voter_count, min(report.available, voter_count - len(down)))
     summary = f"The etcd operator reports: {report.message}. etcd itself was not queried."
+    if quorum.healthy < report.available:
+        summary = f"{_describe_members(down)}. {summary}"
     node_count = 0
     if not quorum.has_majority:
         # Without a quorum the operator cannot update its report, so this one is outdated.

@@ -71,6 +71,8 @@ class MemberHealth:
         """Return how long the problem has lasted, such as "at least 5m", or "" if there is no problem."""
         if self.problem is None or self.since is None:
             return ""
+        if self.predates_monitoring and now == self.since:  # as in saved files that do not date it
+            return ""
         prefix = "at least " if self.predates_monitoring else ""
         return f"{prefix}{format_duration(now - self.since)}"
 

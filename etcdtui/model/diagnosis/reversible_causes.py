@@ -249,13 +249,17 @@ def gate_irreversible_advice(evidence: Evidence, diagnosis: Diagnosis) -> Diagno
     if unchecked:
         reasons.append(f"not checked on its host: {join_with_and(unchecked)}")
     subject = join_with_and(open_causes) if len(open_causes) <= 2 else "host"
+    step = f"Check its {subject} first. Its data may be intact"
+    command = "; ".join(_COMMAND_BY_CHECK[cause] for cause in open_causes if cause in _COMMAND_BY_CHECK)
+    if evidence.view.is_saved_without_hosts and not found:
+        step, command = "Check its host first, with etcdtui diagnose on the live cluster", ""
     return replace(
         diagnosis,
         reasons=(*diagnosis.reasons[:1], *reasons, *diagnosis.reasons[1:]),
         confidence=Confidence.UNSURE,
         advice=RecommendedAction.REPAIR,
-        step=f"Check its {subject} first. Its data may be intact",
-        command="; ".join(_COMMAND_BY_CHECK[cause] for cause in open_causes if cause in _COMMAND_BY_CHECK),
+        step=step,
+        command=command,
         based_on_timeout=diagnosis.based_on_timeout or bool(unchecked),
         may_need_replacement=True,
     )

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
@@ -12,8 +12,9 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.problems.held_steps import make_answer_wait
+from etcdtui.model.sources.origin import Origin
 from etcdtui.model.sources.unknown import UnknownReason, describe_unknown
-from etcdtui.text import join_with_and
+from etcdtui.text import format_count, join_with_and
 
 LATE_WARNING_SECONDS = 5.0  # after the start; until then, an API without an answer is not worth a warning
 # Without these, a fault of the control plane goes unnoticed. The whole API has no name.
@@ -38,15 +39,7 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
     if not sources:
         return
     if view.origin is not None and not view.origin.has_hosts:
-        subjects = join_with_and(list(dict.fromkeys(source.unknown.subject for source in sources)))
-        yield Finding(
-            FindingCode.NOT_READ,
-            "not-read",
-            Severity.ADVICE,
-            f"Not in {view.origin.label}: {subjects}.",
-            "Latencies, disks, clocks and services were not checked.",
-            "To check the rest, run this on the live cluster: etcdtui status",
-        )
+        yield _report_unsaved_sources(view.origin, sources)
         return
     api_sources = [
         source
@@ -77,6 +70,21 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
         action.message if action else f"To check your access, run: {view.hints.format_cli_command('doctor')}",
         action=action,
     )
+
+
+def _report_unsaved_sources(origin: Origin, sources: Sequence[UnreadSource]) -> Finding:
+    """Minor parts of the API are named only in the evidence, because few files have them all."""
+    minor = [
+        source for source in sources if source.kind is SourceKind.API and source.name not in _ESSENTIAL_PARTS
+    ]
+    subjects = [source.unknown.subject for source in sources if source not in minor]
+    evidence = "Latencies, disks, clocks and services were not checked."
+    if minor:
+        subjects.append(format_count(len(minor), "minor part") + " of the API")
+        evidence += f" Missing of the API: {join_with_and([source.unknown.subject for source in minor])}."
+    summary = f"Not in {origin.label}: {join_with_and(list(dict.fromkeys(subjects)))}."
+    step = "To check the rest, run this on the live cluster: etcdtui status"
+    return Finding(FindingCode.NOT_READ, "not-read", Severity.ADVICE, summary, evidence, step)
 
 
 def _has_own_finding(source: UnreadSource) -> bool:

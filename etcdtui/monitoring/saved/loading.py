@@ -10,7 +10,7 @@ from urllib.parse import urlsplit
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
-from etcdtui.model.cluster.member_state import build_member_rows
+from etcdtui.model.cluster.member_state import MemberState, build_member_rows
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.origin import Origin, OriginKind
@@ -101,6 +101,7 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
             view, row, pods.get(format_pod_name(row.member.name), {}), api, files, logs
         )
         for row in build_member_rows(view)
+        if row.state is not MemberState.UNKNOWN
     }
     return replace(view, probes=probes)
 

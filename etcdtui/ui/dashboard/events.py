@@ -33,7 +33,9 @@ def list_recent_events(
 ) -> list[RecentEvent]:
     """Return the newest ``limit`` events, newest first, with a short text for ``visible_keys``."""
     view = state.view
-    events = [*reversed(_list_finding_events(state, visible_keys)[-limit:]), *_list_backup_events(state)]
+    # Saved files do not say when a finding appeared.
+    finding_events = [] if view.origin else _list_finding_events(state, visible_keys)
+    events = [*reversed(finding_events[-limit:]), *_list_backup_events(state)]
     for event in view.history.events[-limit:]:
         symbol = "◆" if event.is_election else "●"
         text = f"{describe_event(event)} leader" if event.is_election else f"Started: {describe_event(event)}"

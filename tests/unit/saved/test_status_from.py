@@ -79,16 +79,14 @@ def test_archive_gives_the_status_of_its_directory(gather, tmp_path, read_status
 @pytest.mark.parametrize("without", [(), ("etcd_info",)], ids=["must-gather", "inspect"])
 def test_crashing_member_gets_its_cause_from_its_pod_and_log(gather, tmp_path, read_status, without):
     gather.crash("cp-c", **WAL_ERROR)
-    available = gather.etcd["status"]["conditions"][0]
-    available["message"] = "2 of 3 members are available, cp-c is unhealthy"
     status = read_status(gather.save(tmp_path, without))
     assert status["verdict"] == "DEGRADED"
     assert (get_member(status, "cp-c")["state"], get_member(status, "cp-c")["cause"]) == (
         "down",
         "data-damaged",
     )
-    # Only the host could rule out a missing mount, so nothing irreversible is advised.
-    assert status["next_steps"][0]["action"] not in ("replace", "restore")
+    # Its host was not checked, so nothing irreversible is advised.
+    assert [(step["action"], step["node"]) for step in status["next_steps"]] == [("by-hand", "cp-c")]
 
 
 def test_lost_node_is_the_cause_although_its_pod_was_last_reported_running(gather, tmp_path, read_status):
