@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from etcdtui.cli.next_steps import format_next_steps, step_to_json
+from etcdtui.cli.next_steps import format_next_steps
 from etcdtui.cli.options import EXIT_UNKNOWN
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_node, list_members
 from etcdtui.cli.status_text import unread_to_json
@@ -26,6 +26,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding, Severity
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.monitoring.readiness import are_invariants_checked
+from etcdtui.procedures.reports.findings_json import step_to_json
 from etcdtui.terminal_output import ColouredText, Tone, print_wrapped, wrap_for_terminal
 from etcdtui.text import join_with_and, sanitize
 

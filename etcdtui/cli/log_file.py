@@ -22,22 +22,16 @@ from pathlib import Path
 
 from etcdtui import __version__
 from etcdtui.errors import ConfigError, EtcdTuiError
-from etcdtui.procedures.journal.writer import redact_secrets
+from etcdtui.redaction import make_redactor
 from etcdtui.terminal_output import print_line
 from etcdtui.text import describe_exception, sanitize
 
 MAX_LOG_BYTES = 5 * 2**20  # for the log and for its one rotated copy
 REPEAT_INTERVAL = 600.0  # seconds before the same line is logged again
 MAX_TRACKED_SUBJECTS = 2000  # subjects whose last line is remembered
-MIN_SECRET_LENGTH = 8  # shorter values of environment variables are not redacted
 
 # Messages of other exceptions may quote what was parsed, or a response with its headers.
 _SAFE_TO_LOG = (EtcdTuiError, OSError, AttributeError, NameError, ImportError, ArithmeticError, IndexError)
-_TOKEN_PATTERN = re.compile(
-    r"sha256~[\w-]+|\beyJ[\w-]+\.[\w-]+\.[\w-]*|AGE-SECRET-KEY-\w+|\bLS0tLS1CRUdJT[\w+/=]+"
-    r"|(?<=Bearer )[\w.~+/=-]+|(?:(?<=Signature=)|(?<=Credential=))[^\s&,]+"
-)
-_SECRET_NAME_PATTERN = re.compile("TOKEN|SECRET|PASS|_KEY", re.IGNORECASE)
 # durations and offsets, but not digits within a name
 _NUMBER_PATTERN = re.compile(r"(?<![\w.:-])\d+(?:\.\d+)?(?![\w.:])")
 
@@ -140,10 +134,11 @@ class _RedactingFormatter(logging.Formatter):
     def format(self, record: logging.LogRecord) -> str:
         record.message = record.getMessage()
         record.asctime = self.formatTime(record)
-        lines = [sanitize(_redact_secrets(self.formatMessage(record)), 4000)]
+        redact = make_redactor()
+        lines = [sanitize(redact(self.formatMessage(record)), 4000)]
         if record.exc_info:
             _, error, _ = record.exc_info
-            trace = _redact_secrets("".join(_format_traceback(error)))
+            trace = redact("".join(_format_traceback(error)))
             lines += [f"  {sanitize(line, 4000)}" for line in trace.splitlines()]
         return "\n".join(lines)
 
@@ -160,10 +155,3 @@ def _format_traceback(error: BaseException | None) -> Iterator[str]:
         # Textual wraps the error of a worker.
         inner = error.__cause__ or error.__context__ or getattr(error, "error", None)
         error = inner if isinstance(inner, BaseException) else None
-
-
-def _redact_secrets(text: str) -> str:
-    for name, value in os.environ.items():
-        if len(value) >= MIN_SECRET_LENGTH and _SECRET_NAME_PATTERN.search(name):
-            text = text.replace(value, "…")
-    return _TOKEN_PATTERN.sub("…", redact_secrets(text))

@@ -43,6 +43,7 @@ COMMANDS: Mapping[str, tuple[str, str]] = {
     "status": ("status", "show the cluster's health, members and findings"),
     "diagnose": ("diagnose", "find out why a member is down or slow"),
     "logs": ("logs.command", "show the members' logs, or a summary of their warnings"),
+    "gather": ("gather", "save one archive for a support case or a colleague"),
     "doctor": ("doctor", "check that backup, repair and restore would work"),
     "backup": ("backup.backups", "take and verify a backup, and copy it off the cluster"),
     "backups": ("backup.backups", "list the backups in every location"),

@@ -3,24 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import Any
 
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.terminal_output import ColouredText, Tone
 from etcdtui.text import sanitize
-
-
-def step_to_json(step: NextStep) -> dict[str, Any]:
-    return {
-        "action": step.kind,
-        "node": step.node or None,
-        "command": step.command or None,
-        "run_on": step.host or None,
-        "sentence": step.message,
-        "problem": step.problem or None,
-        "wait_seconds": step.wait_seconds,
-        "fallback": step_to_json(step.fallback) if step.fallback else None,
-    }
 
 
 def format_next_steps(steps: Sequence[NextStep]) -> Iterator[str]:

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui import text
-from etcdtui.cli.next_steps import format_next_steps, step_to_json
+from etcdtui.cli.next_steps import format_next_steps
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.assessment.headline import describe_origin, format_member_count
 from etcdtui.model.backups.locations import Backup, LocationView
@@ -22,6 +22,7 @@ from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_
 from etcdtui.model.sources.origin import Origin
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import describe_unknown, get_seen
+from etcdtui.procedures.reports.findings_json import finding_to_json, step_to_json
 from etcdtui.terminal_output import ColouredText, Tone
 
 SCHEMA_VERSION = 1
@@ -112,19 +113,7 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
         "known_backups": [_backup_to_json(backup, view) for backup in view.known_backups],
         "last_proven": _backup_to_json(last_verified, view) if last_verified else None,
         "next_steps": [step_to_json(step) for step in assessment.next_steps],
-        "findings": [
-            {
-                "code": finding.code,
-                "cause": finding.cause,
-                "alert": finding.alert,
-                "severity": finding.severity.value,
-                "subject": finding.subject,
-                "sentence": finding.summary,
-                "evidence": finding.evidence,
-                "next_step": finding.next_step,
-            }
-            for finding in findings
-        ],
+        "findings": [finding_to_json(finding) for finding in findings],
     }
 
 

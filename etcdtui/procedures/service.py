@@ -20,6 +20,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.engine.handle import RunHandle
     from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.engine.session import Intervals
+    from etcdtui.procedures.gather.gather import SavedArchive
     from etcdtui.procedures.interruptions import Interruption, Interruptions, UnclearRun
     from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.planning import PlanRequest
@@ -84,6 +85,21 @@ class Operations(RestoreOperations):
         logs = read_log_overview(self._cluster.make_log_reader(), incident.log_span_seconds)
         text = format_markdown(incident, self._journal.list_runs(cluster), logs)
         return report_files.save_report(self._state / "incidents", cluster, text, incident.view.now)
+
+    def save_archive(self, incident: Incident, target: Path | None = None) -> SavedArchive:
+        """Collect the evidence, and save it as an archive (default: beside the incident reports).
+
+        Blocks for up to a few minutes. Raises EtcdTuiError.
+        """
+        from etcdtui.local_files import translate_os_errors
+        from etcdtui.procedures.gather.gather import gather_archive, make_archive_name
+
+        if target is None:
+            directory = self._state / "incidents"
+            with translate_os_errors(f"{directory} cannot be created"):
+                directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+            target = directory / f"{make_archive_name(self._cluster.name, incident.view.now)}.tar.gz"
+        return gather_archive(self._cluster, incident, self.list_runs, target)
 
     def run(self, procedure: Procedure, emit: Callable[[Event], None]) -> RunHandle:
         """Start a procedure; ``emit`` is called from another thread."""

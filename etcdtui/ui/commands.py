@@ -123,8 +123,8 @@ COMMANDS = (
         "journal", "journal", "Show what was done on this cluster and by whom", "J", aliases=("j", "history"),
     ),
     AppCommand(
-        "export", "export", "Export an incident report with a timeline, as Markdown", "E",
-        aliases=("incident",),
+        "export", "export", "Export an incident report, or an archive for support", "E",
+        aliases=("incident", "gather"),
     ),
     AppCommand("log", "log", "Show the commands that ran on the hosts", "at", aliases=("audit",)),
     AppCommand(

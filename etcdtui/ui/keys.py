@@ -298,6 +298,7 @@ RAW_RECORDS = _make_binding(
 SHOW_ALL_COMMANDS = _make_binding("a", "all", "All", "Also show read-only commands", show=True)
 RELOAD = _make_binding("r", "reload", "Refresh", "Read it again", show=True)
 EXPORT = _make_binding("E", "app.export", "Export", "Export an incident report as Markdown", show=True)
+GATHER = _make_binding("a", "app.gather", "Archive", "Save an archive for a support case", show=True)
 
 HELP = _make_binding("question_mark", "app.help", "Help", "Show all keys", show=True, key_display="?")
 COMMAND = _make_binding("colon", "app.command_line", "Command", "Type a command", key_display=":")

@@ -24,6 +24,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.backup.local_backups import LiveKeys
     from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
     from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure
+    from etcdtui.procedures.gather.gather import SavedArchive
     from etcdtui.procedures.interruptions import UnclearRun
     from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.planning import PlanRequest
@@ -213,6 +214,9 @@ class ProcedurePort(Protocol[InterruptedT]):
 
     def save_incident(self, incident: Incident, /) -> Path:
         """Save an incident report that only its owner can read, and return the path. Raises EtcdTuiError."""
+
+    def save_archive(self, incident: Incident, /) -> SavedArchive:
+        """Collect the evidence about the cluster, and save it as an archive. Raises EtcdTuiError."""
 
     def run(self, procedure: Procedure, emit: Callable[[Event], None], /) -> EngineHandle:
         """Start the procedure. ``emit`` is called from any thread."""

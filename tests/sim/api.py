@@ -32,6 +32,7 @@ from etcdtui.openshift.watches import TEST_WATCH_PATH
 from etcdtui.remote.kubernetes.api_errors import ApiRequest, make_status_error
 from tests.sim.api_cache import WatchCache
 from tests.sim.etcd import EtcdError
+from tests.sim.log_scripts import serve_log
 
 OVN_PODS = "pods of OVN-Kubernetes"
 CLUSTER_VERSIONS, INFRASTRUCTURES, NETWORKS = "clusterversions", "infrastructures", "networks"
@@ -291,6 +292,13 @@ class ApiClient(ApiReader):
     def get_list(self, path, query=()):
         self._send()
         return _copy(super().get_list(path, query))
+
+    def get_text(self, path, query, timeout):
+        self._send()
+        plural = "nodes/proxy" if "/proxy/" in path else "pods/log"
+        if error := self._cluster.api.find_error() or self._cluster.api.errors.get(("get", plural)):
+            raise error
+        return serve_log(self._cluster, path, dict(query))
 
     def watch(self, path, since, seconds):
         self._send()

@@ -409,7 +409,7 @@ RELEASED_COMMANDS = (
     "diagnose/describe fix logs details mark replace lead marks backup/b/snapshot/save restore "
     "maintenance/reboot/drain upload/u requests/csr/csrs defrag/defragment leftovers prune putback resume "
     "debts/guard members/m latency/l backups/snapshots findings/f find hashes/hashkv health/h "
-    "journal/j/history export/incident log/audit trust pause refresh/r theme help/? manual/docs "
+    "journal/j/history export/incident/gather log/audit trust pause refresh/r theme help/? manual/docs "
     "quit/q/q!/exit"
 )
 

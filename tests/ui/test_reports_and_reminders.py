@@ -160,7 +160,7 @@ async def test_incident_report_is_saved_and_shown(
         await driver.show_view(fakes.make_member_down_view())
         await driver.show_view(fakes.make_healthy_view())
         await driver.press(*keys)
-        await driver.wait_for_screen("DocumentScreen")
+        await driver.wait_for_screen("IncidentScreen")
         path = find_report(directory)
         assert str(path) in "".join(driver.text.split()) or path.name in driver.text
         assert stat.S_IMODE(path.stat().st_mode) == 0o600
@@ -168,6 +168,10 @@ async def test_incident_report_is_saved_and_shown(
         assert "**critical**: masternode3: etcd is not running" in text
         assert "cleared: masternode3: etcd is not running" in text
         assert "### Backup of prod" in text
+        await driver.press("a")
+        await driver.wait_for_screen("DocumentScreen")
+        assert "etcdtui --from /state/case.tar.gz" in driver.text
+        assert "Not collected: the API (not configured)." in driver.text
 
 
 @pytest.mark.tier("ci")
@@ -182,7 +186,7 @@ async def test_incident_report_includes_events_during_a_pause_or_says_why_it_was
         assert driver.screen_name == "ErrorScreen" and "this machine: full." in driver.text
         driver.procedures.report_directory = tmp_path
         await driver.press("escape", "E")
-        assert driver.screen_name == "DocumentScreen"
+        assert driver.screen_name == "IncidentScreen"
         assert "**critical**: masternode3: etcd is not running" in find_report(tmp_path).read_text()
 
 

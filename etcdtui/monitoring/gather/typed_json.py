@@ -81,7 +81,8 @@ def _scalar_to_json(value: Any, clean: Callable[[str], str]) -> Any:
 
 def _choose_alternative(value: Any, alternatives: tuple[Any, ...]) -> Any:
     for kind in alternatives:
-        if isinstance(origin := get_origin(kind) or kind, type) and isinstance(value, origin):
+        origin = get_origin(kind) or kind
+        if kind is Any or (isinstance(origin, type) and isinstance(value, origin)):
             return kind
     return alternatives[0]  # a literal, or an int that is declared as a float
 
@@ -139,7 +140,7 @@ def _read_dataclass(data: Any, kind: Any, omitted: tuple[str, ...], depth: int) 
                 values[name] = from_json(data[name], declared, (), depth + 1)
             elif Unknown in get_args(declared):  # Its default would claim that it was seen to be absent.
                 subject = f"the {name.replace('_', ' ')}"
-                values[name] = Unknown(subject, UnknownReason.NOT_CONFIGURED, detail="not in the archive")
+                values[name] = Unknown(subject, UnknownReason.NOT_SAVED)
             elif not _has_default(dataclass.__dataclass_fields__[name]):
                 raise InvalidValue("is missing")
         except InvalidValue as error:

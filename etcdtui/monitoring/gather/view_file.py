@@ -14,6 +14,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.gather.typed_json import InvalidValue, from_json, to_json
 from etcdtui.openshift.must_gather.layout import OWN_VIEW_FILE
+from etcdtui.redaction import make_redactor
 from etcdtui.text import format_size, sanitize
 
 VIEW_FILE = OWN_VIEW_FILE
@@ -21,11 +22,12 @@ FORMAT = 1
 MAX_VIEW_BYTES = 16 * 1024 * 1024
 READER_FIELDS = ("hints", "read_only", "origin")  # They describe who opens the view.
 _MAX_EPOCH_SECONDS = 2**33
-_DAMAGED_HINT = "Copy the archive again, or make a new one with etcdtui gather."
+_DAMAGED_HINT = "Copy the archive again, or gather a new one."
 
 
 def encode_view(view: ClusterView) -> bytes:
-    stored = to_json(view, ClusterView, str, READER_FIELDS)
+    """Return the view without the secrets that its messages and log lines may quote."""
+    stored = to_json(view, ClusterView, make_redactor(), READER_FIELDS)
     document = {"format": FORMAT, "etcdtui_version": __version__, "view": stored}
     return json.dumps(document, separators=(",", ":"), allow_nan=False).encode() + b"\n"
 

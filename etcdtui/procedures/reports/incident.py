@@ -29,6 +29,7 @@ from etcdtui.model.findings.finding import Finding
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.procedures.reports.incident_chart import FindingEvent, draw_chart
+from etcdtui.redaction import make_redactor
 from etcdtui.text import format_count, format_duration, format_number, format_size, sanitize, sanitize_lines
 
 if TYPE_CHECKING:
@@ -100,6 +101,13 @@ class Incident:
     def log_span_seconds(self) -> float:
         """How far back the logs are read: to an hour before monitoring started, within a limit."""
         return min(self.view.now - self.since + DEFAULT_SPAN_SECONDS, LOOKBACK_SECONDS)
+
+
+def make_incident(view: ClusterView, commands: Sequence[CommandRecord]) -> Incident:
+    """Return the contents of a report about one view, without an earlier timeline."""
+    assessment, timeline = assess_cluster(view), Timeline()
+    timeline.update(view, assessment.health, assessment.findings)
+    return Incident(view, assessment.health, assessment.findings, timeline.events, commands, view.now)
 
 
 def format_markdown(incident: Incident, runs: Iterable[RunRecord], logs: LogSnapshot | None = None) -> str:
@@ -302,9 +310,7 @@ def _format_command(command: CommandRecord) -> str:
 
 def _make_code_block(lines: Iterable[str]) -> list[str]:
     """Return a fenced code block without secrets. The fence is longer than any run of backticks in it."""
-    from etcdtui.procedures.journal.writer import redact_secrets
-
-    clean_text = sanitize_lines(redact_secrets("\n".join(lines)), 4000)
+    clean_text = sanitize_lines(make_redactor()("\n".join(lines)), 4000)
     longest = max((len(backticks) for line in clean_text for backticks in re.findall("`+", line)), default=0)
     fence = "`" * max(3, longest + 1)
     return [f"{fence}text", *clean_text, fence]
@@ -312,9 +318,7 @@ def _make_code_block(lines: Iterable[str]) -> list[str]:
 
 def _escape_markdown(text: str, limit: int = MAX_TEXT_CHARS) -> str:
     """Escape untrusted text for a line of Markdown, and remove its secrets."""
-    from etcdtui.procedures.journal.writer import redact_secrets
-
-    return re.sub(r"([\\`*_{}\[\]<>#|~!&])", r"\\\1", sanitize(redact_secrets(text), limit))
+    return re.sub(r"([\\`*_{}\[\]<>#|~!&])", r"\\\1", sanitize(make_redactor()(text), limit))
 
 
 def _format_time(timestamp: float) -> str:

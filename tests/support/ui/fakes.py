@@ -33,6 +33,7 @@ from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Gate, HostCommand, HostJob, Procedure, Step
+from etcdtui.procedures.gather.gather import SavedArchive
 from etcdtui.procedures.interruptions import UnclearRun
 from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.journal.reader import RunRecord
@@ -653,6 +654,9 @@ class FakeProcedures:
             incident.format_markdown(incident_data, runs),
             incident_data.view.now,
         )
+
+    def save_archive(self, incident_data: Incident) -> SavedArchive:
+        return SavedArchive(Path("/state/case.tar.gz"), incident_data.view, ["the API (not configured)"])
 
     def run(self, procedure: Procedure, emit: Callable[[Event], None]) -> FakeHandle:
         self.started.append(procedure)

@@ -10,7 +10,9 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.hints import DASHBOARD_HINTS, HintStyle
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.measurements.history import GraphMetric, MetricHistory
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.monitoring.gather.view_file import MAX_VIEW_BYTES, decode_view, encode_view
 from tests.support.clusters.filled_views import make_filled_view
@@ -38,6 +40,13 @@ def test_decoded_view_gives_the_same_findings():
 def test_failed_read_in_the_history_comes_back():
     history = MetricHistory().add_sample(GraphMetric.READ, "node1", 10.0, math.inf)
     assert decode_view(encode_view(ClusterView("prod", 10.0, history=history))).history == history
+
+
+def test_value_without_a_declared_type_is_left_out_but_its_age_is_kept():
+    view = make_filled_view()
+    facts = replace(view.api.value, readings={ApiPart.NODES: Reading(object(), 5.0)})
+    decoded = decode_view(encode_view(replace(view, api=Reading(facts))))
+    assert decoded.api.value.readings == {ApiPart.NODES: Reading(None, 5.0)}
 
 
 def test_hints_and_read_only_belong_to_the_reader():

@@ -1,0 +1,91 @@
+"""The gather command, which writes one archive for a support case or a colleague."""
+
+from __future__ import annotations
+
+import argparse
+import os
+import shlex
+import sys
+import time
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from etcdtui.cli.cluster import (
+    load_cluster_config,
+    make_cluster,
+    print_probe_error,
+    require_usable_kubeconfig,
+)
+from etcdtui.cli.options import EXIT_ERROR, Commands, SharedOptions, parse_local_path
+from etcdtui.terminal_output import ColouredText, Tone, print_line, print_warning, wrap_for_terminal
+from etcdtui.text import sanitize
+
+if TYPE_CHECKING:
+    from etcdtui.procedures.gather.gather import SavedArchive
+
+
+def register(commands: Commands, shared: SharedOptions) -> None:
+    """Add the ``gather`` command."""
+    command = commands.add_parser(
+        "gather",
+        parents=[shared.cluster],
+        description="Save the findings, logs, host evidence and API objects as one archive without secrets, "
+        "in the layout of a must-gather. Over SSH, it also works without quorum.",
+        examples=("etcdtui gather", "etcdtui gather --ssh core@masternode1 --file case.tar.gz"),
+        codes={0: "written, even if a source is missing", 2: "not written"},
+    )
+    command.add_argument(
+        "--file",
+        type=parse_local_path,
+        default=Path(),
+        metavar="FILE",
+        help="a new file, or a directory for it (default: the current directory)",
+    )
+    command.set_defaults(run=_run_gather_command, error_exit_code=EXIT_ERROR)
+
+
+def _run_gather_command(options: argparse.Namespace) -> int:
+    from etcdtui.config.user import get_state_directory
+    from etcdtui.monitoring.first_view import collect_status_view
+    from etcdtui.monitoring.logged_delays import has_any_member_logged_delays
+    from etcdtui.procedures.gather.archive import require_writable_target
+    from etcdtui.procedures.gather.gather import make_archive_name
+    from etcdtui.procedures.reports.incident import make_incident
+    from etcdtui.procedures.service import Operations
+
+    config = load_cluster_config(options)
+    require_usable_kubeconfig(config)
+    target: Path = options.file
+    if os.path.isdir(target):
+        target /= f"{make_archive_name(config.name, time.time())}.tar.gz"
+    require_writable_target(target)
+    cluster = make_cluster(config)
+    cluster.start()
+    try:
+        cluster.start_prometheus_polling()
+        print_line(f"Checking {sanitize(config.name)}…", sys.stderr)
+        check_logs = partial(has_any_member_logged_delays, cluster, time.time)
+        view = collect_status_view(cluster, None, check_logs, print_probe_error)
+        print_line("Collecting logs, host evidence and API objects…", sys.stderr)
+        incident = make_incident(view, cluster.command_log())
+        archive = Operations(cluster, get_state_directory()).save_archive(incident, target)
+    finally:
+        cluster.close()
+    _print_archive(archive)
+    return 0
+
+
+def _print_archive(archive: SavedArchive) -> None:
+    from etcdtui.model.assessment.assessment import assess_cluster
+    from etcdtui.procedures.gather.readme import PRIVACY_NOTE
+
+    assessment, path = assess_cluster(archive.view), sanitize(str(archive.path), 4000)
+    print(wrap_for_terminal(f"{assessment.headline[0]}: {sanitize(assessment.health.summary, 1000)}"))
+    for line in archive.missing:
+        print(wrap_for_terminal(ColouredText(("? ", Tone.WARN), f"Not collected: {line}.")))
+    print(f"Written to {path}")
+    print(wrap_for_terminal(PRIVACY_NOTE))
+    print(f"To open it, run:\n  etcdtui --from {shlex.quote(path)}")
+    if not archive.is_private:
+        print_warning("This file system has no file modes, so others may be able to read the archive.")

@@ -1,0 +1,154 @@
+"""Collects the evidence about a cluster and writes it as one archive. It only reads from the cluster."""
+
+from __future__ import annotations
+
+import re
+import time
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from pathlib import Path
+from typing import TYPE_CHECKING
+
+from etcdtui.errors import EtcdTuiError
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.monitoring.diagnoses import PROBE_WAIT_TIMEOUT
+from etcdtui.monitoring.gather.collection import (
+    Collection,
+    Gap,
+    explain_outcome,
+    merge_collections,
+    unwrap_collection,
+)
+from etcdtui.monitoring.gather.logs import CollectedLogReader, collect_logs
+from etcdtui.monitoring.gather.objects import OBJECTS_TIMEOUT, collect_objects
+from etcdtui.monitoring.gather.view_file import VIEW_FILE
+from etcdtui.monitoring.logs.overview import read_log_overview
+from etcdtui.openshift.must_gather.written_layout import format_timestamp
+from etcdtui.parallel import BackgroundCall, Value, call_for_each
+from etcdtui.procedures.gather.archive import write_archive
+from etcdtui.procedures.gather.etcd_info import collect_etcd_info
+from etcdtui.procedures.gather.own_files import describe_view
+from etcdtui.procedures.gather.readme import describe_gaps, format_readme
+from etcdtui.procedures.reports.incident import Incident, format_markdown
+
+if TYPE_CHECKING:
+    from etcdtui.monitoring.cluster import Cluster
+    from etcdtui.procedures.journal.reader import RunRecord
+
+SUMMARY_TIMEOUT = 60.0  # seconds to parse the collected logs
+
+
+@dataclass(frozen=True, slots=True)
+class SavedArchive:
+    """``view`` is the one that it holds. Each line of ``missing`` names what it lacks, and why."""
+
+    path: Path
+    view: ClusterView
+    missing: Sequence[str] = ()
+    is_private: bool = True  # false on a share without file modes
+
+
+def make_archive_name(cluster: str, now: float) -> str:
+    """Return the name of the top directory, which is also the default for the file."""
+    safe_name = re.sub(r"[^A-Za-z0-9_-]+", "-", cluster)[:60].strip("-") or "cluster"
+    return f"etcdtui-gather-{safe_name}-{time.strftime('%Y%m%d-%H%M%S', time.localtime(now))}"
+
+
+def gather_archive(
+    cluster: Cluster, incident: Incident, list_runs: Callable[[], Sequence[RunRecord]], target: Path
+) -> SavedArchive:
+    """Blocks. A source that fails is named in the result. Raises EtcdTuiError if nothing was written."""
+    objects = BackgroundCall(
+        "reading the API objects",
+        partial(_collect_objects, cluster, incident.view),
+        2 * OBJECTS_TIMEOUT,  # includes the login
+        runtime=cluster.runtime,
+    )
+    view, probe_gaps = _probe_remaining_members(cluster, incident.view)
+    logs = collect_logs(cluster, view)
+    view = replace(view, prometheus=cluster.view().prometheus)  # nothing has waited for it
+    assessment = assess_cluster(view)
+    incident = replace(incident, view=view, health=assessment.health, findings=assessment.findings)
+    collected = merge_collections(
+        (
+            Collection({VIEW_FILE: view}, (*_list_view_gaps(view), *probe_gaps)),
+            unwrap_collection("the API objects", objects.wait(), 2 * OBJECTS_TIMEOUT),
+            collect_etcd_info(view),
+            logs,
+            describe_view(view),
+            _write_report(incident, list_runs, logs),
+        )
+    )
+    files = {
+        **collected.files,
+        "timestamp": f"{format_timestamp(view.now)}\n{format_timestamp(cluster.now())}\n",
+        "README": format_readme(view, list(collected.files), collected.gaps),
+    }
+    is_private = write_archive(target, make_archive_name(view.name, view.now), files, view.now)
+    return SavedArchive(target, view, describe_gaps(collected.gaps), is_private)
+
+
+def _collect_objects(cluster: Cluster, view: ClusterView) -> Collection:
+    if not view.api_configured or view.api.problem is not None:
+        return Collection()  # The view says why.
+    return collect_objects(cluster.get_api_client(), cluster.runtime)
+
+
+def _probe_remaining_members(cluster: Cluster, view: ClusterView) -> tuple[ClusterView, list[Gap]]:
+    """Whoever opens the archive cannot probe a member any more, so the healthy ones are probed too."""
+    labels = {
+        row.member.id: row.member.label
+        for row in assess_cluster(view).health.members
+        if row.member.id not in view.probes or not view.probes[row.member.id].is_complete
+    }
+    outcomes = call_for_each(
+        "probing a member",
+        lambda member_id: cluster.probe_member(member_id, lambda partial_result: None),
+        labels,
+        PROBE_WAIT_TIMEOUT,
+        cluster.runtime,
+    )
+    gaps = []
+    for member_id, outcome in outcomes.items():
+        if isinstance(outcome, Value):
+            view = view.add_probe(member_id, outcome.value)
+        else:
+            gaps.append(Gap("the diagnosis", explain_outcome(outcome, PROBE_WAIT_TIMEOUT), labels[member_id]))
+    return view, gaps
+
+
+def _list_view_gaps(view: ClusterView) -> list[Gap]:
+    gaps = []
+    for source in list_unread_sources(view):
+        if source.kind is SourceKind.HOST:
+            gaps.append(Gap("the host evidence", source.unknown.explanation, source.name))
+        else:
+            gaps.append(Gap(source.unknown.subject, source.unknown.explanation))
+    if view.api_gap is None:
+        alerts = view.prometheus.alerts
+        if alerts.read_at is None:
+            gaps.append(
+                Gap(
+                    "the alerts and metrics from Prometheus",
+                    alerts.problem.message if alerts.problem else "no answer yet",
+                )
+            )
+        elif not any(reading.value for reading in view.prometheus.history_by_span.values()):
+            gaps.append(Gap("the metrics from Prometheus", "they were not read"))
+    return gaps
+
+
+def _write_report(
+    incident: Incident, list_runs: Callable[[], Sequence[RunRecord]], logs: Collection
+) -> Collection:
+    gaps: tuple[Gap, ...] = ()
+    try:
+        runs = list_runs()
+    except EtcdTuiError as error:
+        runs, gaps = (), (Gap("the journal of procedures", error.message),)
+    reader = CollectedLogReader(logs, incident.view)
+    summary = read_log_overview(reader, incident.log_span_seconds, SUMMARY_TIMEOUT)
+    return Collection({"etcdtui/report.md": format_markdown(incident, runs, summary)}, gaps)

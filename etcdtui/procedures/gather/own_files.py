@@ -1,0 +1,80 @@
+"""The files of an archive that a must-gather does not have: findings, host evidence and graphs. No I/O."""
+
+from __future__ import annotations
+
+import csv
+import io
+import time
+from collections.abc import Iterator
+from typing import Any
+
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.measurements.history import MetricHistory
+from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.diagnosis.host_evidence_text import format_observations
+from etcdtui.monitoring.gather.collection import Collection
+from etcdtui.monitoring.gather.typed_json import to_json
+from etcdtui.openshift.must_gather.written_layout import make_file_name
+from etcdtui.procedures.reports.findings_json import finding_to_json, step_to_json
+from etcdtui.text import sanitize
+
+
+def describe_view(view: ClusterView) -> Collection:
+    files = {
+        "etcdtui/findings.json": _format_findings(view),
+        "etcdtui/diagnosis.txt": "".join(f"{line}\n" for line in _format_diagnoses(view)),
+        "etcdtui/graphs.csv": _format_graphs(view),
+    }
+    for node in assess_cluster(view).nodes:
+        probe = None if node.member_id is None else view.probes.get(node.member_id)
+        if node.host is not None:
+            files[f"etcdtui/hosts/{make_file_name(node.host.name)}.yaml"] = {
+                "host": to_json(node.host, HostView, str),
+                "probe": to_json(probe, MemberProbeResult, str),
+            }
+    return Collection(files)
+
+
+def _format_findings(view: ClusterView) -> dict[str, Any]:
+    assessment = assess_cluster(view)
+    return {
+        "cluster": view.name,
+        "at": view.now,
+        "verdict": assessment.health.level.json_value,
+        "headline": assessment.headline[0],
+        "sentence": assessment.health.summary,
+        "next_steps": [step_to_json(step) for step in assessment.next_steps],
+        "findings": [finding_to_json(finding) for finding in assessment.findings],
+    }
+
+
+def _format_diagnoses(view: ClusterView) -> Iterator[str]:
+    assessment = assess_cluster(view)
+    for row in assessment.health.members:
+        if (probe := view.probes.get(row.member.id)) is None:
+            yield f"{row.member.label} was not probed."
+        else:
+            diagnosis = assessment.diagnose(row.member.id, probe)
+            yield f"{diagnosis.headline} ({diagnosis.confidence})"
+            yield from (f"    {reason}" for reason in diagnosis.reasons)
+            observations = format_observations(diagnosis.host_observations)
+            yield from (f"    {topic:<14}{line}" for topic, line in observations)
+        yield ""
+
+
+def _format_graphs(view: ClusterView) -> str:
+    """Return one row for each point. Latencies are in seconds, and ``inf`` is a read that failed."""
+    histories: list[tuple[str, MetricHistory | None]] = [("etcdtui", view.history)]
+    histories += [("prometheus", reading.value) for reading in view.prometheus.history_by_span.values()]
+    output = io.StringIO()
+    writer = csv.writer(output, lineterminator="\n")
+    writer.writerow(("source", "metric", "member", "time", "value"))
+    for source, history in histories:
+        for (metric, member), series in sorted(history.series.items()) if history else ():
+            name = sanitize(member).lstrip("=+-@")  # A spreadsheet would take it for a formula.
+            writer.writerows(
+                (source, metric, name, time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(at)), f"{value:.9g}")
+                for at, value in series.points
+            )
+    return output.getvalue()

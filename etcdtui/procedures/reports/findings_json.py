@@ -1,0 +1,34 @@
+"""Findings and next steps in the format of the manual's json page, for commands and archives. Pure."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from etcdtui.guidance.next_step import NextStep
+from etcdtui.model.findings.finding import Finding
+
+
+def step_to_json(step: NextStep) -> dict[str, Any]:
+    return {
+        "action": step.kind,
+        "node": step.node or None,
+        "command": step.command or None,
+        "run_on": step.host or None,
+        "sentence": step.message,
+        "problem": step.problem or None,
+        "wait_seconds": step.wait_seconds,
+        "fallback": step_to_json(step.fallback) if step.fallback else None,
+    }
+
+
+def finding_to_json(finding: Finding) -> dict[str, Any]:
+    return {
+        "code": finding.code,
+        "cause": finding.cause,
+        "alert": finding.alert,
+        "severity": finding.severity.value,
+        "subject": finding.subject,
+        "sentence": finding.summary,
+        "evidence": finding.evidence,
+        "next_step": finding.next_step,
+    }
