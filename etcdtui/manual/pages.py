@@ -23,6 +23,7 @@ TOPIC_GROUPS: Mapping[str, tuple[str, ...]] = {
         "slowness",
         "logs",
         "must-gather",
+        "gather",
     ),
     "Replace a failed member": ("replace", "bare-metal"),
     "Back up before maintenance": ("backup", "stores", "schedule", "maintenance"),

@@ -71,4 +71,4 @@ class NoProcedures:
     list_runs = list_guard_reminders = list_interrupted_runs = list_unattributed_runs = _list_nothing
     describe_changes = list_completed_steps = _list_nothing
     plan = run = resume = abandon = compare_hashes = _refuse
-    load_restore_options = save_restore_plan = save_incident = _refuse
+    load_restore_options = save_restore_plan = save_incident = save_archive = _refuse

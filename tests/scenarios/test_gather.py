@@ -38,7 +38,7 @@ def open_archive(archive):
 
 
 def conclude(view, reader):
-    assessment = assess_cluster(replace(view, hints=reader.hints))
+    assessment = assess_cluster(replace(view, hints=reader.hints, read_only=reader.read_only))
     causes = [(problem.node.name, problem.cause) for problem in assessment.problems]
     return assessment.health.level, assessment.headline, causes, assessment.next_steps
 

@@ -153,6 +153,7 @@ class Nodes:
         names = self._cluster.list_etcd_containers(host)
         statuses = [{"name": name, "ready": True} for name in names if name != "etcd"]
         state = {"waiting": {"reason": waiting}} if waiting else {}
+        state = state or ({"running": {}} if is_ready else {})
         statuses.append(
             {"name": "etcd", "ready": is_ready, "state": state, "restartCount": host.etcd.attempt}
         )
