@@ -168,7 +168,7 @@ MEMBER_IN_LOGS = [
     _make_binding("d", "details", "Details", "Show all details of the shown member"),
 ]
 SHOW_WARNING_LINES = _make_binding(
-    "enter", "choose", "Lines", "Show the lines of this warning", show=True, key_display="⏎"
+    "enter", "choose", "Lines", "Show the lines of this row", show=True, key_display="⏎"
 )
 CLOSE_LOG_SUMMARY = _make_binding("escape,q,s", "app.back", "Back", "Go back", show=True, key_display="esc")
 

@@ -56,6 +56,7 @@ async def test_log_view_and_summary_match_their_frames(size: Size) -> None:
         await driver.press("g", "j", "j")
         assert_frame(driver.app, f"logs-{size[0]}x{size[1]}")
         await driver.press("s")
+        await driver.wait_for_text("slow disk flush")
         assert_frame(driver.app, f"log-summary-{size[0]}x{size[1]}")
 
 
@@ -92,9 +93,27 @@ async def test_clearing_a_search_keeps_the_cursor_on_its_line() -> None:
 @pytest.mark.tier("ci")
 async def test_summary_leads_to_the_slowest_line_of_a_warning() -> None:
     async with open_logs() as driver:
-        await driver.press("s", "j", "enter", "z")
+        await driver.press("s")
+        await driver.wait_for_text("slow disk flush")
+        await driver.press("j", "j", "enter", "z")
         await driver.wait_for_text("slow request · unfolded")
         assert '"took":"1910ms"' in get_current_text(driver) and "fdatasync" not in driver.text
+
+
+@pytest.mark.tier("ci")
+async def test_summary_sets_aside_what_a_new_defragmentation_explains_and_leads_to_it() -> None:
+    async with drive_app(
+        cluster=FakeCluster(make_healthy_view(), log_reader=FakeLogReader({"a": []}))
+    ) as driver:
+        await driver.run_command("logs")
+        await driver.wait_for_text("● following")
+        await driver.press("s")
+        finished = make_line(NOW, "info", "finished defragmenting directory", took="500ms")
+        driver.cluster.log_reader.add_lines("a", [finished, make_slow_read(NOW + 0.1)])
+        await driver.wait_for_text("It explains: slow request ×1")
+        assert "▲" not in driver.text
+        await driver.press("enter")
+        await driver.wait_until(lambda: get_current_text(driver) == finished)
 
 
 @pytest.mark.tier("ci")

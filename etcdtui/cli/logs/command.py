@@ -53,7 +53,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     )
     mode = command.add_mutually_exclusive_group()
     mode.add_argument("-f", "--follow", action="store_true", help="keep printing new lines")
-    mode.add_argument("--summary", action="store_true", help="print each member's kinds of warning")
+    mode.add_argument("--summary", action="store_true", help="summarize warnings and routine work")
     mode.add_argument(
         "-i", "--interactive", action="store_true", help="open the log view instead of printing"
     )

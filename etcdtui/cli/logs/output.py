@@ -7,24 +7,20 @@ import sys
 import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from dataclasses import replace
-from datetime import UTC, datetime
-from typing import Any
 
+from etcdtui.cli.logs.json_output import entry_to_json, notice_to_json, summary_to_json
+from etcdtui.cli.logs.summary_text import choose_level_tone, format_summary
 from etcdtui.cli.session import EXIT_FAILED, EXIT_OK, EXIT_PARTIAL
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd.logs.entry_text import describe_entry
 from etcdtui.model.logs.entries import LogEntry, LogLevel
 from etcdtui.model.logs.formatting import (
-    format_line_count,
     format_log_time,
     format_repetitions,
     format_took,
-    is_same_day,
 )
 from etcdtui.model.logs.request import LogNotice, LogRequest, NoticeKind
 from etcdtui.model.logs.rows import LogFilter, LogRow
-from etcdtui.model.logs.summary import SummaryRow
 from etcdtui.monitoring.logs.collector import LogCollector, LogReader
 from etcdtui.monitoring.logs.session import MARKS_INTERVAL, LogSnapshot, MarkLister, SnapshotBuilder
 from etcdtui.terminal_output import (
@@ -99,24 +95,13 @@ def print_new_lines(
 
 
 def print_summary(reader: LogReader, request: LogRequest, min_level: LogLevel, *, as_json: bool) -> int:
-    """Print each member's kinds of warning, and return the exit code."""
+    """Print the episodes, warnings and routine work, and return the exit code."""
     with _collect(reader, request) as collector:
-        snapshot = SnapshotBuilder(collector).build(LogFilter())
-    snapshot = replace(snapshot, summary=[row for row in snapshot.summary if row.reaches_level(min_level)])
+        snapshot = SnapshotBuilder(collector).build(LogFilter(), with_digest=True)
     if as_json:
-        document = {
-            "source": request.source,
-            "members": snapshot.hosts,
-            "lines": snapshot.total_count,
-            "first": _format_utc(snapshot.first_read_time) if snapshot.total_count else None,
-            "last": _format_utc(snapshot.end_time) if snapshot.total_count else None,
-            "complete": snapshot.is_complete,
-            "warnings": [_summary_row_to_json(row) for row in snapshot.summary],
-            "notices": [_notice_to_json(notice) for notice in snapshot.notices],
-        }
-        print(json.dumps(document, indent=2))
+        print(json.dumps(summary_to_json(snapshot, request.source, min_level), indent=2))
     else:
-        for line in _format_summary(snapshot, min_level):
+        for line in format_summary(snapshot, min_level):
             print(wrap_for_terminal(line))
         _print_notices(snapshot.notices, as_json=False)
     return _choose_exit_code(snapshot)
@@ -142,7 +127,7 @@ def _print_rows(rows: Iterable[LogRow], collector: LogCollector, *, as_json: boo
     host_width = max(map(len, (*collector.hosts, _OWN_LABEL)))
     for row in rows:
         if as_json:
-            print(json.dumps(_entry_to_json(row.shown)))
+            print(json.dumps(entry_to_json(row.shown)))
             continue
         # Each line of a stack trace matters, and here there is no key to unfold it.
         is_stack = row.shown.kind.is_block and row.shown.kind.level > LogLevel.INFO
@@ -155,7 +140,7 @@ def _format_row(row: LogRow, host_width: int, names_by_id: Mapping[str, str]) ->
     entry = row.shown
     text = describe_entry(entry, names_by_id)
     time_text = format_log_time(row.at, date=True, milliseconds=True)
-    level = (f"{entry.kind.level.name:<5}", _choose_level_tone(entry.kind.level))
+    level = (f"{entry.kind.level.name:<5}", choose_level_tone(entry.kind.level))
     columns = (
         (time_text if entry.has_own_time else " " * len(time_text), Tone.MUTED),
         (f"{sanitize(entry.host, 100) or _OWN_LABEL:<{host_width}}", Tone.PLAIN),
@@ -169,95 +154,9 @@ def _format_row(row: LogRow, host_width: int, names_by_id: Mapping[str, str]) ->
     return ColouredText(first, *((f"  {cell}", tone) for cell, tone in others if cell))
 
 
-def _choose_level_tone(level: LogLevel) -> Tone:
-    if level >= LogLevel.ERROR:
-        return Tone.BAD
-    return Tone.WARN if level > LogLevel.INFO else Tone.MUTED
-
-
-def _format_summary(snapshot: LogSnapshot, min_level: LogLevel) -> Iterator[str]:
-    if not snapshot.total_count:
-        yield snapshot.describe_empty_summary()
-        return
-    first, last = (format_log_time(at, date=True) for at in (snapshot.first_read_time, snapshot.end_time))
-    yield f"{format_line_count(snapshot.total_count)} from {first} to {last}"
-    if not snapshot.summary:
-        yield snapshot.describe_empty_summary(
-            "errors" if min_level >= LogLevel.ERROR else "warnings or errors"
-        )
-        return
-    if not snapshot.is_complete:
-        yield "The logs were not read in full, so warnings may be missing."
-    table = [("FIRST", "LAST", "MEMBER", "COUNT", "WORST", "WARNING")]
-    shows_date = not is_same_day(min(row.first_at for row in snapshot.summary), snapshot.end_time)
-    table += [
-        (
-            format_log_time(row.first_at, date=shows_date),
-            format_log_time(row.last_at, date=shows_date),
-            sanitize(row.host, 100),
-            f"{row.count:,}",
-            format_took(row.worst.took) or "-",
-            row.category.title + (" (harmless)" if row.category.is_harmless else ""),
-        )
-        for row in snapshot.summary
-    ]
-    widths = [max(map(len, column)) for column in zip(*table, strict=True)]
-    yield ""
-    tones = [
-        Tone.PLAIN if row.category.is_harmless else _choose_level_tone(max(row.level, LogLevel.WARN))
-        for row in snapshot.summary
-    ]
-    for cells, tone in zip(table, (Tone.MUTED, *tones), strict=True):
-        aligned = (f"{cell:{side}{width}}" for cell, side, width in zip(cells, "<<<>><", widths, strict=True))
-        yield ColouredText(("  ".join(aligned).rstrip(), tone))
-    yield ""
-    for category in dict.fromkeys(row.category for row in snapshot.summary):
-        yield f"- {category.title}: {category.meaning}"
-
-
 def _print_notices(notices: Iterable[LogNotice], *, as_json: bool) -> None:
     for notice in notices:
         if as_json:
-            print(json.dumps({"type": "notice", **_notice_to_json(notice)}), flush=True)
+            print(json.dumps({"type": "notice", **notice_to_json(notice)}), flush=True)
         else:
             print_warning(sanitize(notice.message, 4000))
-
-
-def _format_utc(at: float) -> str:
-    return datetime.fromtimestamp(at, UTC).strftime("%Y-%m-%dT%H:%M:%S.%fZ")
-
-
-def _entry_to_json(entry: LogEntry) -> dict[str, Any]:
-    text = describe_entry(entry, {})
-    category = entry.kind.category
-    return {
-        "type": "line",
-        "time": _format_utc(entry.at) if entry.has_own_time else None,
-        "member": entry.host or None,
-        "level": entry.kind.level.name.lower(),
-        "message": text.logged_message,
-        "took_seconds": None if entry.took is None else round(entry.took, 9),
-        "key": text.key or None,
-        "mark": entry.kind.event or None,
-        "kind": category.code if category else None,
-        "text": entry.text,
-    }
-
-
-def _summary_row_to_json(row: SummaryRow) -> dict[str, Any]:
-    return {
-        "member": row.host,
-        "kind": row.category.code,
-        "title": row.category.title,
-        "meaning": row.category.meaning,
-        "harmless": row.category.is_harmless,
-        "level": row.level.name.lower(),
-        "count": row.count,
-        "first": _format_utc(row.first_at),
-        "last": _format_utc(row.last_at),
-        "worst": _entry_to_json(row.worst),
-    }
-
-
-def _notice_to_json(notice: LogNotice) -> dict[str, Any]:
-    return {"kind": notice.kind, "member": notice.host or None, "message": notice.message}

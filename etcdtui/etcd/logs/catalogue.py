@@ -241,6 +241,7 @@ KNOWN_MESSAGES = (
     KnownMessage(
         r"failed to publish local member|etcdserver: publish error",
         Symptom("unjoined", 19, "it has not joined a quorum since its start"),
+        category=categories.NOT_JOINED,
     ),
     # Connections.
     KnownMessage(r"(?:sending|receiving) buffer is full", category=categories.SEND_BUFFER_FULL),
@@ -276,6 +277,12 @@ KNOWN_MESSAGES = (
         r"|failed to reach the peer|^failed to get version|health check for peer",
         _PEER_DOWN,
         category=categories.PEER_UNREACHABLE,
+    ),
+    KnownMessage(r"cannot get the version of member", category=categories.PEER_UNREACHABLE),
+    KnownMessage(
+        r"(grpc server due to error|serving from embedded etcd failed).*"
+        r"(use of closed network connection|server closed|listener closed)",
+        category=categories.LISTENER_CLOSED,
     ),
     KnownMessage(r"failed to dial|dial tcp .*(refused|no route|timeout)", _PEER_DOWN),
     KnownMessage(

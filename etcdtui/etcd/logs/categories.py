@@ -93,6 +93,14 @@ GRPC_CONNECTION = WarningCategory(
     "gRPC connection failed",
     "A gRPC connection failed, which is common while a client or member restarts.",
 )
+LISTENER_CLOSED = WarningCategory(
+    warning_codes.LISTENER_CLOSED,
+    "port closed",
+    "etcd stopped listening on a port, as it does at a shutdown.",
+)
+NOT_JOINED = WarningCategory(
+    "not-joined", "waiting to join", "The member had started, but could not reach a quorum of the others."
+)
 STARTUP_NOTICE = WarningCategory(
     "startup-notice",
     "start-up notice",

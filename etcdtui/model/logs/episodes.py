@@ -61,6 +61,15 @@ class EpisodeKind(StrEnum):
     RESTART_LOOP = "restart-loop"
 
 
+_TITLES = {
+    EpisodeKind.NO_LEADER: "time without a leader",
+    EpisodeKind.ELECTIONS: "election",
+    EpisodeKind.CRASHES: "crash",
+    EpisodeKind.KILLS: "start without a shutdown",
+    EpisodeKind.RESTART_LOOP: "restart loop",
+}
+
+
 @dataclass(frozen=True, slots=True)
 class LogEpisode:
     """A period of harm on one member, in epoch seconds. ``entry`` is its worst line, or else its first.
@@ -80,6 +89,13 @@ class LogEpisode:
     entry: LogEntry
     counts_by_code: Mapping[str, int] = field(default_factory=dict)
 
+    @property
+    def title(self) -> str:
+        """A few words for a table that also shows the count and the longest wait."""
+        if self.kind is EpisodeKind.SLOWNESS:
+            return "stall" if (self.worst or 0.0) >= STALL_SECONDS else "period of slowness"
+        return _TITLES[self.kind]
+
     def describe(self) -> str:
         """Say what happened, without the member and the time, as in "no leader for 13 min"."""
         times = "" if self.count == 1 else f" {self.count:,} times"
@@ -95,7 +111,7 @@ class LogEpisode:
                 extent = f"{times}, for up to" if times else " for"
                 return f"no leader{extent} {format_duration(self.worst or 0.0)}"
             case EpisodeKind.ELECTIONS:
-                return f"lost its leader{times} without a handover"
+                return f"lost its leader{times}"
             case EpisodeKind.CRASHES:
                 return f"crashed{times}"
             case EpisodeKind.KILLS:
@@ -191,9 +207,7 @@ def _rate_bursts(bursts: Sequence[_Burst]) -> HarmLevel:
 def _list_leader_losses(history: MemberHistory, routine: Routine) -> Iterator[LogEpisode]:
     gaps = [gap for gap in history.leader_gaps if routine.find_explanation(gap.entries[0]) is None]
     outages = [gap for gap in gaps if gap.seconds >= MIN_LEADERLESS_SECONDS]
-    elections = [
-        gap for gap in gaps if gap.election and gap.seconds < MIN_LEADERLESS_SECONDS and not gap.follows_start
-    ]
+    elections = [gap for gap in gaps if gap.is_leader_change and gap.seconds < MIN_LEADERLESS_SECONDS]
     for kind, selected in ((EpisodeKind.NO_LEADER, outages), (EpisodeKind.ELECTIONS, elections)):
         for group in _group(selected, attrgetter("start", "end"), HISTORY_WINDOW_SECONDS):
             yield _make_leader_episode(history.host, kind, group)

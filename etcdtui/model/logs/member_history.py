@@ -42,6 +42,13 @@ class LeaderGap:
     follows_start: bool = False  # the member had not had a leader since its start
 
     @property
+    def is_leader_change(self) -> bool:
+        """Whether the member had a leader before and after. A log may also begin with its first one."""
+        if self.election is None or self.follows_start:
+            return False
+        return len(self.entries) > 1 or "changed leader" in self.election.kind.template
+
+    @property
     def start(self) -> float:
         return self.entries[0].at
 
@@ -92,10 +99,14 @@ def _build_history(host: str, entries: Sequence[LogEntry]) -> MemberHistory:
         if code == warning_codes.SLOW_REQUEST and run and not run.is_end_missing:
             continue  # Most of a large log consists of these.
         if kind.event is LogEvent.START:
+            if run and run.start and run.start.at == entry.at:
+                continue  # Two saved files may hold the same lines.
             if run:
                 run.next_start = entry
             history.runs.append(run := EtcdRun(start=entry))
             continue
+        if kind.delay is LogEventKind.LEADER_TRANSFER:
+            history.transfers.append(entry)
         if run is None:
             # The start-up script also logs, and its lines do not show that etcd was running.
             if not (kind.is_sign_of_life or kind.event is LogEvent.STOP or code in _RUNNING_CODES):
@@ -115,8 +126,6 @@ def _record_entry(history: MemberHistory, run: EtcdRun, entry: LogEntry, code: s
         run.stop = run.stop or entry
     elif kind.event is LogEvent.DEFRAGMENTATION:
         history.defragmentations.append(entry)
-    elif kind.delay is LogEventKind.LEADER_TRANSFER:
-        history.transfers.append(entry)
     elif code == warning_codes.NO_LEADER or kind.delay is LogEventKind.ELECTION:
         _extend_leader_gaps(history.leader_gaps, run, entry)
     if kind.delay in (LogEventKind.ELECTION, LogEventKind.STARTED):

@@ -23,7 +23,9 @@ from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS
 from etcdtui.model.cluster.measurements.profile import LogEventKind
 from etcdtui.model.logs import warning_codes
 from etcdtui.model.logs.entries import LogEntry
+from etcdtui.model.logs.formatting import format_took
 from etcdtui.model.logs.member_history import EtcdRun, LeaderGap, MemberHistory
+from etcdtui.text import format_duration
 
 MAX_RESTART_SECONDS = 20 * 60.0  # A server may take this long to reboot.
 MAX_UNLOGGED_RESTART_SECONDS = 180.0  # Without a logged stop, a longer absence may be a crash loop.
@@ -67,6 +69,16 @@ class RoutineEvent:
     @property
     def seconds(self) -> float:
         return self.end - self.start
+
+    def describe(self) -> str:
+        """Name the event with its duration. That of a restart is unknown if nothing shows when it began."""
+        if self.kind is RoutineKind.HANDOVER:
+            return "leadership handover"
+        if self.kind is RoutineKind.DEFRAGMENTATION:
+            return f"defragmentation ({format_took(self.seconds)})"
+        if self.start == self.entry.at:
+            return "start"
+        return f"restart ({format_duration(max(1.0, self.seconds))})"
 
 
 class Routine:
@@ -136,7 +148,7 @@ class Routine:
             return _waited_for_restart(event, entry)
         if not event.start - HANDOVER_SECONDS <= entry.at <= event.end + START_SECONDS:
             return False
-        if code in _PEER_CODES and entry.host == event.host:
+        if entry.host == event.host and (code in _PEER_CODES or code == warning_codes.LISTENER_CLOSED):
             return entry.at <= event.end
         if code in _PEER_CODES:
             return _mentions(entry, self._ids_by_host[event.host])

@@ -26,6 +26,10 @@ class SummaryRow:
     last_at: float
     worst: LogEntry
 
+    @property
+    def key(self) -> tuple[str, str]:
+        return self.host, self.category.title
+
     def reaches_level(self, min_level: LogLevel) -> bool:
         """Return whether to list the row. A lost leader is a warning, although raft logs it as info."""
         if self.level is LogLevel.NOISE:
@@ -64,6 +68,10 @@ class WarningCounter:
         return self._rows.setdefault((entry.host, category.title), new_row)
 
     def list_rows(self) -> tuple[SummaryRow, ...]:
-        """Return copies of the rows in the order of their first appearance, the harmless ones last."""
-        rows = sorted(self._rows.values(), key=lambda row: (row.category.is_harmless, row.first_at, row.host))
-        return tuple(replace(row) for row in rows)
+        """Return sorted copies of the rows."""
+        return sort_summary_rows(replace(row) for row in self._rows.values())
+
+
+def sort_summary_rows(rows: Iterable[SummaryRow]) -> tuple[SummaryRow, ...]:
+    """Return the rows in the order of their first appearance, the harmless ones last."""
+    return tuple(sorted(rows, key=lambda row: (row.category.is_harmless, row.first_at, row.host)))

@@ -3,6 +3,7 @@
 CRASH = "crash"
 GRPC_CONNECTION = "grpc-connection"
 LATE_HEARTBEAT = "late-heartbeat"
+LISTENER_CLOSED = "listener-closed"
 NO_LEADER = "no-leader"
 PEER_UNREACHABLE = "peer-unreachable"
 SEND_BUFFER_FULL = "send-buffer-full"

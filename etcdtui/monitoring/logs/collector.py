@@ -150,7 +150,10 @@ class LogCollector:
             if logged_skew is not None and (NoticeKind.CLOCK_SKEW, "") not in self._notices:
                 notices.append(logged_skew)
             for host, count in self.store.discarded_by_host.items():
-                message = f"The oldest {count:,} lines of {host} are only in the summary, to save memory."
+                message = (
+                    f"To save memory, the oldest {count:,} lines of {host} are only counted in the summary, "
+                    "and not searched for episodes."
+                )
                 notices.append(LogNotice(NoticeKind.TRUNCATED, host, message))
         return tuple(sorted(notices, key=lambda notice: (list(NoticeKind).index(notice.kind), notice.host)))
 

@@ -19,7 +19,7 @@ def read_log_overview(
     collector = LogCollector(LogRequest(span_seconds=span_seconds))
     collector.start(reader)
     collector.loaded.wait(timeout)
-    snapshot = SnapshotBuilder(collector).build(LogFilter())
+    snapshot = SnapshotBuilder(collector).build(LogFilter(), with_digest=True)
     collector.stop()
     late_notices = [
         LogNotice(NoticeKind.UNREADABLE, host, f"The etcd log of {host} was not read within {timeout:g} s.")

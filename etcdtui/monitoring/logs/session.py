@@ -7,10 +7,13 @@ import threading
 import time
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
+from itertools import chain
 
 from etcdtui.errors import EtcdTuiError, InternalError
 from etcdtui.etcd.logs.citations import find_cited_entry
+from etcdtui.etcd.logs.timeline import build_log_timeline
 from etcdtui.model.cluster.probe import LogSignature
+from etcdtui.model.logs.digest import LogDigest, build_digest
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.model.logs.request import LogNotice, LogRequest, NoticeKind
 from etcdtui.model.logs.rows import LogFilter, LogRows, RowBuilder
@@ -20,6 +23,7 @@ from etcdtui.monitoring.logs.collector import LogCollector, LogReader
 
 MIN_SNAPSHOT_INTERVAL = 0.5  # seconds, unless the filter changes; a key may have to wait for a repaint
 LOADING_SNAPSHOT_INTERVAL = 0.1
+DIGEST_PAUSE_RATIO = 4.0  # A digest reads all entries again, so the pause after one grows with its time.
 MARKS_INTERVAL = 10.0  # seconds between two reads of the procedures' journal
 
 MarkLister = Callable[[], Sequence[LogEntry]]
@@ -44,6 +48,7 @@ class LogSnapshot:
     is_loading: bool = True
     time_ranges: Mapping[str, tuple[float, float]] = field(default_factory=dict)  # first and last, by host
     has_gaps: bool = False  # some lines were not read or not understood, and a notice says which
+    digest: LogDigest | None = None  # the summary with its routine work set aside, if that was requested
 
     @property
     def is_complete(self) -> bool:
@@ -84,8 +89,12 @@ class SnapshotBuilder:
         self._consumed_by_host: dict[str, int] = {}
         self._consumed_marks: set[tuple[float, str]] = set()
         self._store_version: tuple[LogStore, int] | None = None
+        self._digest = LogDigest()
+        self._digest_version: tuple[LogStore, int, int] | None = None
 
-    def build(self, log_filter: LogFilter, marks: Sequence[LogEntry] = ()) -> LogSnapshot:
+    def build(
+        self, log_filter: LogFilter, marks: Sequence[LogEntry] = (), *, with_digest: bool = False
+    ) -> LogSnapshot:
         """Return the current snapshot. Of ``marks``, it includes those since the start of the logs."""
         collector = self._collector
         # This is read first, so that a snapshot that is not loading has all entries.
@@ -107,6 +116,12 @@ class SnapshotBuilder:
             self._consumed_by_host = {host: len(entries) for host, entries in logs.items()}
             discarded_count = sum(store.discarded_by_host.get(host, 0) for host in logs)
             time_ranges = {host: (collector.first_times[host], logs[host][-1].at) for host in logs}
+            totals = store.warnings.list_rows()
+            version = (store, store.trim_count, store.entry_count)
+            is_digest_due = with_digest and version != self._digest_version
+            all_entries = list(chain.from_iterable(store.entries_by_host.values())) if is_digest_due else []
+        if is_digest_due:
+            self._digest, self._digest_version = self._build_digest(totals, all_entries), version
         for host, entries in new_entries.items():
             self._rows.add(host, entries, collector.names_by_id)
         start_time = min((entries[0].at for entries in logs.values()), default=0.0)
@@ -116,7 +131,7 @@ class SnapshotBuilder:
         return LogSnapshot(
             filter=log_filter,
             rows=rows,
-            summary=[row for row in collector.list_summary_rows() if log_filter.includes_host(row.host)],
+            summary=[row for row in totals if log_filter.includes_host(row.host)],
             notices=[notice for notice in collector.list_notices() if log_filter.includes_host(notice.host)],
             hosts=collector.hosts,
             pending_hosts=pending_hosts,
@@ -127,7 +142,15 @@ class SnapshotBuilder:
             is_loading=is_loading,
             time_ranges=time_ranges,
             has_gaps=any(map(log_filter.includes_host, collector.list_incomplete_hosts())),
+            digest=self._digest.select_hosts(log_filter.includes_host) if with_digest else None,
         )
+
+    def _build_digest(self, totals: Sequence[SummaryRow], entries: Sequence[LogEntry]) -> LogDigest:
+        """Digest the logs of all hosts, because one member's restart explains the warnings of the others."""
+        if self._collector.request.source.is_journal:
+            return LogDigest(warnings=totals)
+        timeline = build_log_timeline(entries, self._collector.names_by_id)
+        return build_digest(totals, entries, timeline.routine, timeline.episodes)
 
     def _add_marks(self, marks: Sequence[LogEntry]) -> None:
         new_marks = [mark for mark in marks if (mark.at, mark.text) not in self._consumed_marks]
@@ -167,6 +190,7 @@ class LogSession:
     ) -> None:
         self.snapshot = LogSnapshot(log_filter)
         self._filter = log_filter
+        self._needs_digest = False
         self._on_snapshot = on_snapshot
         self._list_marks = list_marks
         self._changed = threading.Event()
@@ -184,6 +208,11 @@ class LogSession:
         self._filter_changed.set()
         self._changed.set()
 
+    def request_digest(self, is_needed: bool) -> None:
+        """Say whether the next snapshots need a digest, and return at once."""
+        self._needs_digest = is_needed
+        self.set_filter(self._filter)
+
     def close(self) -> None:
         self._collector.stop()
         self._changed.set()
@@ -197,10 +226,13 @@ class LogSession:
                 self._filter_changed.clear()
                 if time.monotonic() >= marks_due_at:
                     marks, marks_due_at = self._read_marks(), time.monotonic() + MARKS_INTERVAL
-                self.snapshot = self._builder.build(self._filter, marks)
+                started_at = time.monotonic()
+                self.snapshot = self._builder.build(self._filter, marks, with_digest=self._needs_digest)
                 self._on_snapshot()
-                is_loading = self.snapshot.is_loading
-                self._filter_changed.wait(LOADING_SNAPSHOT_INTERVAL if is_loading else MIN_SNAPSHOT_INTERVAL)
+                pause = LOADING_SNAPSHOT_INTERVAL if self.snapshot.is_loading else MIN_SNAPSHOT_INTERVAL
+                if self.snapshot.digest is not None:
+                    pause = max(pause, DIGEST_PAUSE_RATIO * (time.monotonic() - started_at))
+                self._filter_changed.wait(pause)
                 self._changed.wait(MARKS_INTERVAL)
         except Exception as error:
             log.exception("building the log view")

@@ -10,13 +10,12 @@ from textual.app import ComposeResult
 from textual.binding import BindingType
 
 from etcdtui.etcd.logs.entry_text import describe_entry
-from etcdtui.model.logs.entries import LogLevel
 from etcdtui.model.logs.formatting import format_took
-from etcdtui.model.logs.summary import SummaryRow
 from etcdtui.monitoring.logs.session import LogSnapshot
 from etcdtui.ui import keys
 from etcdtui.ui.logs.header_text import render_notice
 from etcdtui.ui.logs.row_text import RowLayout, make_row_layout
+from etcdtui.ui.logs.summary_items import SummaryItem, list_summary_items
 from etcdtui.ui.page import BasePage, TextPage
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, wrap_line
 from etcdtui.ui.widgets.bar import Bar
@@ -43,51 +42,59 @@ class LogTextScreen(TextPage):
         copy_text(self, self._copied_text or self.body.text)
 
 
-class SummaryTable(SortableTable[SummaryRow]):
+class SummaryTable(SortableTable[SummaryItem]):
     BINDINGS: ClassVar[list[BindingType]] = [keys.SHOW_WARNING_LINES]
 
-    def row_key(self, row: SummaryRow) -> str:
-        return f"{row.host} {row.category.title}"
+    def row_key(self, row: SummaryItem) -> str:
+        return row.key
 
 
 class LogSummaryScreen(BasePage):
-    """Lists the kinds of warning of each member, earliest first. ``on_chosen`` shows the lines of one."""
+    """Lists episodes, kinds of warning and routine work. ``on_chosen`` shows the lines of one.
+
+    ``request_digest`` is told whether this screen is open, because no other needs a digest.
+    """
 
     CSS_PATH = "../styles/logs.tcss"
     AUTO_FOCUS = "SummaryTable"
     BINDINGS: ClassVar[list[BindingType]] = [keys.COPY, keys.CLOSE_LOG_SUMMARY, keys.HELP]
 
-    def __init__(self, snapshot: LogSnapshot, on_chosen: Callable[[SummaryRow], None]) -> None:
+    def __init__(
+        self,
+        snapshot: LogSnapshot,
+        on_chosen: Callable[[SummaryItem], None],
+        request_digest: Callable[[bool], None],
+    ) -> None:
         super().__init__()
-        self._snapshot, self._on_chosen = snapshot, on_chosen
+        self._snapshot, self._on_chosen, self._request_digest = snapshot, on_chosen, request_digest
         self._row_layout: RowLayout = make_row_layout(snapshot, self.app.size.width)
-        columns: list[Column[SummaryRow]] = [
+        columns: list[Column[SummaryItem]] = [
             Column("FIRST", lambda row: self._format_time(row.first_at), sort_key=lambda row: row.first_at),
             Column("LAST", lambda row: self._format_time(row.last_at), sort_key=lambda row: row.last_at),
             Column("MEMBER", lambda row: self._row_layout.get_host_label(row.host), max_width=28),
             Column(
                 "COUNT",
-                lambda row: (f"{row.count:,}", Role.PLAIN),
+                lambda row: (f"{row.count:,}" if row.count else "–", Role.PLAIN),
                 sort_key=lambda row: row.count,
                 align_right=True,
             ),
             Column(
                 "WORST",
-                lambda row: (format_took(row.worst.took) or "–", Role.PLAIN),
-                sort_key=lambda row: row.worst.took or 0.0,
+                lambda row: (format_took(row.worst) or "–", Role.PLAIN),
+                sort_key=lambda row: row.worst or 0.0,
                 align_right=True,
             ),
-            Column("WARNING", _render_category, min_width=16, max_width=46),
+            Column("WHAT", lambda row: row.label, min_width=16, max_width=46),
             Column(
                 "MEANING",
-                lambda row: (row.category.meaning, Role.MUTED),
+                lambda row: (row.details if row.details and row.count else row.meaning, Role.MUTED),
                 min_width=20,
                 max_width=110,
                 drop_rank=5,  # shown only if there is spare width
                 preferred_width=60,
             ),
         ]
-        self.table = SummaryTable(columns, empty=snapshot.describe_empty_summary())
+        self.table = SummaryTable(columns)
         self._notice_bar = Bar(classes="message", max_lines=10)
         self._explanation = Bar(id="preview", max_lines=_EXPLANATION_LINES)
 
@@ -97,7 +104,11 @@ class LogSummaryScreen(BasePage):
         yield self._explanation
 
     def on_mount(self) -> None:
+        self._request_digest(True)
         self.show_snapshot(self._snapshot)
+
+    def on_unmount(self) -> None:
+        self._request_digest(False)
 
     def on_resize(self, event: events.Resize) -> None:
         self.show_snapshot(self._snapshot)
@@ -106,17 +117,19 @@ class LogSummaryScreen(BasePage):
         self._snapshot = snapshot
         self._row_layout = layout = make_row_layout(snapshot, self.app.size.width)
         period = f"{layout.format_time(snapshot.first_read_time)} to {layout.format_time(snapshot.end_time)}"
-        title: list[Span] = [("Log summary", Role.STRONG), (" · earliest first", Role.PLAIN)]
+        title: list[Span] = [("Log summary", Role.STRONG)]
         if snapshot.total_count:
             title.append((f" · lines from {period}", Role.MUTED))
         if snapshot.is_loading:
             title.append((" · loading…", Role.WARN))
         self.title_bar.set_line(tuple(title))
-        self._notice_bar.set_lines([render_notice(notice) for notice in snapshot.notices])
-        if self.table.empty_text != (empty_text := snapshot.describe_empty_summary()):
-            self.table.empty_text = empty_text
-            self.table.refresh()
-        self.table.set_rows(snapshot.summary)
+        digest = snapshot.digest
+        notices = [render_notice(notice) for notice in snapshot.notices]
+        if digest and (share := digest.describe_explained_share()):
+            notices.append(((share, Role.PLAIN),))
+        self._notice_bar.set_lines(notices)
+        self.table.empty_text = snapshot.describe_empty_summary() if digest else "Summarizing the logs…"
+        self.table.set_rows(list_summary_items(digest) if digest else ())
         self._update_explanation()
 
     def _format_time(self, at: float) -> Span:
@@ -130,13 +143,15 @@ class LogSummaryScreen(BasePage):
         row = self.table.current
         if row is None:
             return []
-        text = describe_entry(row.worst, self._row_layout.names_by_id)
-        label = "Example" if row.worst.took is None else "Worst"
+        text = describe_entry(row.entry, self._row_layout.names_by_id)
+        label = "Example" if row.entry.took is None else "Worst"
         example: Line = (
-            (f"{label} at {self._row_layout.format_time(row.worst.at)}: ", Role.MUTED),
-            (" ".join(filter(None, (text.message, format_took(row.worst.took), text.details))), Role.PLAIN),
+            (f"{label} at {self._row_layout.format_time(row.entry.at)}: ", Role.MUTED),
+            (" ".join(filter(None, (text.message, format_took(row.entry.took), text.details))), Role.PLAIN),
         )
-        lines = [*wrap_line(((row.category.meaning, Role.ADVICE),), width), *wrap_line(example, width)]
+        if row.details:
+            example = ((row.details, Role.PLAIN),)
+        lines = [*wrap_line(((row.meaning, Role.ADVICE),), width), *wrap_line(example, width)]
         return [*lines, *[()] * _EXPLANATION_LINES]
 
     @on(SortableTable.Chosen)
@@ -148,11 +163,3 @@ class LogSummaryScreen(BasePage):
 
     def action_copy(self) -> None:
         copy_text(self, self.table.get_selected_text())
-
-
-def _render_category(row: SummaryRow) -> Span:
-    if row.category.is_harmless:
-        return f"○ {row.category.title}", Role.MUTED
-    if row.level >= LogLevel.ERROR:
-        return f"✗ {row.category.title}", Role.BAD
-    return f"▲ {row.category.title}", Role.WARN

@@ -15,7 +15,6 @@ from textual.widgets import Input
 from etcdtui.model.logs.entries import LogLevel
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS, LogRequest, LogSource
 from etcdtui.model.logs.rows import LogFilter, LogRow
-from etcdtui.model.logs.summary import SummaryRow
 from etcdtui.monitoring.logs.collector import LogReader
 from etcdtui.monitoring.logs.session import CitedLines, LogSession, LogSnapshot, MarkLister
 from etcdtui.text import sanitize
@@ -23,6 +22,7 @@ from etcdtui.ui import keys
 from etcdtui.ui.logs import header_text, row_text
 from etcdtui.ui.logs.pages import LogSummaryScreen, LogTextScreen
 from etcdtui.ui.logs.row_list import LogRowList
+from etcdtui.ui.logs.summary_items import SummaryItem
 from etcdtui.ui.page import BasePage
 from etcdtui.ui.rendering.styled_text import Line, Role
 from etcdtui.ui.textual_private import CachedWidget
@@ -310,20 +310,26 @@ class LogScreen(BasePage, CachedWidget):
             self.app.push_screen(LogTextScreen(title, paragraphs, _format_copied_text(row)))
 
     def action_summary(self) -> None:
-        self.app.push_screen(LogSummaryScreen(self.snapshot, self._show_category))
+        self.app.push_screen(LogSummaryScreen(self.snapshot, self._show_summary_item, self._request_digest))
 
-    def _show_category(self, row: SummaryRow) -> None:
+    def _request_digest(self, is_needed: bool) -> None:
+        if self._session is not None:
+            self._session.request_digest(is_needed)
+
+    def _show_summary_item(self, item: SummaryItem) -> None:
+        """Show the lines of a warning, or the moment of an event among the lines of all members."""
         self._search_input.value = ""
+        row = item.warning
         self.set_filter(
             replace(
                 self.filter,
-                host=row.host,
-                min_level=min(LogLevel.DEBUG, row.level),
+                host=row.host if row else "",
+                min_level=min(LogLevel.DEBUG, row.level) if row else LogLevel.DEBUG,
                 search="",
-                category_title=row.category.title,
+                category_title=row.category.title if row else "",
             )
         )
-        self.row_list.anchor_at(row.worst)
+        self.row_list.anchor_at(item.entry)
 
     def action_copy(self) -> None:
         row = self.row_list.current_row

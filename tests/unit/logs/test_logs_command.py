@@ -136,6 +136,27 @@ def test_summary_is_limited_by_the_level(level, count, tmp_path, capsys):
     assert len(json.loads(capsys.readouterr().out)["warnings"]) == count
 
 
+def test_summary_sets_aside_only_the_requests_that_a_defragmentation_explains(tmp_path, capsys):
+    finished = make_line(AT, "info", "finished defragmenting directory", took="2s")
+    fsync = make_line(AT + 601, "warn", "slow fdatasync", took="1.2s")
+    (tmp_path / "node.log").write_text(f"{finished}\n{TEXT}{fsync}")
+    summary = read_summary(capsys, "--from", tmp_path)
+    requests = summary["warnings"][0]
+    assert (requests["count"], requests["unexplained"]["count"]) == (2, 1)
+    assert requests["unexplained"]["worst"]["took_seconds"] == 0.2505
+    assert [(row["kind"], row["count"]) for row in summary["routine"]] == [("defragmentation", 1)]
+    assert [(row["kind"], row["worst_seconds"]) for row in summary["episodes"]] == [("slowness", 1.2)]
+    assert main(["logs", "--summary", "--from", str(tmp_path)]) == 0
+    output = capsys.readouterr().out
+    parts = (
+        "explains 1 of 3 warnings",
+        "waits of up to 1.2s",
+        "250ms  slow request",
+        "defragmentation (2.0s)",
+    )
+    assert sorted(parts, key=output.index) == list(parts)
+
+
 def test_node_after_the_paths_gets_a_hint(must_gather, capsys):
     assert main(["logs", "--from", str(must_gather), "b"]) == 64
     assert "before --from" in " ".join(capsys.readouterr().err.split())
