@@ -20,6 +20,7 @@ _CACHE_SIZE = 8192
 # Settings, IDs, addresses, counts and durations. Digits at the end of a word, as in x509, belong to it.
 _VARIABLE_PATTERN = re.compile(r"\b(?:ETCD_\w+=\S*|[0-9a-f]{12,}\b|\d[\w.µ]*)")
 _GATEWAY_NOISE = "ignoring common name"  # etcd logs this for each query through its HTTP gateway.
+_SKIPPED_TRANSFER = "skipped leadership transfer"  # Each follower logs this when it stops.
 _CLOSED_CONNECTION_PATTERN = re.compile(r'rejected connection.*(?:: EOF$|error "EOF")')
 # Text without a level, such as that of the start-up script, and systemd's messages about a unit.
 _FAILURE_PATTERN = re.compile(r"^(?:error|failed|fatal)\b|: Failed with result|: Main process exited", re.I)
@@ -43,7 +44,7 @@ def _classify_template(level: LogLevel | None, template: str) -> MessageKind:
         level = _infer_level(template)
     event = EVENTS.search(template) or LogEvent.NONE
     category = _choose_category(level, template)
-    delay = DELAYS.search(template)
+    delay = None if _SKIPPED_TRANSFER in template else DELAYS.search(template)
     # A leader also hands over while it is shutting down.
     is_sign_of_life = delay not in (None, LogEventKind.LEADER_TRANSFER) or "scheduled compaction" in template
     is_problem = category is not None and not category.is_harmless

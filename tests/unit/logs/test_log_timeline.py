@@ -125,6 +125,8 @@ def test_requested_handover_is_routine_unless_it_leaves_no_leader():
     result = digest(transfer + change_leader("b", 100) + change_leader("c", 100.2))
     assert [(row.event.kind, row.count) for row in result.routine] == [("handover", 2)]
     assert list_episodes(transfer + change_leader("b", 100, 12)) == [("no leader for 12 s", True)]
+    skipped = log("c", 100, "skipped leadership transfer; local server is not leader")
+    assert list_episodes(skipped + change_leader("b", 100)) == [("lost its leader", False)]
 
 
 @pytest.mark.parametrize(
