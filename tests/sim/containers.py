@@ -31,6 +31,8 @@ def _format_container(host, container, log_status, now):
     else:
         fields["state"], fields["exitCode"] = "CONTAINER_EXITED", container.exit_code
         fields["finishedAt"] = _format_time(host, container.finished_at)
+        if container.exit_reason:
+            fields["reason"] = container.exit_reason
     yield from (f'inspect     "{name}": {json.dumps(value)},' for name, value in fields.items())
     yield from (f"log {line}" for line in _format_log(host, container, now))
     yield f"logged {log_status}"

@@ -34,6 +34,7 @@ class EtcdContainer:
     finished_at: float | None = None
     exit_code: int | None = None
     last_line: str = ""
+    exit_reason: str = ""  # as the runtime reports it, such as OOMKilled
     ready_at: float | None = None  # etcd answers no client until it has been part of a quorum
     signalled_at: float | None = None  # when etcd logged that it shuts down
 

@@ -1,6 +1,11 @@
-"""Recognises a member that is away for routine work. That is a fault only when it is overdue."""
+"""Recognises a member that is away for routine work. That is a fault only when it is overdue.
+
+Such work explains why the run before it was stopped, but never a crash or the end of a later run.
+"""
 
 from __future__ import annotations
+
+import math
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.member_state import MemberState
@@ -11,12 +16,14 @@ from etcdtui.model.cluster.probe import StartupPhase
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.diagnosis.reversible_causes import check_memory
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, list_unknown
 from etcdtui.text import format_duration
 
 SHUTDOWN_SECONDS = 60.0  # etcd closes its ports first, and the kubelet kills it 30 s later
 BOOT_SECONDS = 300.0  # until a host has started its container runtime and its kubelet
+_REBOOT_EXIT_CODE = 255  # what the runtime reports for a container that was running before the boot
 
 # What the other rules conclude during a restart of etcd, and during a reboot.
 _RESTART_CAUSES = frozenset({Cause.UNKNOWN, Cause.STOPPING, Cause.STARTING, Cause.HUNG, Cause.CUT_OFF})
@@ -63,6 +70,8 @@ def diagnose_pending_start(evidence: Evidence) -> Diagnosis | None:
     elif is_latest and host.uptime is not None and host.uptime < min(age, BOOT_SECONDS):
         reason = f"its host booted {format_duration(host.uptime)} ago"
     elif is_latest and exited.was_killed and (host.manifest_age or BOOT_SECONDS) < 2 * SHUTDOWN_SECONDS:
+        if _has_failed_within(evidence, host.manifest_age or 0.0):
+            return None
         reason = f"its manifest was replaced {format_duration(host.manifest_age)} ago"
     else:
         return None
@@ -86,18 +95,38 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
             is_expected = apparent_cause in _REBOOT_CAUSES
         # While the Node is Ready, only the pod records since when the member has been away.
         seconds_waited = max(seconds_away, count_pod_unready_seconds(evidence.view, node.name))
+        # A failure comes a little before the moment at which the member is seen to be away.
+        seconds_of_work = min(seconds_waited + SHUTDOWN_SECONDS, evidence.host_evidence.uptime or math.inf)
+        is_expected = is_expected and not _has_failed_within(evidence, seconds_of_work)
         if is_expected and not node.deleting and seconds_waited < Cause.NODE_UPDATE.info.wait_seconds:
             purpose = "an update" if node.update else "maintenance"
             reason = "the machine-config operator is updating it" if node.update else "its node is cordoned"
             return Diagnosis(Cause.NODE_UPDATE, f"{name} is down for {purpose}", (reason,))
     # The installer also waits for a member that has failed, so the new manifest must be recent.
     manifest_age = evidence.host_evidence.manifest_age
-    is_recent = (seconds_away if manifest_age is None else manifest_age) < Cause.ROLLOUT.info.wait_seconds
+    seconds_of_work = seconds_away if manifest_age is None else manifest_age
+    if seconds_of_work >= Cause.ROLLOUT.info.wait_seconds or _has_failed_within(evidence, seconds_of_work):
+        return None
     is_installing = isinstance(operator, EtcdOperatorFacts) and operator.installing_node == node.name
-    if is_installing and node.ready and is_recent and apparent_cause in _RESTART_CAUSES:
+    if is_installing and node.ready and apparent_cause in _RESTART_CAUSES:
         reason = "the etcd operator is installing a new revision, which restarts every member in turn"
         return Diagnosis(Cause.ROLLOUT, f"etcd on {name} is restarting in a rollout", (reason,))
     return None
+
+
+def _has_failed_within(evidence: Evidence, seconds: float) -> bool:
+    """Return whether etcd has ended in a way that work which began ``seconds`` ago does not explain."""
+    exited, pod = evidence.last_exited_container, evidence.row.pod
+    if exited is None or exited.finished is None:
+        is_backing_off = pod is not None and pod.waiting == "CrashLoopBackOff" and bool(pod.etcd_error)
+        return is_backing_off and evidence.container is None
+    work_started_at = evidence.probe.started_at + (evidence.clock_offset or 0.0) - seconds
+    if exited.finished < work_started_at:
+        return False
+    if exited.started is not None and exited.started > work_started_at:
+        return True
+    was_stopped = exited.was_killed or exited.exit_code in (None, _REBOOT_EXIT_CODE)
+    return not was_stopped or bool(check_memory(evidence).finding)
 
 
 def may_be_between_pods(evidence: Evidence) -> bool:
