@@ -54,7 +54,6 @@ class KnownMessage:
     delay: LogEventKind | None = None
 
 
-DAMAGED_DATABASE = Symptom("damaged", 90, "database corrupt", needs_crash=True)
 SERVING = Symptom("serves", 12, "it is serving clients")
 STOP_SIGNAL = Symptom("ended", 10, "it was stopped")
 REMOVED = Symptom("removed", 95, "removed from the cluster, but started with its old data")
@@ -63,8 +62,15 @@ _NO_LEADER = Symptom("elections", 40, "it has no leader")
 _SLOW_REQUESTS = Symptom("slow-apply", 15, "slow requests")
 _PEER_DOWN = Symptom("peer-down", 20, "a peer is unreachable")
 WAITING_FOR_DATABASE = Symptom("opening", 11, "it is waiting to open its database")
-# Only a stack shows this. Its weight is low, because the next start usually succeeds.
+INVALID_SETTING = Symptom("flags", 86, "its configuration is invalid")
+DAMAGED_LOG = Symptom("wal", 90, "write-ahead log corrupt or incomplete", needs_crash=True)
+# No message shows these, but only where and when etcd died; see ``crashes.py``.
+DAMAGED_DATABASE = Symptom("damaged", 90, "database corrupt", needs_crash=True)
+FILE_OPERATION_REFUSED = Symptom("file-refused", 89, "its file system refused an operation", needs_crash=True)
+# Their weight is low, because the next start may succeed.
 ETCD_BUG = Symptom("bug", 14, "a bug in etcd")
+BAD_PAGE = Symptom("bad-page", 14, "its database may be damaged")
+UNEXPLAINED_CRASH = Symptom("crash", 13, "it crashed")
 
 # Of the matching messages that have a certain kind of meaning, the first counts.
 KNOWN_MESSAGES = (
@@ -150,7 +156,7 @@ KNOWN_MESSAGES = (
     KnownMessage(
         r"flag provided but not defined|invalid (boolean )?value .* for (flag |-|ETCD_)"
         r"|(failed to verify|error verifying) flags|conflicting environment variable",
-        Symptom("flags", 86, "its configuration is invalid"),
+        INVALID_SETTING,
     ),
     KnownMessage(
         r"member count is unequal|error validating peerURLs",
@@ -181,20 +187,8 @@ KNOWN_MESSAGES = (
         Symptom("diverged", 91, "its data differs from the other members'", needs_crash=True),
         category=categories.DATA_MISMATCH,
     ),
-    KnownMessage(
-        r"wal(pb)?: .*(crc mismatch|not found|unexpected|corrupt)|state\.commit \d+ is out of range"
-        r"|tocommit\(\d+\) is out of range|cannot be repaired|max entry size limit exceeded"
-        r"|cannot use none as id|discovery failed: proto: ",
-        Symptom("wal", 90, "write-ahead log corrupt or incomplete", needs_crash=True),
-    ),
-    KnownMessage(
-        r"crc mismatch|invalid database|file size too small|page \d+ already freed|freepages:"
-        r"|panic: (assertion failed: )?(page |freelist|invalid freelist)|failed to recover v3 backend"
-        r"|snap(shot)?: .*(empty|corrupt|crc)|snapshot file (path )?(doesn't exist|not found)"
-        r"|invalid (page|checksum|meta)\b|checksum error|database.*version mismatch"
-        r"|unexpected smaller revision",
-        DAMAGED_DATABASE,
-    ),
+    # The leader knows of entries that this member has acknowledged and no longer has.
+    KnownMessage(r"tocommit\(\d+\) is out of range", DAMAGED_LOG),
     KnownMessage(
         r"not found in member list.*check operator logs",
         Symptom("unlisted", 72, "it is not in the member list yet"),

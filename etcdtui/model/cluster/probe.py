@@ -65,6 +65,23 @@ class ConnectionAttempt:
         return self.certificate is not None and self.verify_code == 0
 
 
+class CrashPhase(StrEnum):
+    """What etcd was doing when it died."""
+
+    UNKNOWN = ""
+    STARTING = "while starting"
+    OPENING = "while opening its own files"
+    APPLYING = "while applying a change"  # an entry of the raft log, or the leader's snapshot
+    SERVING = "while running"
+    STOPPING = "while stopping"
+
+
+@dataclass(frozen=True, slots=True)
+class CrashSite:
+    phase: CrashPhase = CrashPhase.UNKNOWN
+    place: str = ""  # the innermost function, or else the source line; empty if unknown
+
+
 @dataclass(frozen=True, slots=True)
 class LogSignature:
     """A known message in etcd's log. ``weight`` is high if it is fatal, and ``at`` is in epoch seconds."""
@@ -76,6 +93,7 @@ class LogSignature:
     at: float | None = None
     count: int = 1
     ended_run: bool = False  # etcd exited because of it
+    site: CrashSite | None = None  # for a crash that no known message explains
 
 
 class StartupPhase(StrEnum):
@@ -125,6 +143,11 @@ class ContainerInfo:
         # A panic repeats the message of an earlier line, but without the error.
         start = f"{message.removeprefix('panic: ')}: "
         return next((line for line in reversed(self.last_lines) if line.startswith(start)), message)
+
+    @property
+    def crash(self) -> LogSignature | None:
+        """The crash that was judged by where and when it happened, if the run ended in one."""
+        return next((signature for signature in self.signatures if signature.site), None)
 
     def find_signature(self, name: str) -> LogSignature | None:
         return next((signature for signature in self.signatures if signature.name == name), None)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.guidance.hints import ReadKey
-from etcdtui.model.cluster.probe import ContainerInfo, StartupPhase
+from etcdtui.model.cluster.probe import ContainerInfo, CrashPhase, CrashSite, LogSignature, StartupPhase
 from etcdtui.model.cluster.restart_loop import CLEAN_EXIT_CODES, MAX_LOOP_RUN_SECONDS, MIN_LOOP_RESTARTS
 from etcdtui.model.diagnosis.causes import (
     START_KUBELET_COMMAND,
@@ -18,7 +18,7 @@ from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.reversible_causes import CheckOutcome, check_configuration, check_mount
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.unknown import Unknown
-from etcdtui.text import format_count, format_duration
+from etcdtui.text import format_count, format_duration, join_with_and
 
 _MAX_NEW_DATABASE_BYTES = 2**20  # In an empty directory, etcd creates a database far smaller than this.
 _MAX_BACKOFF_SECONDS = 330.0  # The kubelet waits up to 5 minutes before a restart.
@@ -26,6 +26,7 @@ _MIN_PROBE_KILLS = 2
 _MIN_PROBE_RECOVERY_SECONDS = 300.0  # A failing probe takes minutes to stop etcd.
 _SHORT_RUN_SECONDS = 120.0  # A run that ends sooner may be part of a loop.
 _MIN_SERVING_SECONDS = 5.0  # A run that ends sooner failed to start.
+_SAME_INCIDENT_SECONDS = 3600.0  # between crashes of two members
 _COMPARE_MANIFEST_STEP = "Compare etcd-pod.yaml with its revision, and undo the change"
 _READ_ETCD_JOURNAL_COMMAND = "sudo journalctl -u kubelet --since -30min | grep openshift-etcd/etcd-"
 
@@ -49,11 +50,13 @@ _CAUSE_BY_SIGNATURE = {
     "version": Cause.MISCONFIGURED,
     "locked": Cause.DATABASE_LOCKED,
     "no-locks": Cause.FILESYSTEM_ERROR,
+    "file-refused": Cause.FILESYSTEM_ERROR,
 }
 _STEP_BY_SIGNATURE = {
     "flags": "Correct the setting that its log names in etcd-pod.yaml",
     "version": "Keep the member. Run its previous etcd version, and fix what its log names",
     "no-locks": "Keep the member. Put its data on a file system that supports locks",
+    "file-refused": "Keep the member. Check the mount of its data, and the error that its log names",
 }
 
 
@@ -286,11 +289,83 @@ def _diagnose_crash_loop(evidence: Evidence, exited: ContainerInfo) -> Diagnosis
         subject += " cannot start"
         wiped = Diagnosis(Cause.DATA_WIPED, f"{subject}: its data directory is empty", reasons)
         return _compare_with_data_directory(evidence, wiped, subject, exited.exit_message)
-    if bug := exited.find_signature("bug"):
-        return Diagnosis(Cause.ETCD_BUG, f"{subject} crashed: {bug.description}", reasons, log_entries=(bug,))
-    return Diagnosis(
-        Cause.CRASH_LOOP, f"{symptom}: cause unknown", reasons, Confidence.UNSURE, may_need_replacement=True
+    if (crash := exited.crash) and crash.site:
+        return _diagnose_crash(evidence, exited, crash, crash.site, reasons)
+    return _make_unexplained_crash(f"{symptom}: cause unknown", reasons)
+
+
+def _make_unexplained_crash(summary: str, reasons: tuple[str, ...]) -> Diagnosis:
+    return Diagnosis(Cause.CRASH_LOOP, summary, reasons, Confidence.UNSURE, may_need_replacement=True)
+
+
+def _diagnose_crash(
+    evidence: Evidence, exited: ContainerInfo, crash: LogSignature, site: CrashSite, reasons: tuple[str, ...]
+) -> Diagnosis:
+    """Diagnose a crash by where and when it happened, whether it recurs, and whether others have it too."""
+    recurrence = _describe_recurrence(evidence, exited, site)
+    others = _list_members_with_same_crash(evidence, exited, site)
+    context = (
+        f"it died in {site.place}" if site.place else "",
+        recurrence,
+        f"etcd on {join_with_and(others)} died at the same place" if others else "",
     )
+    reasons = (reasons[0], *filter(None, context), *reasons[1:])
+    verb = "keeps crashing" if recurrence else "crashed"
+    symptom = f"etcd on {evidence.name} {verb} {site.phase}".rstrip()
+    # A race can spoil a page in memory, but only the file can spoil it for the next process too.
+    if crash.name == "bad-page" and recurrence:
+        summary = f"{symptom}: database corrupt"
+        return Diagnosis(Cause.DATA_DAMAGED, summary, reasons, log_entries=(crash,), shows_corruption=True)
+    if crash.name != "bug":
+        explanation = crash.description if crash.name == "bad-page" else "cause unknown"
+        diagnosis = _make_unexplained_crash(f"{symptom}{_format_exit_code(exited)}: {explanation}", reasons)
+        if others and site.phase is not CrashPhase.OPENING:
+            step = "Keep all members. Look for what their hosts, storage or clients have in common"
+            return replace(diagnosis, step=step, may_need_replacement=False)
+        return diagnosis
+    logs = evidence.view.hints.format_key(ReadKey.LOGS)
+    step = (
+        f"Keep all members: a new one has the same bug. Report the stack in its log ({logs}), and update etcd"
+    )
+    return Diagnosis(
+        Cause.ETCD_BUG,
+        f"{symptom}: {crash.description}",
+        reasons,
+        Confidence.CERTAIN if others else Confidence.LIKELY,
+        step if others else "",
+        log_entries=(crash,),
+    )
+
+
+def _has_died_at(container: ContainerInfo, site: CrashSite) -> bool:
+    return bool(site.place) and container.crash is not None and container.crash.site == site
+
+
+def _describe_recurrence(evidence: Evidence, exited: ContainerInfo, site: CrashSite) -> str:
+    """Return the evidence that the crash recurs, or "" if there is none."""
+    runs = evidence.probe.own_host.containers if evidence.probe.own_host else ()
+    if earlier := [run for run in runs if run is not exited and run.state == "exited"]:
+        return "the run before died at the same place" if _has_died_at(earlier[0], site) else ""
+    # The kubelet often keeps only the last run that has exited.
+    if exited.attempt < MIN_LOOP_RESTARTS or exited.started is None or exited.finished is None:
+        return ""
+    seconds = exited.finished - exited.started
+    return f"it died {format_duration(seconds)} after a restart" if seconds <= _SHORT_RUN_SECONDS else ""
+
+
+def _list_members_with_same_crash(evidence: Evidence, exited: ContainerInfo, site: CrashSite) -> list[str]:
+    names = []
+    for row in evidence.health.members:
+        probe = evidence.view.probes.get(row.member.id)
+        if row.member.id == evidence.row.member.id or probe is None or exited.finished is None:
+            continue
+        if (other := Evidence(evidence.view, evidence.health, row, probe).last_exited_container) is None:
+            continue
+        is_recent = abs((other.finished or 0.0) - exited.finished) <= _SAME_INCIDENT_SECONDS
+        is_other_host = row.member.name != evidence.row.member.name
+        if is_recent and is_other_host and _has_died_at(other, site):
+            names.append(row.member.label)
+    return names
 
 
 def _has_lost_data(evidence: Evidence) -> bool:

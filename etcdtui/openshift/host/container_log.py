@@ -6,10 +6,10 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from etcdtui.etcd.log_signatures import LOG_WINDOW_SECONDS, find_signatures
-from etcdtui.etcd.logs.catalogue import ETCD_BUG, SERVING
+from etcdtui.etcd.logs.catalogue import SERVING
 from etcdtui.etcd.logs.go_stack import is_stack_line
 from etcdtui.etcd.logs.line_formats import extract_message
-from etcdtui.model.cluster.probe import ContainerInfo, StartupPhase
+from etcdtui.model.cluster.probe import FATAL_LOG_WEIGHT, ContainerInfo, StartupPhase
 from etcdtui.openshift.host.etcd_startup import parse_own_peer_url, parse_startup_phase
 from etcdtui.text import sanitize
 
@@ -21,11 +21,16 @@ def add_log(container: ContainerInfo, log: Iterable[str], now: float | None) -> 
     lines = [line for line in log if line.strip()]
     displayed = [line for line in lines if not is_stack_line(line)][-MAX_DISPLAYED_LOG_LINES:]
     end = now if container.is_running else container.finished
+    run_seconds = end - container.started if end and container.started else 0.0
     return replace(
         container,
         last_lines=tuple(sanitize(extract_message(line), 300) for line in displayed),
         signatures=find_signatures(
-            lines, running=container.is_running, now=end, exit_code=container.exit_code
+            lines,
+            running=container.is_running,
+            now=end,
+            exit_code=container.exit_code,
+            run_seconds=run_seconds,
         ),
         startup=parse_startup_phase(lines),
         peer_url=container.peer_url or sanitize(parse_own_peer_url(lines), 200),
@@ -42,14 +47,15 @@ def drop_stale_signatures(
     if not containers or not _is_cause_resolved(containers[0], now):
         return containers
     newest, *earlier = containers
-    return (newest, *map(_keep_only_bug, earlier))
+    return (newest, *map(_keep_only_crash, earlier))
 
 
-def _keep_only_bug(container: ContainerInfo) -> ContainerInfo:
-    """Drop all signatures but that of a bug, which a successful start does not disprove."""
-    bug = container.find_signature(ETCD_BUG.name)
-    is_resolved = not bug and any(signature.ended_run for signature in container.signatures)
-    return replace(container, signatures=(bug,) if bug else (), is_cause_resolved=is_resolved)
+def _keep_only_crash(container: ContainerInfo) -> ContainerInfo:
+    """Drop all signatures but that of a crash which a successful start does not disprove, such as a bug."""
+    if (crash := container.crash) and crash.weight < FATAL_LOG_WEIGHT:
+        return replace(container, signatures=(crash,))
+    is_resolved = any(signature.ended_run for signature in container.signatures)
+    return replace(container, signatures=(), is_cause_resolved=is_resolved)
 
 
 def _is_cause_resolved(newest: ContainerInfo, now: float | None) -> bool:

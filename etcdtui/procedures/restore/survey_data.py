@@ -12,6 +12,7 @@ from urllib.parse import urlsplit
 
 from etcdtui.errors import EtcdTuiError, InternalError
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.probe import CrashPhase
 from etcdtui.model.cluster.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
@@ -217,8 +218,11 @@ def _make_survivor(
 
 
 def _may_crash_on_log(diagnosis: DiagnosisReport) -> bool:
-    """Return whether etcd's write-ahead log is damaged, or etcd crashes for no known reason."""
-    return diagnosis.cause is Cause.CRASH_LOOP or any(entry.name == "wal" for entry in diagnosis.log_entries)
+    """Return whether etcd's write-ahead log is damaged, or it crashes on an entry or for no known reason."""
+    return diagnosis.cause is Cause.CRASH_LOOP or any(
+        entry.name == "wal" or (entry.site and entry.site.phase is CrashPhase.APPLYING)
+        for entry in diagnosis.log_entries
+    )
 
 
 def _merge_positions(status: EndpointStatus, disk: DataPosition | None) -> DataPosition:

@@ -18,6 +18,8 @@ from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.probe import (
     ConnectionAttempt,
+    CrashPhase,
+    CrashSite,
     DataDirectoryInfo,
     HealthResponse,
     HostInspection,
@@ -207,6 +209,85 @@ def test_message_counts_only_in_its_context(tmp_path, name):
     case = {"log": log, "exit_code": exit_code}
     assert diagnose(case, read_over_ssh(case, tmp_path)).cause is cause
     assert diagnose(case, read_through_api(case)).cause is cause
+
+
+def make_panic(message, *functions):
+    frames = [f"go.etcd.io/{function}(0x1)" for function in functions]
+    return [f"panic: {message}", "goroutine 7 [running]:", *frames]
+
+
+def diagnose_log(log, **case):
+    case = {"log": log, "exit_code": 2, **case}
+    return diagnose(case, read_through_api(case))
+
+
+NEW_SERVER, APPLY = "etcd/server/v3/etcdserver.NewServer", "etcd/server/v3/etcdserver.(*EtcdServer).applyAll"
+RESTORE, COMMIT = "etcd/server/v3/mvcc.(*store).restore", "bbolt.(*Tx).Commit"
+BACKEND, MAIN = "etcd/server/v3/mvcc/backend.newBackend", "etcd/server/v3/etcdmain.Main"
+STARTED, READY = (make_line("info", text) for text in ("starting an etcd server", "serving client traffic"))
+BAD_VALUE, NIL = "proto: illegal tag 0", "runtime error: invalid memory address or nil pointer dereference"
+SITES = {
+    "bad value at the start": (make_panic(BAD_VALUE, RESTORE, NEW_SERVER), Cause.DATA_DAMAGED),
+    "bad value in the leader's snapshot": (make_panic(BAD_VALUE, RESTORE, APPLY), Cause.ETCD_BUG),
+    "bad value without any context": ([make_line("fatal", f"mvcc: {BAD_VALUE}")], Cause.CRASH_LOOP),
+    "bad database at the start": ([STARTED, *make_panic("invalid database", BACKEND)], Cause.DATA_DAMAGED),
+    "bad database after serving": ([READY, *make_panic("invalid database", BACKEND)], Cause.CRASH_LOOP),
+    "an earlier run served": ([READY, STARTED, *make_panic(BAD_VALUE, RESTORE)], Cause.DATA_DAMAGED),
+    "unknown error at the start": (make_panic("failed to open database: odd", BACKEND), Cause.CRASH_LOOP),
+    "nil pointer in the files": (make_panic(NIL, RESTORE, NEW_SERVER), Cause.CRASH_LOOP),
+    "nil pointer before the files": (make_panic(NIL, "etcd/server/v3/embed.StartEtcd"), Cause.ETCD_BUG),
+    "bad index beside the files": (
+        [*INDEX_PANIC, "go.etcd.io/etcd/membership.pick(0x1)", f"go.etcd.io/{NEW_SERVER}(0x1)"],
+        Cause.CRASH_LOOP,
+    ),
+    "mapping refused": (
+        make_panic("failed to open database: no such device", BACKEND),
+        Cause.FILESYSTEM_ERROR,
+    ),
+    "file gone while running": (
+        [READY, *make_panic("open /var/lib/etcd/member/snap: no such file or directory", APPLY)],
+        Cause.CRASH_LOOP,
+    ),
+    "bad setting": (make_panic("--backend-bbolt-freelist-type is unknown", MAIN), Cause.MISCONFIGURED),
+    "raft gives up": ([STARTED, *make_panic("removed all voters", "raft/v3.(*node).run")], Cause.ETCD_BUG),
+    "bad page in every run": ([READY, *make_panic("page 9 already freed", COMMIT)], Cause.DATA_DAMAGED),
+}
+
+
+@pytest.mark.parametrize("name", list(SITES))
+def test_crash_is_judged_by_where_and_when_it_happened(name):
+    log, cause = SITES[name]
+    report = diagnose_log(log)
+    assert (report.cause, report.advice is RecommendedAction.REPLACE) == (cause, cause is Cause.DATA_DAMAGED)
+
+
+def test_bad_page_in_a_running_member_is_not_damage_until_it_recurs():
+    log, _ = SITES["bad page in every run"]
+    report = diagnose_log(log, previous={"log": [READY, SIGNAL], "exit_code": 0})
+    assert report.cause is Cause.CRASH_LOOP and "may be damaged" in report.summary
+
+
+def test_run_that_lasted_for_hours_was_not_opening_its_files():
+    log = make_panic("invalid database", BACKEND)
+    (crash,) = find_signatures(log, running=False, exit_code=2, run_seconds=7200.0)
+    assert (crash.name, crash.site.phase) == ("crash", CrashPhase.SERVING)
+
+
+def test_zap_stack_is_read_from_a_line_that_was_cut_off():
+    stack = f"go.etcd.io/{RESTORE}\n\tkvstore.go:1\ngo.etcd.io/{APPLY}\n\tserver.go:1"
+    line = json.dumps({"level": "fatal", "msg": BAD_VALUE, "stacktrace": stack})[:-5]
+    (crash,) = find_signatures([line], running=False, exit_code=1)
+    assert crash.site == CrashSite(CrashPhase.APPLYING, "mvcc.(*store).restore")
+
+
+@pytest.mark.parametrize(("other_place", "is_shared"), [(APPLY, True), (COMMIT, False)])
+def test_bug_is_certain_if_another_member_died_at_the_same_place(other_place, is_shared):
+    cases = {2: make_panic(NIL, other_place), 3: make_panic(NIL, APPLY)}
+    cases = {number: {"log": log, "exit_code": 2} for number, log in cases.items()}
+    probes = {0xA0 + n: make_probe(case, read_through_api(case), n) for n, case in cases.items()}
+    report = diagnose_member(replace(TWO_DOWN, probes=probes), 0xA3, probes[0xA3])
+    assert report.cause is Cause.ETCD_BUG and (report.confidence is Confidence.CERTAIN) == is_shared
+    assert ("etcd on masternode2 died at the same place" in report.reasons) == is_shared
 
 
 @pytest.mark.parametrize(
