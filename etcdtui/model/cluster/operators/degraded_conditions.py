@@ -14,7 +14,12 @@ from etcdtui.model.cluster.platform import OperatorCondition
 from etcdtui.text import sanitize
 
 RESTART_OPERATOR_COMMAND = "oc delete pod -n openshift-etcd-operator -l app=etcd-operator"
-_GUARD_MESSAGES = ("can't evaluate whether quorum is safe", "due to insufficient quorum")
+_GUARD_MESSAGES = (
+    "can't evaluate whether quorum is safe",
+    "due to insufficient quorum",
+    "CheckSafeToScaleCluster found",
+    "which is not fault tolerant",
+)
 
 
 @dataclass(frozen=True, slots=True)

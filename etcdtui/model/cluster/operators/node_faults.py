@@ -45,7 +45,8 @@ _UPDATE_FAULTS = (
     NodeFault(
         ("failed to drain",),
         "it cannot be drained",
-        f"Find the pod that cannot be evicted, and never force out the pod that protects etcd: {UPDATE_LOG_COMMAND}",
+        "Find the pod that cannot be evicted, and never force out the pod that protects etcd: "
+        f"{UPDATE_LOG_COMMAND}",
     ),
     NodeFault(
         ("unexpected on-disk state", "content mismatch", "mode mismatch"),

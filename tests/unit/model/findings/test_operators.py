@@ -211,6 +211,20 @@ def test_degraded_operator_gets_the_step_for_its_cause_even_without_the_pods(mes
     assert meaning in finding.summary and advice in step.message and step.kind is NextStepKind.MANUAL
 
 
+@pytest.mark.parametrize(
+    ("message", "meaning"),
+    [
+        ("CheckSafeToScaleCluster found 2 healthy member(s) out of the 3 required", "quorum guard"),
+        ("etcd cluster has quorum of 2 which is not fault tolerant: []", "quorum guard"),
+        ('configmaps "etcd-pod" not found', "cannot create a revision"),
+    ],
+)
+def test_revision_controller_means_the_quorum_guard_only_if_it_says_so(message, meaning):
+    assert (
+        meaning in get_meaning(OperatorCondition("RevisionControllerDegraded", "True", "", message)).meaning
+    )
+
+
 def make_rollout_view(condition, minutes, **third_node):
     statuses = [{"nodeName": name, "currentRevision": 7} for name in NODE_NAMES]
     statuses[2] |= third_node
