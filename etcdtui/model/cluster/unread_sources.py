@@ -105,9 +105,11 @@ def _iter_hosts(view: ClusterView) -> Iterator[UnreadSource]:
 
 
 def _iter_members(view: ClusterView) -> Iterator[UnreadSource]:
-    if view.is_saved_without_hosts and view.members.value is None:
-        yield UnreadSource(SourceKind.MEMBER, "", Unknown("the members", UnknownReason.NOT_SAVED))
-    for row in assess_cluster_health(view).members:
+    rows = assess_cluster_health(view).members
+    if view.is_saved_without_hosts and all(row.state is MemberState.UNKNOWN for row in rows):
+        yield UnreadSource(SourceKind.MEMBER, "", Unknown("etcd's own answers", UnknownReason.NOT_SAVED))
+        return
+    for row in rows:
         unknown = _explain_unknown_state(view, row) if row.state is MemberState.UNKNOWN else None
         if unknown is not None:
             yield UnreadSource(SourceKind.MEMBER, row.member.label, unknown)
