@@ -42,7 +42,7 @@ def decide_size(view: ClusterView) -> ControlPlaneSize:
     count = len({node.row.member.name for node in voters if node.row} | {node.name for node in former})
     if count <= (required_count := max(minimum, view.required_voters)):
         return ControlPlaneSize(minimum, required_count)
-    is_one_too_many = count == minimum + 1 or count % 2 == 0
+    is_one_too_many = count in (minimum + 1, required_count + 1) or count % 2 == 0
     for node in (*former, *voters):
         if _is_superseded(view, node, is_one_too_many):
             return ControlPlaneSize(minimum, count - 1, node)
