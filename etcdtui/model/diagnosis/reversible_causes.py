@@ -252,7 +252,8 @@ def gate_irreversible_advice(evidence: Evidence, diagnosis: Diagnosis) -> Diagno
     step = f"Check its {subject} first. Its data may be intact"
     command = "; ".join(_COMMAND_BY_CHECK[cause] for cause in open_causes if cause in _COMMAND_BY_CHECK)
     if evidence.view.is_saved_without_hosts and not found:
-        step, command = "Check its host first, with etcdtui diagnose on the live cluster", ""
+        diagnose = evidence.view.hints.format_cli_command("diagnose")
+        step, command = f"Check its host first, with {diagnose} on the live cluster", ""
     return replace(
         diagnosis,
         reasons=(*diagnosis.reasons[:1], *reasons, *diagnosis.reasons[1:]),

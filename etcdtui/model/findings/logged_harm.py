@@ -23,7 +23,6 @@ RECENT_SECONDS = 24 * 3600.0  # Older harm is no warning about the present.
 MAX_LISTED_HARMS = 3
 _PROCESS_KINDS = (EpisodeKind.CRASHES, EpisodeKind.KILLS, EpisodeKind.RESTART_LOOP)
 _LEADER_KINDS = (EpisodeKind.NO_LEADER, EpisodeKind.ELECTIONS)
-_LOGS_COMMAND = "etcdtui logs --summary --from PATH"
 
 
 def check_logged_harm(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -69,7 +68,7 @@ def _make_finding(
         Severity.WARNING if is_warning else Severity.ADVICE,
         f"{subject}, last {format_duration(age)} before the collection.",
         " ".join(lines),
-        f"{step} To see the lines, run: {_LOGS_COMMAND}",
+        f"{step} To see the lines, run: {view.hints.format_cli_command('logs --summary --from PATH')}",
         effect_of=effect_of,
     )
 

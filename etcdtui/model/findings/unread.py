@@ -39,7 +39,7 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
     if not sources:
         return
     if view.origin is not None and not view.origin.has_hosts:
-        yield _report_unsaved_sources(view.origin, sources)
+        yield _report_unsaved_sources(view, view.origin, sources)
         return
     api_sources = [
         source
@@ -72,7 +72,7 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
     )
 
 
-def _report_unsaved_sources(origin: Origin, sources: Sequence[UnreadSource]) -> Finding:
+def _report_unsaved_sources(view: ClusterView, origin: Origin, sources: Sequence[UnreadSource]) -> Finding:
     """Minor parts of the API are named only in the evidence, because few files have them all."""
     minor = [
         source for source in sources if source.kind is SourceKind.API and source.name not in _ESSENTIAL_PARTS
@@ -83,7 +83,7 @@ def _report_unsaved_sources(origin: Origin, sources: Sequence[UnreadSource]) -> 
         subjects.append(format_count(len(minor), "minor part") + " of the API")
         evidence += f" Missing of the API: {join_with_and([source.unknown.subject for source in minor])}."
     summary = f"Not in {origin.label}: {join_with_and(list(dict.fromkeys(subjects)))}."
-    step = "To check the rest, run this on the live cluster: etcdtui status"
+    step = f"To check the rest, run this on the live cluster: {view.hints.format_cli_command('status')}"
     return Finding(FindingCode.NOT_READ, "not-read", Severity.ADVICE, summary, evidence, step)
 
 

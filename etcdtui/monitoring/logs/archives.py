@@ -119,7 +119,7 @@ def _iter_zip_entries(path: Path) -> Iterator[_Entry]:
 def _iter_tar_entries(path: Path) -> Iterator[_Entry]:
     with _open_decompressed(path) as stream:
         for name, size, content in iter_tar_files(stream):
-            yield name, size, content and partial(nullcontext, content)
+            yield name, size, partial(nullcontext, content) if content else None
 
 
 def _starts_with(path: Path, magic: bytes) -> bool:

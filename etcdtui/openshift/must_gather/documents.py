@@ -26,7 +26,7 @@ def parse_documents(content: bytes) -> list[Any]:
         text = content.decode(json.detect_encoding(content)).replace("\r\n", "\n")
     except UnicodeError:
         raise UnexpectedOutput("it is not UTF-8 text") from None
-    text = _PASTED_LINE_PATTERN.sub("", text)
+    text = _PASTED_LINE_PATTERN.sub("", text).replace("\u00a0", " ")
     if text.lstrip().startswith(("{", "[")):
         return _parse_json(text)
     if len(_NEXT_DOCUMENT_PATTERN.findall(text)) > 1 and "\n---" not in text:

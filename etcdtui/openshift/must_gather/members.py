@@ -38,7 +38,8 @@ class EtcdInfo:
 def list_configured_members(pods: Sequence[Mapping[str, Any]]) -> MemberList | None:
     """Return a provisional list of the members that the newest etcd pod was configured with."""
     for pod in sorted(pods, key=lambda pod: text_at(pod, "metadata", "creationTimestamp"), reverse=True):
-        variables, members = _read_etcd_environment(pod), []
+        variables = _read_etcd_environment(pod)
+        members: list[Member] = []
         for variable, name in variables.items():
             match = _NAME_VARIABLE_PATTERN.fullmatch(variable)
             if match and (host := variables.get(f"{match[1]}_ETCD_URL_HOST")):

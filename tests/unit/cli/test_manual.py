@@ -78,13 +78,17 @@ def extract_section(text: str, title: str) -> str:
 
 
 def test_index_lists_every_page_file_once():
-    assert sorted(page.topic for page in PAGES) == sorted(path.stem for path in PAGES_DIRECTORY.glob("*.md"))
+    names = {path.stem for path in PAGES_DIRECTORY.glob("*.md")} - {"README"}
+    assert sorted(page.topic for page in PAGES) == sorted(names)
 
 
-def test_readme_is_short_and_lists_the_pages_like_the_index():
-    text = README.read_text(encoding="utf-8")
-    assert len(text.splitlines()) <= 150
-    rows = re.findall(r"^\| *([^|]*?) *\| \[[\w-]+\]\(etcdtui/manual/([\w-]+)\.md\)", text, re.MULTILINE)
+def test_readme_is_short():
+    assert len(README.read_text(encoding="utf-8").splitlines()) <= 150
+
+
+def test_contents_of_the_manual_list_the_pages_like_the_index():
+    text = (PAGES_DIRECTORY / "README.md").read_text(encoding="utf-8")
+    rows = re.findall(r"^\| *([^|]*?) *\| \[[\w-]+\]\(([\w-]+)\.md\)", text, re.MULTILINE)
     assert rows == [
         (heading if topic == topics[0] else "", topic)
         for heading, topics in TOPIC_GROUPS.items()
