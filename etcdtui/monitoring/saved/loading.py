@@ -146,7 +146,8 @@ def _make_nothing_found_error(paths: Iterable[Path], files: SavedFiles) -> EtcdT
     names = join_with_and([sanitize(str(path), 1000) for path in paths])
     hint = "Pass a must-gather, the output of oc adm inspect, or files from oc get -o yaml."
     if files.logs:
-        hint = f"It has etcd's logs. To read them, run: {_LIVE_CLUSTER_HINTS.format_cli_command('logs --from PATH')}"
+        command = _LIVE_CLUSTER_HINTS.format_cli_command("logs --from PATH")
+        hint = f"It has etcd's logs. To read them, run: {command}"
     return ConfigError(
         " ".join((f"No objects of a control plane were found in {names}.", *_limit_problems(files.problems))),
         hint,
