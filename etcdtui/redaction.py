@@ -22,7 +22,7 @@ _NAME_END = (
 _SECRET_NAME_PATTERN = re.compile(rf"{_NAME_END}$", re.IGNORECASE)
 # A quote may be escaped, because logs nest JSON. A line may also be cut before the closing one.
 _QUOTED = r"""(?P<quote>\\{0,7}["'])(?P<quoted>.*?)(?:(?<!\\)(?P=quote)|$)"""
-_BARE = r"""(?P<bare>(?:[^\s"'\\]|\\(?![\\"']))+)"""
+_BARE = r"""(?P<bare>(?:[^\s"'\\]++|\\(?![\\"']))+)"""
 _ASSIGNMENT_PATTERN = re.compile(
     rf"""(?P<name>{_NAME_END})(?P<separator>(?:\\{{0,7}}["'])?[ \t]{{0,9}}[=:][ \t]{{0,9}})"""
     rf"(?:(?:bearer|basic) +)?(?:{_QUOTED}|{_BARE})",

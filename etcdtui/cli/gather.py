@@ -8,7 +8,6 @@ import shlex
 import sys
 import time
 from functools import partial
-from pathlib import Path
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import (
@@ -37,8 +36,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     )
     command.add_argument(
         "--file",
-        type=parse_local_path,
-        default=Path(),
+        default=".",
         metavar="FILE",
         help="a new file, or a directory for it (default: the current directory)",
     )
@@ -56,8 +54,8 @@ def _run_gather_command(options: argparse.Namespace) -> int:
 
     config = load_cluster_config(options)
     require_usable_kubeconfig(config)
-    target: Path = options.file
-    if os.path.isdir(target):
+    target = parse_local_path(options.file)
+    if os.path.isdir(target) or options.file.endswith("/"):
         target /= f"{make_archive_name(config.name, time.time())}.tar.gz"
     require_writable_target(target)
     cluster = make_cluster(config)

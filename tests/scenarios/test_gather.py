@@ -133,6 +133,15 @@ def test_forbidden_or_oversized_source_is_named_and_the_others_are_collected(sim
         assert text in missing
 
 
+@pytest.mark.tier("ci")
+def test_api_that_fails_after_the_verdict_is_named_once(simulate):
+    cluster, etcdtui = simulate()
+    view = collect_status_view(etcdtui.monitor)
+    cluster.api.is_hanging = True
+    missing = etcdtui.operations.save_archive(make_incident(view, ())).missing
+    assert [line.partition(" (")[0] for line in missing if "API" in line] == ["the API"]
+
+
 @pytest.mark.parametrize("ssh", [True, pytest.param(False, marks=pytest.mark.tier("ci"))])
 def test_secrets_that_are_planted_in_every_source_are_not_in_the_archive(simulate, monkeypatch, ssh):
     cluster, etcdtui = simulate(ssh=ssh, machines=True)

@@ -9,6 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from etcdtui.errors import NotFound
 from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.cluster.view import API_SUBJECT
 from etcdtui.monitoring.api_reader import ApiReadings
 from etcdtui.monitoring.gather.collection import Collection, Gap, merge_collections, unwrap_collection
 from etcdtui.openshift.api_parts import READ_SEQUENCES
@@ -33,9 +34,12 @@ def collect_objects(api: ApiClient, runtime: Runtime) -> Collection:
         subject: BackgroundCall(f"reading {subject}", read, OBJECTS_TIMEOUT, runtime=runtime)
         for subject, read in readers.items()
     }
-    return merge_collections(
+    collected = merge_collections(
         unwrap_collection(subject, call.wait(), OBJECTS_TIMEOUT) for subject, call in calls.items()
     )
+    if collected.gaps and not collected.files:  # Each request would report the same outage.
+        return Collection(gaps=(Gap(API_SUBJECT, collected.gaps[0].reason),))
+    return collected
 
 
 def _read_parts(api: ApiClient, runtime: Runtime, parts: Sequence[ApiPart]) -> Collection:

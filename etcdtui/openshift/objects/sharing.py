@@ -12,7 +12,7 @@ from typing import Any
 from etcdtui.redaction import REDACTED, is_secret_name
 
 _SHARED_ANNOTATION_PATTERN = re.compile(
-    r"(?:[\w.-]+\.)?(?:kubernetes\.io|k8s\.io|openshift\.io|metal3\.io|ovn\.org)/"
+    r"(?:[\w.-]+\.)?(?:kubernetes\.io|(?:x-)?k8s\.io|openshift\.io|metal3\.io|ovn\.org)/"
     r"(?!.*(?:last-applied|original-configuration)).+"
 )
 _SHARED_VARIABLE_PATTERN = re.compile(r"(?:ALL_ETCD|ETCD|ETCDCTL|NODE)_\w+")

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.view import API_SUBJECT, ClusterView
 from etcdtui.monitoring.diagnoses import PROBE_WAIT_TIMEOUT
 from etcdtui.monitoring.gather.collection import (
     Collection,
@@ -75,7 +75,7 @@ def gather_archive(
     collected = merge_collections(
         (
             Collection({VIEW_FILE: view}, (*_list_view_gaps(view), *probe_gaps)),
-            unwrap_collection("the API objects", objects.wait(), 2 * OBJECTS_TIMEOUT),
+            unwrap_collection(API_SUBJECT, objects.wait(), 2 * OBJECTS_TIMEOUT),
             collect_etcd_info(view),
             logs,
             describe_view(view),
@@ -92,8 +92,8 @@ def gather_archive(
 
 
 def _collect_objects(cluster: Cluster, view: ClusterView) -> Collection:
-    if not view.api_configured or view.api.problem is not None:
-        return Collection()  # The view says why.
+    if (gap := view.api_gap) is not None and not gap.is_late:
+        return Collection(gaps=(Gap(API_SUBJECT, gap.explanation),))
     return collect_objects(cluster.get_api_client(), cluster.runtime)
 
 
@@ -125,7 +125,7 @@ def _list_view_gaps(view: ClusterView) -> list[Gap]:
     for source in list_unread_sources(view):
         if source.kind is SourceKind.HOST:
             gaps.append(Gap("the host evidence", source.unknown.explanation, source.name))
-        else:
+        elif source.kind is not SourceKind.API:  # That is read again, for the objects.
             gaps.append(Gap(source.unknown.subject, source.unknown.explanation))
     if view.api_gap is None:
         alerts = view.prometheus.alerts

@@ -10,11 +10,11 @@ from types import NoneType, UnionType
 from typing import Any, Literal, Union, get_args, get_origin
 
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.monitoring.gather.typed_json import list_fields
+from etcdtui.monitoring.gather.typed_json import list_fields, to_json
 from etcdtui.monitoring.gather.view_file import READER_FIELDS
 
 
-def make_filled_view(alternative=0, text="text"):
+def make_filled_view(alternative=0, text="text", on_choices=lambda choices: None):
     """``alternative`` selects among the types of a union and the members of an enum."""
     scalars = {str: text, int: 7, float: 1.5, bool: True, datetime: datetime(2026, 1, 2, tzinfo=UTC)}
 
@@ -36,7 +36,15 @@ def make_filled_view(alternative=0, text="text"):
             return origin(fill(argument, parents) for argument in arguments if argument is not Ellipsis)
         if origin is Literal or issubclass(origin, Enum):
             choices = arguments or list(origin)
+            on_choices(choices)
             return choices[alternative % len(choices)]
         return scalars[origin]
 
     return fill(ClusterView, ())
+
+
+def list_stored_choices():
+    """Return how the members of all enums in a view are stored."""
+    choices = []
+    make_filled_view(on_choices=choices.extend)
+    return sorted({to_json(choice, type(choice), str) for choice in choices})

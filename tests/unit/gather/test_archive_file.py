@@ -42,11 +42,11 @@ def test_file_that_appeared_meanwhile_is_not_overwritten(tmp_path):
     assert [path.read_text() for path in tmp_path.iterdir()] == ["mine"]
 
 
-@pytest.mark.parametrize(("name", "message"), [("taken", "already exists"), ("no/a", "cannot be written")])
+@pytest.mark.parametrize(("name", "message"), [("taken", "already exists"), ("no/", "cannot be written")])
 def test_unusable_target_is_refused_before_any_connection(tmp_path, monkeypatch, capsys, name, message):
     monkeypatch.setattr("etcdtui.cli.gather.make_cluster", pytest.fail)
     (tmp_path / "taken").touch()
-    assert main(["gather", "--ssh", "core@node.invalid", "--file", str(tmp_path / name)]) == 2
+    assert main(["gather", "--ssh", "core@node.invalid", "--file", f"{tmp_path}/{name}"]) == 2
     assert message in capsys.readouterr().err
 
 

@@ -3,6 +3,7 @@
 import json
 import math
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -15,8 +16,10 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.monitoring.gather.view_file import MAX_VIEW_BYTES, decode_view, encode_view
-from tests.support.clusters.filled_views import make_filled_view
+from tests.support.clusters.filled_views import list_stored_choices, make_filled_view
 from tests.support.clusters.finding_helpers import make_faulty_views
+
+STORED_VIEW = Path(__file__).parents[2] / "data/gather/view-1.json"
 
 
 def decode_with(**fields):
@@ -30,6 +33,28 @@ def test_every_field_of_a_view_comes_back(alternative):
     decoded = decode_view(encode_view(view))
     assert decoded == view
     assert encode_view(decoded) == encode_view(view)  # also the fields that are not compared
+
+
+def list_values(value, path=""):
+    if not isinstance(value, dict | list):
+        return {(path, value)}
+    items = value.items() if isinstance(value, dict) else enumerate(value)
+    return {pair for name, inner in items for pair in list_values(inner, f"{path}.{name}")}
+
+
+def test_stored_file_of_format_1_still_opens_whole():
+    """Archives are kept. If this fails, a field or an enum's value was renamed or dropped: keep the old one.
+
+    The file is ``make_filled_view()`` when the format was defined, with ``list_stored_choices()``.
+    """
+    stored = json.loads(STORED_VIEW.read_bytes())
+    reopened = json.loads(encode_view(decode_view(STORED_VIEW.read_bytes())))
+    assert list_values(stored["view"]) - list_values(reopened["view"]) == set()
+    assert set(stored["choices"]) - set(list_stored_choices()) == set()
+
+
+def test_no_text_of_a_view_keeps_its_secret():
+    assert b"hunter2" not in encode_view(make_filled_view(text="https://me:hunter2@proxy"))
 
 
 def test_decoded_view_gives_the_same_findings():
