@@ -225,6 +225,18 @@ def _write_tools(layout: LabLayout, node: LabNode, search_path: str) -> None:
     _write_file(node.local_path(f"{paths.BIN_DIR}/oc"), f"#!/bin/sh\n{oc}\n", 0o755)
 
 
+def write_firewall_bypass(node: LabNode) -> None:
+    """Install an openssl that reaches the host's own HTTP port while a firewall hides it."""
+    values = {
+        "OPENSSL": shutil.which("openssl") or "/usr/bin/openssl",
+        "BYPASS_FILE": str(node.local_path(paths.HTTP_BYPASS_MARKER)),
+        "ADVERTISED_PORT_FILE": str(node.local_path(paths.HTTP_FIREWALL_MARKER)),
+        "PORT_FILE": str(node.local_path(paths.HTTP_PORT_MARKER)),
+    }
+    _write_file(node.local_path(f"{paths.BIN_DIR}/openssl"), _render_template("openssl", values), 0o755)
+    node.local_path(paths.HTTP_BYPASS_MARKER).touch()
+
+
 def _get_template_values(layout: LabLayout, node: LabNode) -> dict[str, str]:
     return {
         "ROOT": str(node.root),

@@ -40,6 +40,7 @@ CONTAINER_TOOLS_DIR = "/usr/libexec/lab-container"  # on the PATH of containers,
 KUBELET_STOPPED_MARKER = f"{MARKERS_DIR}/kubelet-stopped"
 HTTP_PORT_MARKER = f"{MARKERS_DIR}/http-port"
 HTTP_FIREWALL_MARKER = f"{MARKERS_DIR}/http-firewall"
+HTTP_BYPASS_MARKER = f"{MARKERS_DIR}/http-bypass"  # the host itself is not behind that firewall
 QUOTA_MARKER = f"{MARKERS_DIR}/quota"  # holds the database quota in bytes, if it is not the default
 CERTIFICATE_KINDS = ("peer", "serving", "serving-metrics")
 

@@ -344,7 +344,7 @@ class Cluster:
         """Open the keys of the running cluster. Blocks, and raises the errors of ``open_live_contents``."""
         from etcdtui.monitoring.live_snapshot import open_live_contents
 
-        return open_live_contents(self._selector.get_selected_host(), self.view(), progress, cancelled)
+        return open_live_contents(self._selector.get_gateway_host, self.view(), progress, cancelled)
 
     def measure_space(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
@@ -352,7 +352,7 @@ class Cluster:
         """Measure what fills the database. Blocks, and raises the errors of ``measure_live_space``."""
         from etcdtui.monitoring.live_snapshot import measure_live_space
 
-        return measure_live_space(self._selector.get_selected_host(), self.view(), progress, cancelled)
+        return measure_live_space(self._selector.get_gateway_host, self.view(), progress, cancelled)
 
     def take_inventory(
         self, progress: Callable[[str, int, int], None], cancelled: Callable[[], bool]
@@ -360,7 +360,7 @@ class Cluster:
         """Measure the database and list its keys. Blocks, and raises like ``measure_space``."""
         from etcdtui.monitoring.live_snapshot import take_live_inventory
 
-        return take_live_inventory(self._selector.get_selected_host(), self.view(), progress, cancelled)
+        return take_live_inventory(self._selector.get_gateway_host, self.view(), progress, cancelled)
 
     def unknown_host_keys(self) -> Sequence[HostKeyUnknown]:
         """Return the host keys that are not in any known_hosts file."""

@@ -38,43 +38,46 @@ SNAPSHOT_PHASE, KEYS_PHASE = "the snapshot", "the keys"
 LiveReadProgress = Callable[[str, int, int], None]
 """A callback that receives what is being read, the amount read so far, and the total."""
 
+HostGetter = Callable[[EndpointView], QueryHost]
+"""Returns the host from which an endpoint is queried."""
+
 
 def measure_live_space(
-    query_host: QueryHost, view: ClusterView, progress: LiveReadProgress, cancelled: Callable[[], bool]
+    get_host: HostGetter, view: ClusterView, progress: LiveReadProgress, cancelled: Callable[[], bool]
 ) -> SpaceUsage:
     """Measure what fills the running cluster's database.
 
     Raises NotAllowed, Cancelled, LocalFileError, and the errors of the connection to etcd.
     """
     fallback_hint = f"Measure a backup instead: {format_cli_command('space BACKUP')}"
-    with _open_temporary_snapshot(query_host, view, progress, cancelled, fallback_hint) as path:
+    with _open_temporary_snapshot(get_host, view, progress, cancelled, fallback_hint) as path:
         return measure_space(path, partial(progress, KEYS_PHASE), cancelled)
 
 
 def take_live_inventory(
-    query_host: QueryHost, view: ClusterView, progress: LiveReadProgress, cancelled: Callable[[], bool]
+    get_host: HostGetter, view: ClusterView, progress: LiveReadProgress, cancelled: Callable[[], bool]
 ) -> KeyInventory:
     """Measure the running cluster and list its keys. Raises the same errors as ``measure_live_space``."""
     fallback_hint = get_hint_style().choose_wording(
         "Explore a backup instead: open it from :backups, then press e.",
         f"Measure a backup instead: {format_cli_command('space BACKUP')}",
     )
-    with _open_temporary_snapshot(query_host, view, progress, cancelled, fallback_hint) as path:
+    with _open_temporary_snapshot(get_host, view, progress, cancelled, fallback_hint) as path:
         return take_inventory(path, partial(progress, KEYS_PHASE), cancelled)
 
 
 @contextmanager
 def open_live_contents(
-    query_host: QueryHost, view: ClusterView, progress: LiveReadProgress, cancelled: Callable[[], bool]
+    get_host: HostGetter, view: ClusterView, progress: LiveReadProgress, cancelled: Callable[[], bool]
 ) -> Iterator[SnapshotReader | ListedKeys]:
     """Open the keys of the running cluster. Raises the same errors as ``measure_live_space``."""
     endpoint = view.choose_best_endpoint()
-    if endpoint is not None and not _has_gateway(query_host, endpoint):
-        yield list_keys(query_host, endpoint.url, partial(progress, KEYS_PHASE), cancelled)
+    if endpoint is not None and not _has_gateway(get_host(endpoint), endpoint):
+        yield list_keys(get_host(endpoint), endpoint.url, partial(progress, KEYS_PHASE), cancelled)
         return
     fallback_hint = "Compare it with a newer backup instead."
     with (
-        _open_temporary_snapshot(query_host, view, progress, cancelled, fallback_hint) as path,
+        _open_temporary_snapshot(get_host, view, progress, cancelled, fallback_hint) as path,
         SnapshotReader(path, cancelled=cancelled) as contents,
     ):
         yield contents
@@ -82,7 +85,7 @@ def open_live_contents(
 
 @contextmanager
 def _open_temporary_snapshot(
-    query_host: QueryHost,
+    get_host: HostGetter,
     view: ClusterView,
     progress: LiveReadProgress,
     cancelled: Callable[[], bool],
@@ -94,6 +97,7 @@ def _open_temporary_snapshot(
         raise Unreachable(
             f"No member of {view.name} is responding, so its data cannot be read.", fallback_hint
         )
+    query_host = get_host(endpoint)
     if not _has_gateway(query_host, endpoint):
         raise NotAllowed(
             f"A snapshot requires etcd's HTTP gateway, which cannot be used from {query_host.host}.",

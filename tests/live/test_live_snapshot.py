@@ -75,7 +75,8 @@ def open_keys(
     view = make_healthy_view(
         endpoints=(replace(make_endpoint(1), url=cluster.endpoints[0], port=cluster.clients["m1"]),)
     )
-    return open_live_contents(QueryHost("here", runner, access, (), 1), view, lambda *_: None, lambda: stop)
+    host = QueryHost("here", runner, access, (), 1)
+    return open_live_contents(lambda _: host, view, lambda *_: None, lambda: stop)
 
 
 @pytest.mark.parametrize("openssl", ["openssl", ""], ids=["gateway", "etcdctl"])

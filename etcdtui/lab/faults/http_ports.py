@@ -29,15 +29,23 @@ def firewall_http_port(lab: LabSupervisor, host: LabHost) -> str:
     return _apply_http_port(lab, host)
 
 
+@register_action("close-http", ActionTarget.RUNNING_HOST)
+def close_http_port_to_others(lab: LabSupervisor, host: LabHost) -> str:
+    """Like hide-http, but the node itself reaches the port, as behind a cloud's firewall."""
+    message = firewall_http_port(lab, host)
+    host_files.write_firewall_bypass(host.node)
+    return message
+
+
 @register_action("join-http", ActionTarget.RUNNING_HOST)
 def rejoin_http_port(lab: LabSupervisor, host: LabHost) -> str:
-    """Undo split-http and hide-http."""
+    """Undo split-http, hide-http and close-http."""
     _remove_http_port(host)
     return _apply_http_port(lab, host)
 
 
 def _remove_http_port(host: LabHost) -> None:
-    for marker in (paths.HTTP_PORT_MARKER, paths.HTTP_FIREWALL_MARKER):
+    for marker in (paths.HTTP_PORT_MARKER, paths.HTTP_FIREWALL_MARKER, paths.HTTP_BYPASS_MARKER):
         host.node.local_path(marker).unlink(missing_ok=True)
     firewall, host.firewall = host.firewall, None
     if firewall is not None:

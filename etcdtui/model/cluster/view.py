@@ -68,7 +68,8 @@ class EndpointView:
     metrics: Reading[DiskMetrics] = field(default_factory=Reading)
     transport: EndpointTransport = EndpointTransport.NONE
     port: int | None = None  # port of its HTTP gateway, if that is used
-    query_host: str = ""  # where its latest response or failure came from
+    query_host: str = ""  # the query host at the time of its latest response or failure
+    gateway_host: str = ""  # its own host, if the gateway is used from there instead of from the query host
     # Recent raft indexes with their times, oldest first.
     raft_index_history: tuple[tuple[float, int], ...] = ()
     # measured only while the member seems slow
@@ -250,15 +251,18 @@ class ClusterView:
     def choose_best_endpoint(self) -> EndpointView | None:
         """Return the best endpoint to read a member's local data from, or None if none responds.
 
-        In order of importance, prefer a voter to a learner, a fast disk to a slow one, a follower to the
-        busier leader, and the highest applied index.
+        In order of importance, prefer a voter to a learner, a member with a leader to one that may be cut
+        off, a working gateway (which a snapshot needs) to etcdctl, a fast disk to a slow one, a follower to
+        the busier leader, and the highest applied index.
         """
 
-        def rank(endpoint: EndpointView) -> tuple[bool, bool, bool, int]:
+        def rank(endpoint: EndpointView) -> tuple[int, ...]:
             status, metrics = endpoint.status.value, endpoint.metrics.value
             assert status is not None
             has_slow_disk = metrics is not None and metrics.fsync.median > SLOW_FSYNC_SECONDS
-            return status.learner, has_slow_disk, status.is_leader, -status.raft_applied
+            lacks_gateway = endpoint.transport is EndpointTransport.ETCDCTL
+            drawbacks = (status.learner, not status.leader_id, lacks_gateway, has_slow_disk, status.is_leader)
+            return *drawbacks, -status.raft_applied
 
         responding = (
             endpoint

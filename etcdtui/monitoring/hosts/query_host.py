@@ -14,6 +14,7 @@ from etcdtui.remote.runner import Runner
 
 if TYPE_CHECKING:
     from etcdtui.etcd.commands import ClientAccess
+    from etcdtui.model.cluster.view import EndpointView
     from etcdtui.openshift.host.host_output import HostAccess
 
 
@@ -97,8 +98,8 @@ class QueryHostSelector:
             "No control plane host with etcdctl can be reached.", "See the findings for each host."
         )
 
-    def find_http_port(self, url: str) -> int | None:
-        """Return the HTTP-only port of the etcd at ``url``, according to the manifest on its own host."""
+    def find_own_host(self, url: str) -> QueryHost | None:
+        """Return the host of the member at ``url``, if it is known and can query etcd now."""
         view = self._state.view()
         members = view.members.value.members if view.members.value else ()
         own_host = next(
@@ -107,7 +108,24 @@ class QueryHostSelector:
         with self._lock:
             if own_host is None or own_host.name not in self._candidates:
                 return None
-            return self._candidates[own_host.name].access.http_port
+            return QueryHost(own_host.name, *self._candidates[own_host.name], self._generation)
+
+    def find_http_port(self, url: str) -> int | None:
+        """Return the HTTP-only port of the etcd at ``url``, according to the manifest on its own host."""
+        own_host = self.find_own_host(url)
+        return own_host.access.http_port if own_host else None
+
+    def get_gateway_host(self, endpoint: EndpointView) -> QueryHost:
+        """Return the host from which the endpoint's gateway is used. Raises Unreachable."""
+        if not endpoint.gateway_host:
+            return self.get_selected_host()
+        own_host = self.find_own_host(endpoint.url)
+        if own_host is None:
+            raise Unreachable(
+                f"{endpoint.gateway_host} is not responding, and no other host reaches its etcd's HTTP port.",
+                "Try again.",
+            )
+        return own_host
 
     def add_candidate(self, host: str, runner: Runner, access: HostAccess, sudo: tuple[str, ...]) -> None:
         """Add a host that responds and can query etcd."""

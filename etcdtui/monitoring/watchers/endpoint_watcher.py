@@ -2,6 +2,9 @@
 
 etcd answers the requests on a connection in order. The member's own data is therefore requested first and the
 quorum read last, so that a lost quorum hides nothing.
+
+The pipe starts on the query host. If a firewall keeps that host from the member's HTTP port, it starts on the
+member's own host. etcdctl is the last resort.
 """
 
 from __future__ import annotations
@@ -9,6 +12,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable
 from dataclasses import replace
+from typing import NamedTuple
 
 from etcdtui.errors import EtcdTuiError, TimedOut, TlsFailed, UnexpectedOutput, Unreachable
 from etcdtui.etcd import gateway_api
@@ -42,6 +46,13 @@ MIN_LATENCY_SECONDS = 0.0001  # so that no latency is shown as zero
 
 MemberListCallback = Callable[[MemberList, bool], None]
 """A callback that receives every member list, and whether the reporting member has a leader."""
+
+
+class _Routes(NamedTuple):
+    """The ways to a gateway that can be tried. ``own_host`` is empty if it is unusable or the query host."""
+
+    ports: tuple[int, ...]
+    own_host: str
 
 
 class QueryHostFailed(EtcdTuiError):
@@ -78,7 +89,8 @@ class EndpointWatcher(Watcher):
         self._metrics = MemberMetrics(url, state, saved_state)
         self._next_member_list_at = 0.0
         self._port = 0  # port of the open pipe
-        self._ports_without_gateway: tuple[int, ...] = ()
+        self._gateway_host = ""  # the member's own host, while the pipe starts there
+        self._failed_routes: _Routes | None = None
         self._next_gateway_retry_at = 0.0  # monotonic
 
     def switch_query_host(self) -> None:
@@ -95,7 +107,7 @@ class EndpointWatcher(Watcher):
             self.release()
             self._generation = query_host.generation
             self._unresponsive_since = None
-            self._ports_without_gateway = ()
+            self._failed_routes = None
         try:
             if query_host.access.can_open_pipe:
                 if self._poll_via_gateway(query_host):
@@ -160,27 +172,68 @@ class EndpointWatcher(Watcher):
 
     def _poll_via_gateway(self, query_host: QueryHost) -> bool:
         """Poll over the open connection, or else over a new one. Return False if etcdctl is needed."""
-        pipe = self._pipe
-        if pipe is not None and (pipe.is_usable or pipe.pending_count):
-            try:
-                if pipe.pending_count:
-                    self._drain_overdue_responses(pipe)
-                else:
-                    self._send_requests(pipe, query_host)
-                return True
-            except TimedOut:
-                raise
-            except (NoGateway, Unreachable):
-                # A closed connection does not reveal the cause, so connect again to find it.
-                if not self._is_query_host_current():
-                    raise
+        if self._poll_via_open_pipe(query_host):
+            return True
+        own_host = self._selector.find_own_host(self.url)
+        if own_host is not None and (own_host.host == query_host.host or not own_host.access.can_open_pipe):
+            own_host = None
+        # Return to the own host at once, because finding the port closed again would take a timeout.
+        if self._gateway_host and own_host is not None and self._try_own_host(own_host, self._port):
+            return True
+        self._gateway_host = ""
         ports = list_gateway_ports(self.url, self._selector.find_http_port(self.url))
-        if ports == self._ports_without_gateway and time.monotonic() < self._next_gateway_retry_at:
+        routes = _Routes(ports, own_host.host if own_host else "")
+        if routes == self._failed_routes and time.monotonic() < self._next_gateway_retry_at:
             return False
         if any(self._try_gateway_port(query_host, port) for port in ports):
             return True
-        self._ports_without_gateway = ports
+        has_http_port = ports[-1] != get_client_port(self.url)
+        if has_http_port and own_host is not None and self._try_own_host(own_host, ports[-1]):
+            return True
+        self._failed_routes = routes
         self._next_gateway_retry_at = time.monotonic() + GATEWAY_RETRY_INTERVAL
+        return False
+
+    def _poll_via_open_pipe(self, query_host: QueryHost) -> bool:
+        """Poll over the open connection. Return False if a new one is needed."""
+        pipe = self._pipe
+        if pipe is None or not (pipe.is_usable or pipe.pending_count):
+            return False
+        try:
+            if pipe.pending_count:
+                self._drain_overdue_responses(pipe)
+            else:
+                self._send_requests(pipe, self._gateway_host or query_host.host)
+            return True
+        except TimedOut:
+            if not self._gateway_host or self._is_host_responding(self._gateway_host):
+                raise
+            # Perhaps only the connection to the own host is lost, which the query host can find out.
+            self._gateway_host = ""
+            self._close_pipe()
+        except (NoGateway, Unreachable):
+            # A closed connection does not reveal the cause, so connect again to find it.
+            if not self._is_query_host_current():
+                raise
+        return False
+
+    def _try_own_host(self, own_host: QueryHost, port: int) -> bool:
+        """Poll over a new connection from the member's own host. Return False if that is not possible.
+
+        Only a failure after the gateway has responded is the member's.
+        """
+        self._close_pipe()
+        self._gateway_host, self._port = own_host.host, port
+        pipe = None
+        try:
+            pipe = self._pipe = open_gateway_pipe(own_host, self.url, port)
+            self._send_requests(pipe, own_host.host)
+            return True
+        except EtcdTuiError:
+            if pipe is not None and pipe.is_warm and self._is_host_responding(own_host.host):
+                raise
+        self._gateway_host = ""
+        self._close_pipe()
         return False
 
     def _try_gateway_port(self, query_host: QueryHost, port: int) -> bool:
@@ -193,7 +246,7 @@ class EndpointWatcher(Watcher):
         pipe = self._pipe = self._open_pipe(query_host, port)
         self._port = port
         try:
-            self._send_requests(pipe, query_host)
+            self._send_requests(pipe, query_host.host)
             return True
         except NoGateway:
             pass
@@ -210,10 +263,11 @@ class EndpointWatcher(Watcher):
         except EtcdTuiError as error:
             raise QueryHostFailed(error.message, error.hint) from error
 
-    def _send_requests(self, pipe: GatewayPipe, query_host: QueryHost) -> None:
+    def _send_requests(self, pipe: GatewayPipe, host: str) -> None:
         """Send one poll's requests down the pipe, and record the status, the member list and the read times.
 
-        If only the linearizable read times out, it is left to a ``LateRead``.
+        ``host`` is where the pipe starts. If only the linearizable read times out, it is left to a
+        ``LateRead``.
         """
         if not pipe.is_warm:
             # The first response includes the TLS handshake, so it is not timed.
@@ -238,7 +292,7 @@ class EndpointWatcher(Watcher):
             for reply in pipe.send_requests([*diskless_requests, *requests], self._timeout):
                 index = reply.index - len(diskless_requests)
                 if index < 0:  # the ping
-                    round_trip = self.state.get_min_round_trip(query_host.host) or 0.0
+                    round_trip = self.state.get_min_round_trip(host) or 0.0
                     self._metrics.record_diskless_latency(reply.seconds - round_trip)
                     continue
                 times[index] = reply.seconds
@@ -259,7 +313,7 @@ class EndpointWatcher(Watcher):
             only_last_is_missing = len(times) == len(requests) - 1
             if not (include_linearizable_read and only_last_is_missing):
                 raise
-            self._hand_off_late_read(pipe, query_host.host)
+            self._hand_off_late_read(pipe, host)
         self._unresponsive_since = None
         if member_list is not None:
             self._next_member_list_at = now + MEMBER_LIST_INTERVAL
@@ -270,7 +324,7 @@ class EndpointWatcher(Watcher):
             # Responses arrive in order, so the wait for the quorum is the time since the previous response.
             quorum_wait_seconds = times[last_index] - times[last_index - 1]
             self._adapt_timeout(times[last_index])
-        self._record_read_times(query_host, times.get(serializable_index), quorum_wait_seconds, read_problem)
+        self._record_read_times(host, times.get(serializable_index), quorum_wait_seconds, read_problem)
         if (self._metrics.is_due or self._may_be_stalled) and pipe.is_usable:
             self._scrape_metrics(pipe)
 
@@ -314,6 +368,7 @@ class EndpointWatcher(Watcher):
                 status=endpoint.status.with_value(status, now),
                 transport=EndpointTransport.PIPE,
                 port=port,
+                gateway_host=self._gateway_host,
                 progress=endpoint.progress.with_status(endpoint.status.value, status, now),
                 raft_index_history=raft_indexes[-MAX_RAFT_INDEX_SAMPLES:],
             )
@@ -322,17 +377,17 @@ class EndpointWatcher(Watcher):
 
     def _record_read_times(
         self,
-        query_host: QueryHost,
+        host: str,
         serializable_seconds: float | None,
         quorum_wait_seconds: float | None,
         read_problem: Problem | None,
     ) -> None:
         """Record the latencies of the serializable and the linearizable read, or why the latter failed.
 
-        ``serializable_seconds`` includes the round trip to the query host. ``quorum_wait_seconds`` is how
+        ``serializable_seconds`` includes the round trip to ``host``. ``quorum_wait_seconds`` is how
         long the linearizable response took after the response before it.
         """
-        round_trip = self.state.get_min_round_trip(query_host.host) or 0.0
+        round_trip = self.state.get_min_round_trip(host) or 0.0
         serializable: float | None = None
         linearizable: float | None = None
         if serializable_seconds is not None:
@@ -438,7 +493,7 @@ class EndpointWatcher(Watcher):
         try:
             reading = query_with_etcdctl(query_host, self.url)
         except EtcdTuiError:
-            self._ports_without_gateway = ()  # the member may come back with another release
+            self._failed_routes = None  # the member may come back with another release
             raise
         if reading.members is not None:
             self._on_member_list(reading.members, reading.status.leader_id != 0)
@@ -455,6 +510,7 @@ class EndpointWatcher(Watcher):
                 query_host=self._query_host_name,
                 transport=EndpointTransport.ETCDCTL,
                 port=None,
+                gateway_host="",
                 progress=endpoint.progress.with_status(endpoint.status.value, reading.status, now),
                 status=endpoint.status.with_value(reading.status, now),
                 reads=reads,

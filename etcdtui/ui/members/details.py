@@ -197,7 +197,7 @@ def _render_size_charts(view: ClusterView, size: int, quota: int | None) -> Iter
 def _describe_transport(endpoint: EndpointView, view: ClusterView) -> str:
     if view.is_saved_without_hosts:
         return "etcdctl, when the files were collected"
-    host = sanitize(view.query_host, 100) or "no host at the moment"
+    host = sanitize(endpoint.gateway_host or view.query_host, 100) or "no host at the moment"
     if endpoint.transport is EndpointTransport.ETCDCTL:
         return f"{host}, using etcdctl: {explain_etcdctl_fallback(view)}"
     return f"{host}, over a persistent connection" if endpoint.transport is EndpointTransport.PIPE else host

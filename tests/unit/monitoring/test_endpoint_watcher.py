@@ -202,7 +202,12 @@ def test_consistently_slow_member_is_not_repeatedly_reported_as_down(monkeypatch
     access = SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
     query_host = SimpleNamespace(host="m1", generation=1, access=access)
     selector = cast(
-        Any, SimpleNamespace(get_selected_host=lambda: query_host, find_http_port=lambda url: None)
+        Any,
+        SimpleNamespace(
+            get_selected_host=lambda: query_host,
+            find_http_port=lambda url: None,
+            find_own_host=lambda url: None,
+        ),
     )
     watcher = EndpointWatcher(URL, state, selector, lambda *_: None, lambda _: True)
 

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any, cast
 
 import pytest
 
-from etcdtui.errors import ConnectionRefused, EtcdTuiError, TimedOut
+from etcdtui.errors import ConnectionRefused, EtcdTuiError, TimedOut, Unreachable
 from etcdtui.etcd.http1 import HttpRequest, NoGateway, ResponseParser
 from etcdtui.model.cluster.view import EndpointTransport, EndpointView
 from etcdtui.model.membership.members import MemberList
@@ -21,10 +22,11 @@ from etcdtui.monitoring.watchers import endpoint_watcher
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.etcd_pipe import PipeResponse
-from tests.support.clusters.views import make_member, make_member_status
+from tests.support.clusters.views import make_endpoint, make_healthy_view, make_member, make_member_status
 from tests.support.recorded_output import load_recording
 
 URL = "https://192.168.50.10:2379"
+OWN_HOST = "masternode1"
 RECORDING_NAMES = {
     "/v3/maintenance/status": "status",
     "/v3/cluster/member/list": "member-list",
@@ -41,16 +43,20 @@ PORT_ERRORS: dict[str, EtcdTuiError] = {
 
 
 class FakeEtcd:
-    """A member whose ports each serve HTTP, serve only gRPC, refuse connections or time out."""
+    """A member whose ports each serve HTTP, serve only gRPC, refuse connections or time out.
+
+    A port that is "local" serves HTTP to the member's own host, and times out for the others.
+    """
 
     def __init__(self, **ports: str) -> None:
         self.ports = {int(name[1:]): behavior for name, behavior in ports.items()}
         self.opened_ports: list[int] = []
         self.restarts = 0
+        self.silent_hosts: set[str] = set()  # whose connection to this machine is lost
 
-    def open(self, query_host: object, url: str, port: int) -> FakeConnection:
+    def open(self, query_host: Any, url: str, port: int) -> FakeConnection:
         self.opened_ports.append(port)
-        return FakeConnection(self, port)
+        return FakeConnection(self, port, query_host.host)
 
     def roll_out(self, **ports: str) -> None:
         self.ports = {int(name[1:]): behavior for name, behavior in ports.items()}
@@ -59,12 +65,15 @@ class FakeEtcd:
 
 
 class FakeConnection:
-    def __init__(self, etcd: FakeEtcd, port: int) -> None:
+    def __init__(self, etcd: FakeEtcd, port: int, host: str) -> None:
+        self._host = host
         self._etcd, self._port, self._restarts_at_open = etcd, port, etcd.restarts
         self.is_warm, self.is_usable, self.pending_count = False, True, 0
 
     def send_requests(self, requests: Sequence[HttpRequest], timeout: float) -> Iterator[PipeResponse]:
         behavior = self._etcd.ports.get(self._port, "refused")
+        if self._host in self._etcd.silent_hosts or (behavior == "local" and self._host != OWN_HOST):
+            behavior = "silent"
         if self._restarts_at_open != self._etcd.restarts:
             raise ConnectionRefused("the connection ended")
         if behavior in PORT_ERRORS:
@@ -91,13 +100,18 @@ class WatcherHarness:
         self.state.set_endpoints([URL])
         monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", etcd.open)
         monkeypatch.setattr("etcdtui.monitoring.etcdctl.query_with_etcdctl", self._etcdctl)
-        query_host = SimpleNamespace(
-            host="masternode2", generation=1, access=SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
-        )
+        access = SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
+        self.query_host = SimpleNamespace(host="masternode2", generation=1, access=access)
+        self.own_host = SimpleNamespace(host=OWN_HOST, generation=1, access=access)
+        self.is_own_host_usable = False
         selector = SimpleNamespace(
-            get_selected_host=lambda: query_host, find_http_port=lambda url: self.configured_port
+            get_selected_host=lambda: self.query_host,
+            find_http_port=lambda url: self.configured_port,
+            find_own_host=lambda url: self.own_host if self.is_own_host_usable else None,
         )
-        self.watcher = EndpointWatcher(URL, self.state, cast(Any, selector), lambda *_: None, lambda _: True)
+        self.watcher = EndpointWatcher(
+            URL, self.state, cast(Any, selector), lambda *_: None, lambda host: host not in etcd.silent_hosts
+        )
 
     def _etcdctl(self, query_host: object, url: str) -> EtcdctlReading:
         self.etcdctl_calls += 1
@@ -191,3 +205,73 @@ def test_http_port_comes_from_the_host_that_runs_the_member():
         selector.add_candidate(etcd_member.name, cast(Any, object()), HostAccess(http_port=port), ())
     assert [selector.find_http_port(m.client_urls[0]) for m in (first, second)] == [None, 2381]
     assert selector.find_http_port("https://192.168.50.99:2379") is None
+    behind_firewall = EndpointView(second.client_urls[0], gateway_host=second.name)
+    assert selector.get_gateway_host(behind_firewall).host == second.name
+    assert selector.get_gateway_host(replace(behind_firewall, gateway_host="")).host == first.name
+    selector.remove_candidate(second.name)
+    with pytest.raises(Unreachable):
+        selector.get_gateway_host(behind_firewall)
+
+
+@pytest.fixture
+def firewalled(monkeypatch):
+    """A member that was polled once, and whose HTTP port only its own host reaches."""
+    etcd = FakeEtcd(p2379="grpc", p2381="local")
+    harness = WatcherHarness(etcd, monkeypatch)
+    harness.is_own_host_usable = True
+    assert harness.poll().gateway_host == OWN_HOST
+    return etcd, harness
+
+
+def test_member_behind_a_firewall_is_timed_from_its_own_host(firewalled, monkeypatch):
+    etcd, harness = firewalled
+    monkeypatch.setattr(harness.state, "get_min_round_trip", {OWN_HOST: 0.0004, "masternode2": 0.0008}.get)
+    endpoint = harness.poll()
+    assert (endpoint.transport, endpoint.port, harness.etcdctl_calls) == (EndpointTransport.PIPE, 2381, 0)
+    assert endpoint.reads.value.serializable == pytest.approx(0.001 - 0.0004)
+    assert endpoint.metrics.problem is None and etcd.opened_ports == [2379, 2381, 2381]
+
+
+def test_own_host_is_used_as_soon_as_it_becomes_usable(monkeypatch):
+    harness = WatcherHarness(FakeEtcd(p2379="grpc", p2381="local"), monkeypatch)
+    assert harness.poll().transport is EndpointTransport.ETCDCTL
+    harness.is_own_host_usable = True
+    assert harness.poll().gateway_host == OWN_HOST
+
+
+def test_new_connection_starts_on_the_own_host_without_waiting_for_the_closed_port(firewalled):
+    etcd, harness = firewalled
+    etcd.roll_out(p2379="grpc", p2381="local")
+    assert (harness.poll().status.problem, etcd.opened_ports) == (None, [2381])
+
+
+def test_member_is_not_reported_as_down_when_only_the_connection_to_its_host_is_lost(firewalled):
+    etcd, harness = firewalled
+    etcd.silent_hosts.add(OWN_HOST)
+    endpoint = harness.poll()
+    assert endpoint.status.problem is None
+    assert (endpoint.transport, endpoint.gateway_host) == (EndpointTransport.ETCDCTL, "")
+
+
+@pytest.mark.parametrize(("behavior", "fault"), [("refused", Fault.REFUSED), ("silent", Fault.SILENT)])
+def test_failure_of_a_member_behind_a_firewall_is_reported_at_once(firewalled, behavior, fault):
+    etcd, harness = firewalled
+    etcd.ports = {2379: behavior, 2381: behavior}
+    endpoint = harness.poll()
+    assert (endpoint.status.problem.fault, endpoint.query_host) == (fault, "masternode2")
+
+
+def test_own_host_that_becomes_the_query_host_is_an_ordinary_query_host(firewalled):
+    _, harness = firewalled
+    harness.query_host = SimpleNamespace(**{**vars(harness.own_host), "generation": 2})
+    endpoint = harness.poll()
+    assert (endpoint.transport, endpoint.gateway_host) == (EndpointTransport.PIPE, "")
+
+
+@pytest.mark.parametrize(("leader_id", "expected"), [(1, 1), (0, 2)], ids=["leader", "cut-off"])
+def test_only_member_with_a_gateway_sends_the_snapshot_unless_it_is_cut_off(leader_id, expected):
+    first, second = make_endpoint(1), replace(make_endpoint(2), transport=EndpointTransport.ETCDCTL)
+    status = replace(first.status.value, leader_id=leader_id and first.member_id)
+    first = replace(first, status=replace(first.status, value=status))
+    best = make_healthy_view(endpoints=(first, second)).choose_best_endpoint()
+    assert best.url == make_endpoint(expected).url
