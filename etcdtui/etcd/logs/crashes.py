@@ -52,9 +52,11 @@ _FILE_SYSTEM_ERROR_PATTERN = re.compile(
 )
 # Go words the failure of any system call as "operation target: reason".
 _OUTSIDE_ERROR_PATTERN = re.compile(
-    r"\b[a-z]+ /\S+( /\S+)?: |\b(listen|accept|dial|read|write) (tcp|udp|unix)|no such file|x509: |tls: "
-    r"|bad file descriptor|temporarily unavailable|newosproc|thread exhaustion|SIGQUIT"
+    r"\b[a-z]+ /\S+( /\S+)?: |\b(listen|accept|dial|read|write) (tcp|udp|unix)|x509: |tls: "
+    r"|temporarily unavailable|newosproc|thread exhaustion"
 )
+# These may come from the host, from whoever deleted a file or sent a signal, or from etcd.
+_AMBIGUOUS_ERROR_PATTERN = re.compile(r"no such file|bad file descriptor|closed network connection|SIGQUIT")
 _SETTING_PATTERN = re.compile(
     r"(?<![\w-])--[a-z]+-[a-z]|\bETCD_[A-Z]|initial cluster configuration|\bURL (scheme|address|must)"
 )
@@ -62,7 +64,7 @@ _RUNTIME_ERROR_PATTERN = re.compile(
     r"runtime error: |unexpected fault address|concurrent map |(closed|nil) channel|nil map|: sync: "
     r"|interface conversion|stack overflow"
 )
-_WILD_READ_PATTERN = re.compile(r"unexpected fault address|(index|bounds) out of range")
+_WILD_READ_PATTERN = re.compile(r"unexpected fault address|(index|bounds|len|cap) out of range")
 # etcd's storage checked what it read, and found it wrong.
 _FAILED_CHECK_PATTERN = re.compile(
     r"crc mismatch|checksum|invalid database|freepages: |\bwal(pb)?: (?!failed|cannot)|cannot be repaired"
@@ -118,8 +120,10 @@ def judge_crash(crash: Crash) -> tuple[Symptom | None, CrashSite]:
     is_in_storage = is_in_log or _DATABASE_PATTERN.search(subject) is not None
     if _FILE_SYSTEM_ERROR_PATTERN.search(crash.message):
         return (catalogue.FILE_OPERATION_REFUSED if is_in_storage else None), site
-    if _OUTSIDE_ERROR_PATTERN.search(crash.message):
+    if _AMBIGUOUS_ERROR_PATTERN.search(crash.message):
         return None, site
+    if _OUTSIDE_ERROR_PATTERN.search(crash.message):
+        return catalogue.OUTSIDE_ERROR, site
     if site.phase not in (CrashPhase.STARTING, CrashPhase.UNKNOWN):
         return _judge_running_crash(crash, site), site
     if site.phase is CrashPhase.STARTING and _SETTING_PATTERN.search(crash.message):

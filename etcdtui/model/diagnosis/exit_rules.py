@@ -316,6 +316,9 @@ def _diagnose_crash(
     if crash.name == "bad-page" and recurrence:
         summary = f"{symptom}: database corrupt"
         return Diagnosis(Cause.DATA_DAMAGED, summary, reasons, log_entries=(crash,), shows_corruption=True)
+    if crash.name == "outside":
+        summary, step = f"{symptom}: {crash.description}", "Keep the member. Fix the error that its log names"
+        return Diagnosis(Cause.CRASH_LOOP, summary, reasons, step=step, log_entries=(crash,))
     if crash.name != "bug":
         explanation = crash.description if crash.name == "bad-page" else "cause unknown"
         diagnosis = _make_unexplained_crash(f"{symptom}{_format_exit_code(exited)}: {explanation}", reasons)

@@ -248,6 +248,10 @@ SITES = {
         [READY, *make_panic("open /var/lib/etcd/member/snap: no such file or directory", APPLY)],
         Cause.CRASH_LOOP,
     ),
+    "bad length in the log": (
+        make_panic("runtime error: makeslice: len out of range", "etcd/wal.(*decoder).decode", NEW_SERVER),
+        Cause.DATA_DAMAGED,
+    ),
     "bad setting": (make_panic("--backend-bbolt-freelist-type is unknown", MAIN), Cause.MISCONFIGURED),
     "raft gives up": ([STARTED, *make_panic("removed all voters", "raft/v3.(*node).run")], Cause.ETCD_BUG),
     "bad page in every run": ([READY, *make_panic("page 9 already freed", COMMIT)], Cause.DATA_DAMAGED),
@@ -259,6 +263,11 @@ def test_crash_is_judged_by_where_and_when_it_happened(name):
     log, cause = SITES[name]
     report = diagnose_log(log)
     assert (report.cause, report.advice is RecommendedAction.REPLACE) == (cause, cause is Cause.DATA_DAMAGED)
+
+
+def test_failed_system_call_never_leads_to_a_replacement():
+    report = diagnose_log(make_panic("listen tcp: lookup master-1: no such host", MAIN))
+    assert report.cause is Cause.CRASH_LOOP and not report.may_need_replacement
 
 
 def test_bad_page_in_a_running_member_is_not_damage_until_it_recurs():
