@@ -49,7 +49,7 @@ def assert_same_conclusions(view, archive):
 
 
 def list_cases():
-    tiers = {("wal", "one"): "quick", ("stopped", "two"): "ci", ("off", "api"): "ci"}
+    tiers = {("wal", "one"): "quick", ("stopped", "two"): "ci", ("chrony", "api"): "ci"}
     return [
         pytest.param(fault, setting, marks=pytest.mark.tier(tiers.get((fault, setting), "all")))
         for fault in faults.MEMBER_FAULTS

@@ -138,6 +138,8 @@ def _read_dataclass(data: Any, kind: Any, omitted: tuple[str, ...], depth: int) 
         try:
             if name in data:
                 values[name] = from_json(data[name], declared, (), depth + 1)
+                if isinstance(values[name], float) and not math.isfinite(values[name]):
+                    raise InvalidValue("is out of range")  # Only a point of a series may be infinite.
             elif Unknown in get_args(declared):  # Its default would claim that it was seen to be absent.
                 subject = f"the {name.replace('_', ' ')}"
                 values[name] = Unknown(subject, UnknownReason.NOT_SAVED)

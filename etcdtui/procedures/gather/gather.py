@@ -30,7 +30,7 @@ from etcdtui.openshift.must_gather.written_layout import format_timestamp
 from etcdtui.parallel import BackgroundCall, Value, call_for_each
 from etcdtui.procedures.gather.archive import write_archive
 from etcdtui.procedures.gather.etcd_info import collect_etcd_info
-from etcdtui.procedures.gather.own_files import describe_view
+from etcdtui.procedures.gather.own_files import describe_hosts, describe_view
 from etcdtui.procedures.gather.readme import describe_gaps, format_readme
 from etcdtui.procedures.reports.incident import Incident, format_markdown
 
@@ -67,7 +67,8 @@ def gather_archive(
         2 * OBJECTS_TIMEOUT,  # includes the login
         runtime=cluster.runtime,
     )
-    view, probe_gaps = _probe_remaining_members(cluster, incident.view)
+    probed_view, probe_gaps = _probe_remaining_members(cluster, incident.view)
+    view = _choose_stored_view(incident.view, probed_view)
     logs = collect_logs(cluster, view)
     view = replace(view, prometheus=cluster.view().prometheus)  # nothing has waited for it
     assessment = assess_cluster(view)
@@ -79,6 +80,7 @@ def gather_archive(
             collect_etcd_info(view),
             logs,
             describe_view(view),
+            describe_hosts(probed_view),
             _write_report(incident, list_runs, logs),
         )
     )
@@ -118,6 +120,25 @@ def _probe_remaining_members(cluster: Cluster, view: ClusterView) -> tuple[Clust
         else:
             gaps.append(Gap("the diagnosis", explain_outcome(outcome, PROBE_WAIT_TIMEOUT), labels[member_id]))
     return view, gaps
+
+
+def _choose_stored_view(view: ClusterView, probed_view: ClusterView) -> ClusterView:
+    """Leave out the new probes of healthy members if the archive would then disagree with the live view.
+
+    What they found is still in the archive's diagnoses.
+    """
+    for row in assess_cluster(view).health.members:
+        is_awaited = row.member.id in view.probes or not row.is_healthy
+        if is_awaited and row.member.id in probed_view.probes:
+            view = view.add_probe(row.member.id, probed_view.probes[row.member.id])
+    return probed_view if _list_conclusions(probed_view) == _list_conclusions(view) else view
+
+
+def _list_conclusions(view: ClusterView) -> object:
+    """Return the verdict, the causes and the next steps."""
+    assessment = assess_cluster(view)
+    causes = [(problem.node.name, problem.cause) for problem in assessment.problems]
+    return assessment.headline, causes, assessment.next_steps
 
 
 def _list_view_gaps(view: ClusterView) -> list[Gap]:

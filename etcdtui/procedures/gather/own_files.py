@@ -21,10 +21,14 @@ from etcdtui.text import sanitize
 
 
 def describe_view(view: ClusterView) -> Collection:
-    files = {
-        "etcdtui/findings.json": _format_findings(view),
-        "etcdtui/diagnosis.txt": "".join(f"{line}\n" for line in _format_diagnoses(view)),
-        "etcdtui/graphs.csv": _format_graphs(view),
+    return Collection(
+        {"etcdtui/findings.json": _format_findings(view), "etcdtui/graphs.csv": _format_graphs(view)}
+    )
+
+
+def describe_hosts(view: ClusterView) -> Collection:
+    files: dict[str, Any] = {
+        "etcdtui/diagnosis.txt": "".join(f"{line}\n" for line in _format_diagnoses(view))
     }
     for node in assess_cluster(view).nodes:
         probe = None if node.member_id is None else view.probes.get(node.member_id)

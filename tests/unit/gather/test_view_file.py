@@ -101,7 +101,8 @@ def test_text_is_sanitized_and_shortened():
     [
         ({"name": 1}, "view.name is not of type str"),
         ({"now": True}, "view.now is not of type float"),
-        ({"now": "inf"}, "view.now is not a time"),
+        ({"now": -1.0}, "view.now is not a time"),
+        ({"started": "inf"}, "view.started is out of range"),
         ({"started": 1e300}, "view.started is out of range"),
         ({"query_host_count": 1.5}, "view.query_host_count is not of type int"),
         ({"hosts": {}}, "view.hosts is not a list"),
