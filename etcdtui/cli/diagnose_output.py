@@ -60,14 +60,25 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
         document = {
             "cluster": view.name,
             "diagnoses": [_diagnosis_to_json(view, diagnosis) for diagnosis in diagnoses],
-            "findings": [{"code": finding.code, "sentence": finding.summary} for finding in findings],
+            "findings": [
+                {
+                    "code": finding.code,
+                    "sentence": finding.summary,
+                    "cause": finding.cause,
+                    "evidence": finding.evidence,
+                }
+                for finding in findings
+            ],
             "next_steps": [step_to_json(step) for step in assessment.next_steps],
             "not_read": unread_to_json(view),
         }
         print(json.dumps(document, indent=2))
     else:
         lines = [line for diagnosis in diagnoses for line in _format_diagnosis(view, diagnosis)]
-        lines += [(f"✗ {finding.summary}", Tone.BAD) for finding in findings]
+        for finding in findings:
+            lines.append((f"✗ {finding.summary}", Tone.BAD))
+            if finding.cause:
+                lines.append((f"    {finding.evidence}", Tone.PLAIN))
         if view.origin is not None:
             lines.insert(0, (describe_origin(view), Tone.MUTED))
             lines += [(f"? {problem}", Tone.WARN) for problem in view.origin.problems]
@@ -92,6 +103,9 @@ def _list_cluster_faults(assessment: Assessment) -> list[Finding]:
         finding
         for finding in assessment.findings
         if finding.code in unsettled_codes
+        or (
+            finding.code is FindingCode.API_UNAVAILABLE and finding.cause not in (None, Cause.API_UNREACHABLE)
+        )
         or (finding.severity is Severity.CRITICAL and not (finding.cause or finding.action))
     ]
 

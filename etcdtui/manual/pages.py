@@ -19,6 +19,7 @@ TOPIC_GROUPS: Mapping[str, tuple[str, ...]] = {
         "health",
         "alerts",
         "diagnosis",
+        "api-down",
         "certificates",
         "slowness",
         "logs",

@@ -12,11 +12,13 @@ from typing import TYPE_CHECKING, Protocol
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.api_outage import list_members_to_ask_about_api
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.measurements.slowness import needs_profiling
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.restart_loop import may_be_in_restart_loop
+from etcdtui.model.cluster.stray_process import may_run_outside_pod
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.monitoring.cluster_state import ClusterState
@@ -32,7 +34,7 @@ PROBE_WAIT_TIMEOUT = 30.0  # seconds; a probe times out by itself before this
 # An etcd that is shutting down looks hung, so the first probe waits a little after a failure.
 FIRST_PROBE_DELAY_SECONDS = 3.0
 REPROBE_INTERVAL = 20.0  # the most seconds between two probes of a member
-RESTARTED_REPROBE_INTERVAL = 60.0  # the same for a healthy member that was restarted recently
+HEALTHY_REPROBE_INTERVAL = 60.0  # the same for a healthy member
 # The most seconds to wait after a profile that found nothing: with strong signs of slowness, and with mild
 # signs, which a large cluster always shows.
 MAX_SLOW_PROFILE_INTERVAL, MAX_BUSY_PROFILE_INTERVAL = 120.0, 3600.0
@@ -56,7 +58,7 @@ def diagnose_members(
     extra_ids: Iterable[int] = (),
     on_error: Callable[[EtcdTuiError], None] = lambda error: None,
 ) -> ClusterView:
-    """Probe the unhealthy and the restarted members and ``extra_ids``, and return the view with the results.
+    """Probe the unhealthy and the suspect members and ``extra_ids``, and return the view with the results.
 
     A probe that fails or takes longer than ``timeout`` is left out. ``on_error`` receives each failure.
     """
@@ -65,7 +67,7 @@ def diagnose_members(
         return cluster.probe_member(member_id, lambda partial_result: None)
 
     view = cluster.view()
-    member_ids = {*_find_unhealthy_members(view), *_find_restarted_members(view), *extra_ids}
+    member_ids = {*_find_unhealthy_members(view), *_find_suspect_members(view), *extra_ids}
     probes: dict[int, MemberProbeResult] = {}
     for member_id, outcome in call_for_each(
         "probing a member", run_probe, member_ids, timeout, cluster.runtime
@@ -77,10 +79,13 @@ def diagnose_members(
     return replace(cluster.view(), probes=probes)
 
 
-def _find_restarted_members(view: ClusterView) -> set[int]:
-    """Return the voting members that may be between two restarts, which only a probe can tell."""
-    rows = assess_cluster(view).health.members
-    return {row.member.id for row in rows if row.is_voting and may_be_in_restart_loop(view, row)}
+def _find_suspect_members(view: ClusterView) -> set[int]:
+    """Return the voting members that may be between two restarts or outside their pod, or whose hosts may
+    show why the API is down.
+    """
+    voters = (row for row in assess_cluster(view).health.members if row.is_voting)
+    ids = {row.member.id for row in voters if may_be_in_restart_loop(view, row) or may_run_outside_pod(row)}
+    return ids | list_members_to_ask_about_api(view)
 
 
 def _find_unhealthy_members(view: ClusterView) -> dict[int, bool]:
@@ -125,7 +130,8 @@ class DiagnosisWatcher(Watcher):
         super().__init__("diagnosis", state)
         self._cluster = cluster
         self._is_responding: dict[int, bool] = {}
-        self._restarted_ids: set[int] = set()  # of members that are otherwise healthy
+        self._suspect_ids: set[int] = set()  # of members that are otherwise healthy
+        self._api_ids: set[int] = set()  # of members whose probe includes the API server
         self._changed_at: dict[int, float] = {}  # monotonic
         self._next_probe_at: dict[int, float] = {}
         self._probe_calls: dict[int, BackgroundCall[None]] = {}
@@ -134,12 +140,14 @@ class DiagnosisWatcher(Watcher):
         """Start a probe of each unhealthy member that is due for one."""
         view = self.read_view()
         now = time.monotonic()
-        previous, previous_restarted = self._is_responding, self._restarted_ids
+        previous, previous_suspects = self._is_responding, self._suspect_ids
         self._is_responding = _find_unhealthy_members(view)
-        self._restarted_ids = _find_restarted_members(view) - self._is_responding.keys()
+        self._suspect_ids = _find_suspect_members(view) - self._is_responding.keys()
         # These members have failed, recovered, or started or stopped responding since the last poll.
         changed_ids = {member_id for member_id, _ in previous.items() ^ self._is_responding.items()}
-        changed_ids |= previous_restarted ^ self._restarted_ids
+        changed_ids |= previous_suspects ^ self._suspect_ids
+        previous_api_ids, self._api_ids = self._api_ids, list_members_to_ask_about_api(view)
+        changed_ids |= previous_api_ids ^ self._api_ids
         for member_id in changed_ids.union(filter(partial(_has_manifest_returned, view), view.probes)):
             self._changed_at[member_id] = now
             self._next_probe_at[member_id] = now + FIRST_PROBE_DELAY_SECONDS
@@ -147,13 +155,13 @@ class DiagnosisWatcher(Watcher):
         self._probe_calls = {
             probed_id: call for probed_id, call in self._probe_calls.items() if call.is_running
         }
-        for member_id in {*self._is_responding, *self._restarted_ids} - self._probe_calls.keys():
+        for member_id in {*self._is_responding, *self._suspect_ids} - self._probe_calls.keys():
             if now >= self._next_probe_at[member_id] and are_hosts_inspected(view):
                 # A new failure may still be changing, so the interval grows with its age.
                 failure_age = now - self._changed_at[member_id]
                 self._next_probe_at[member_id] = now + min(REPROBE_INTERVAL, failure_age)
-                if member_id in self._restarted_ids:  # another restart is a change, and is probed at once
-                    self._next_probe_at[member_id] = now + RESTARTED_REPROBE_INTERVAL
+                if member_id in self._suspect_ids:  # another restart is a change, and is probed at once
+                    self._next_probe_at[member_id] = now + HEALTHY_REPROBE_INTERVAL
                 self._probe_calls[member_id] = BackgroundCall(
                     "probing a member", partial(self._run_probe, member_id, now)
                 )

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.api_outage import list_members_to_ask_about_api
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.measurements.slowness import may_be_running
 from etcdtui.model.cluster.member_state import build_member_rows
@@ -110,11 +111,12 @@ class EvidenceCollection:
         unhealthy_ids = {row.member.id for row in build_member_rows(view) if not row.is_healthy}
         selected_ids = {member.id for member in self._select_members(view)}
         # A slow cluster is slow to answer the remaining checks, and they rarely say why it is slow.
-        if _is_only_slow(view, selected_ids):
+        api_ids = list_members_to_ask_about_api(view)
+        if _is_only_slow(view, selected_ids) and not api_ids:
             deadline = max(started_at + SLOW_CLUSTER_TIMEOUT, time.monotonic() + MIN_PROBE_TIMEOUT)
             self._deadline = min(self._deadline, deadline)
         unexplained_ids = (unhealthy_ids | selected_ids) - stopped_ids - self._explained_ids
-        self._probe_members(unexplained_ids, self._seconds_left)
+        self._probe_members(unexplained_ids | api_ids, self._seconds_left)
         probing.wait()  # it ends at the deadline
         self._cluster.wait(are_invariants_checked, min(INVARIANTS_WAIT_TIMEOUT, self._seconds_left))
         sources_answered.wait(self._seconds_left)

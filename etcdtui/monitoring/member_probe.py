@@ -18,6 +18,7 @@ from urllib.parse import urlsplit
 
 from etcdtui.errors import NotFound, UnexpectedOutput
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.api_outage import list_members_to_ask_about_api
 from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.measurements.slowness import may_be_running, needs_profiling
 from etcdtui.model.cluster.member_state import build_member_rows
@@ -30,7 +31,7 @@ from etcdtui.model.cluster.probe import (
     Port,
 )
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.diagnosis.check_names import EVIDENCE_CHECK, LOAD_CHECK, MACHINE_CHECK, OWN_HOST_CHECK
+from etcdtui.model.diagnosis.check_names import API_SERVER_CHECK, EVIDENCE_CHECK, LOAD_CHECK, MACHINE_CHECK, OWN_HOST_CHECK
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.monitoring.hosts.query_host import QueryHost
@@ -38,6 +39,7 @@ from etcdtui.monitoring.problems import make_problem
 from etcdtui.openshift import pod_containers
 from etcdtui.openshift.api_objects import PODS_PATH
 from etcdtui.openshift.etcd_pod import format_pod_name, has_exec_prefix
+from etcdtui.openshift.host.api_pod import build_api_pod_script, parse_api_pod
 from etcdtui.openshift.host.failure_output import parse_host_evidence
 from etcdtui.openshift.host.host_clock import RequestTimes
 from etcdtui.openshift.host.host_output import make_script_error
@@ -61,6 +63,7 @@ PROBE_TIMEOUT = 25.0
 PORT_TIMEOUT, CONNECTED_PORT_TIMEOUT = 3, 15
 HOST_COMMAND_TIMEOUT = 10  # seconds for each command on the member's own host
 EVIDENCE_QUERY_TIMEOUT = 5  # seconds for each query for general evidence; at most two follow each other
+API_SERVER_QUERY_TIMEOUT = 4  # the same for the API server, which must fit into the time that status waits
 
 MACHINES_API_PATH = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
 
@@ -144,6 +147,7 @@ class _ProbeRun:
             row.member.id == member.id and not row.is_voting and not (member.learner and row.is_current)
             for row in build_member_rows(view)
         )
+        self._should_inspect_api = member.id in list_members_to_ask_about_api(view)
         self._lock = threading.Lock()
         self._result_arrived = threading.Condition(self._lock)
         self._probe = MemberProbeResult(started_at=prober.clock())
@@ -174,7 +178,8 @@ class _ProbeRun:
         return final
 
     def _is_diagnosis_final(self) -> bool:
-        if EVIDENCE_CHECK in self._probe.pending and self._probe.own_host is not None:
+        awaits_evidence = not {EVIDENCE_CHECK, API_SERVER_CHECK}.isdisjoint(self._probe.pending)
+        if awaits_evidence and self._probe.own_host is not None:
             return False  # the host responds, and its evidence may change the cause
         profile_pending = LOAD_CHECK in self._probe.pending
         return assess_cluster(self._cluster.view()).is_diagnosis_final(
@@ -206,6 +211,8 @@ class _ProbeRun:
             checks.append((OWN_HOST_CHECK, lambda: self._inspect_host(own_host)))
             if self._has_failed:
                 checks.append((EVIDENCE_CHECK, lambda: self._collect_evidence(own_host)))
+            if self._should_inspect_api:
+                checks.append((API_SERVER_CHECK, lambda: self._inspect_api_server(own_host)))
         if self._node:
             checks.append((MACHINE_CHECK, self._read_machine))
         if self._should_profile:
@@ -240,6 +247,7 @@ class _ProbeRun:
                 own_host=result.own_host or current.own_host,
                 machine=result.machine or current.machine,
                 host_evidence=result.host_evidence or current.host_evidence,
+                api_server=result.api_server or current.api_server,
                 own_host_problem=result.own_host_problem or current.own_host_problem,
                 skipped_hosts=current.skipped_hosts + result.skipped_hosts,
                 pending=tuple(check_name for check_name in current.pending if check_name != finished_check),
@@ -354,6 +362,11 @@ class _ProbeRun:
             )
         )
 
+    def _inspect_api_server(self, host: HostView) -> MemberProbeResult:
+        argv = build_api_pod_script(self._cluster.get_read_layout(host.name), API_SERVER_QUERY_TIMEOUT)
+        completed = self._cluster.runner(host.name).run(argv, timeout=PROBE_TIMEOUT)
+        return MemberProbeResult(api_server=parse_api_pod(completed.stdout, host.name))
+
     def _collect_profile(self) -> MemberProbeResult:
         self._prober.collect_profile()
         return MemberProbeResult()
@@ -370,7 +383,7 @@ def complete_probe(probe: MemberProbeResult, elapsed: float) -> MemberProbeResul
     """End a probe after ``elapsed`` seconds, and record its outstanding checks as timed out."""
     timeout_problem = Problem(Fault.SILENT, f"no response within {elapsed:.0f} s")
     # The remaining checks are named after hosts. A host counts as skipped if it delivered nothing.
-    accounted_for = {OWN_HOST_CHECK, MACHINE_CHECK, LOAD_CHECK, EVIDENCE_CHECK}
+    accounted_for = {OWN_HOST_CHECK, MACHINE_CHECK, LOAD_CHECK, EVIDENCE_CHECK, API_SERVER_CHECK}
     accounted_for.update(attempt.host for attempt in probe.attempts)
     timed_out_hosts = [(name, timeout_problem) for name in probe.pending if name not in accounted_for]
     return replace(
@@ -390,7 +403,7 @@ def make_unstarted_probe(started_at: float) -> MemberProbeResult:
 
 def _make_failed_result(check_name: str, problem: Problem) -> MemberProbeResult:
     """Return the result of a check that failed. An unreachable API or host is reported by another."""
-    if check_name in (MACHINE_CHECK, EVIDENCE_CHECK):
+    if check_name in (MACHINE_CHECK, EVIDENCE_CHECK, API_SERVER_CHECK):
         return MemberProbeResult()
     if check_name == OWN_HOST_CHECK:
         return MemberProbeResult(own_host_problem=problem)

@@ -25,6 +25,7 @@ _READ_ONLY_SCRIPTS = (
     "logs/follow",
     "logs/read",
     "probe/access",
+    "probe/api_pod",
     "probe/api_server",
     "probe/changes",
     "probe/endpoint",

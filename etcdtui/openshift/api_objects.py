@@ -405,6 +405,7 @@ def _parse_pod(pod: Mapping[str, Any], name: str) -> PodFacts:
         restore_pod=recognize_restore_pod(_join_commands(spec)),
         etcd_exits=count_at(etcd, "restartCount") + awaits_restart,
         etcd_error=_describe_failed_run(last_run),
+        etcd_started_at=parse_timestamp(text_at(etcd, "state", "running", "startedAt")) or 0.0,
         ready_changed_at=_parse_ready_time(pod),
     )
 

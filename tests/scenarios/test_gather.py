@@ -66,6 +66,16 @@ def test_archive_opens_with_the_live_verdict_causes_and_steps(simulate, fault, s
     assert cluster.changes == changes
 
 
+@pytest.mark.tier("all")
+@pytest.mark.parametrize("fault", faults.SURROUNDING_FAULTS)
+def test_archive_opens_with_the_cause_of_a_fault_around_etcd(simulate, fault):
+    cluster, etcdtui = simulate(read_only=True)
+    faults.SURROUNDING_FAULTS[fault].apply(cluster)
+    view, archive = gather(etcdtui)
+    assert_same_conclusions(view, archive)
+    assert assess_cluster(view).next_steps[0].problem is faults.SURROUNDING_FAULTS[fault].cause
+
+
 @pytest.mark.tier("ci")
 @pytest.mark.parametrize("ssh", [True, False])
 def test_archive_has_the_layout_of_a_must_gather(simulate, tmp_path, ssh):

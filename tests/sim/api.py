@@ -132,18 +132,21 @@ class ApiServers:
         self.dry_run_deletions = []  # the names of their objects
         # Faults
         self.is_unreachable = self.is_hanging = False  # for etcdtui only
-        self.is_down = False
+        self.is_down = self.is_balancer_down = False
         self.lost_requests = self.lost_responses = 0  # counts of etcdtui's next requests and writes
         self.errors = {}  # by (verb, plural): what such a request of etcdtui raises
 
     def list_pods(self):
         started_before = self._scheduler.now() - START_SECONDS
-        pods = (host.pods.get("kube-apiserver") for host in self._hosts.values() if not host.is_partitioned)
+        hosts = (host for host in self._hosts.values() if not (host.is_partitioned or host.api_fault))
+        pods = (host.pods.get("kube-apiserver") for host in hosts)
         return [pod for pod in pods if pod and pod.stops_at is None and pod.started_at <= started_before]
 
     @property
     def is_up(self):
-        return not self.is_down and self._can_reach_etcd() and bool(self.list_pods())
+        return (
+            not (self.is_down or self.is_balancer_down) and self._can_reach_etcd() and bool(self.list_pods())
+        )
 
     def _can_reach_etcd(self):
         quorum = self._etcd.quorum
@@ -151,7 +154,7 @@ class ApiServers:
 
     def find_error(self):
         """Return the error of any request that etcdtui makes now, or None."""
-        if self.is_unreachable or self.is_down or not self.list_pods():
+        if self.is_unreachable or self.is_down or self.is_balancer_down or not self.list_pods():
             return errors.ConnectionRefused("The API api.prod:6443 refuses the connection.")
         if self.is_hanging or not self._can_reach_etcd():
             return errors.RequestTimedOut(

@@ -14,7 +14,8 @@ def read_containers(host, now, log_status=0):
     """Return the host's latest two etcd containers, newest first. ``log_status`` is that of crictl logs."""
     host_now = now + host.clock_offset
     lines = ["etcdtui member", f"date {host_now}", "runtime 0"]
-    for container in filter(None, (host.etcd, host.previous_etcd)):
+    containers = (host.etcd.successor,) if host.has_stray_etcd else (host.etcd, host.previous_etcd)
+    for container in filter(None, containers):
         lines += _format_container(host, container, log_status, now)
     output = "\n".join((*lines, f"ended {host_now}", "end", ""))
     return parse_member_probe(output.encode(), host.name, LAYOUT, RequestTimes(now, now)).containers

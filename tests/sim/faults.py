@@ -124,6 +124,53 @@ MEMBER_FAULTS = {
 }
 
 
+API_SERVER_FAULTS = {
+    "client certificate": Cause.API_ETCD_TLS,
+    "CA bundle": Cause.API_ETCD_TLS,
+    "serving certificate": Cause.API_CERTIFICATE_EXPIRED,
+    "crash": Cause.API_CRASHING,
+    "etcd port": Cause.API_NOT_READY,
+}
+MOVED_API_MANIFEST = "/root/kube-apiserver-pod.yaml"
+
+
+@dataclass(frozen=True)
+class SurroundingFault:
+    """A fault beside which every member votes."""
+
+    cause: Cause
+    apply: Callable  # gets the cluster
+
+
+def _on_all_hosts(apply):
+    return lambda cluster: [apply(cluster, host) for host in cluster.hosts.values()]
+
+
+def _move_api_manifest(cluster, host):
+    host.files.move(MANIFESTS["kube-apiserver"], MOVED_API_MANIFEST)
+
+
+def _detach_etcd(cluster):
+    cluster.advance(60)  # so that the process is older than its successor
+    cluster.get_host(3).detach_etcd()
+
+
+SURROUNDING_FAULTS = {
+    **{
+        f"API {name}": SurroundingFault(cause, _on_all_hosts(_set(api_fault=name)))
+        for name, cause in API_SERVER_FAULTS.items()
+    },
+    "API manifest": SurroundingFault(Cause.API_STOPPED, _on_all_hosts(_move_api_manifest)),
+    "load balancer": SurroundingFault(
+        Cause.API_LOAD_BALANCER, lambda cluster: setattr(cluster.api, "is_balancer_down", True)
+    ),
+    "route to API": SurroundingFault(
+        Cause.API_UNREACHABLE, lambda cluster: setattr(cluster.api, "is_unreachable", True)
+    ),
+    "stray etcd": SurroundingFault(Cause.STRAY_PROCESS, _detach_etcd),
+}
+
+
 def inject(cluster, fault, *names, settle_seconds=SETTLE_SECONDS):
     """Give these hosts a fault of ``MEMBER_FAULTS``, and let it take effect."""
     for name in names:

@@ -37,6 +37,7 @@ class EtcdContainer:
     exit_reason: str = ""  # as the runtime reports it, such as OOMKilled
     ready_at: float | None = None  # etcd answers no client until it has been part of a quorum
     signalled_at: float | None = None  # when etcd logged that it shuts down
+    successor: EtcdContainer | None = None  # if its process has outlived it: the one that waits for the ports
 
     @property
     def is_running(self):
@@ -91,6 +92,7 @@ class Host:
         self.clock_offset, self.time_source = 0.0, TimeSource("ntp1", 0.0, 60.0)
         self.foreign_containers = []  # (name, namespace, pod) of running containers that are not OpenShift's
         self.script_forgets_pods = False  # cluster-restore.sh starts only etcd
+        self.api_fault = ""  # why its API server does not serve: a key of ``faults.API_SERVER_FAULTS``
         self.ssh_fault = ""  # a key of ``connections.SSH_ERRORS``
         self.lost_requests = self.lost_responses = 0  # counts of its next commands whose connection drops
 
@@ -158,6 +160,15 @@ class Host:
             etcd = self.etcd
             etcd.finished_at, etcd.exit_code, etcd.last_line = self._scheduler.now(), exit_code, last_line
 
+    def detach_etcd(self):
+        """The runtime loses track of etcd's process, which goes on serving. The kubelet starts another."""
+        container_id = self._scheduler.random.randbytes(32).hex()
+        self.etcd.successor = EtcdContainer(container_id, self._scheduler.now(), self.etcd.attempt + 1)
+
+    @property
+    def has_stray_etcd(self):
+        return self.is_etcd_running and self.etcd.successor is not None
+
     def install(self, pod, revision):
         """Write a revision's files, and its manifest over whatever is there. Old revisions are pruned."""
         self.files[f"{LAYOUT.resources}/{pod}-pod-{revision}/{pod}-pod.yaml"] = Manifest(revision)
@@ -175,6 +186,11 @@ class Host:
                 is_waiting = name == "etcd" and now < self.kubelet_waits_until
                 if manifest is not None and can_start_pods and not is_waiting:
                     self.start_pod(name, now)
+            elif name == "etcd" and self.has_stray_etcd:
+                # Stopping the pod does not end it. The next one waits for the ports too.
+                if manifest is not None and manifest != pod.manifest and can_start_pods:
+                    self.pods[name] = Pod(manifest, now)
+                    self.detach_etcd()
             elif pod.stops_at is not None:
                 if now >= pod.stops_at:
                     self._remove_pod(name)

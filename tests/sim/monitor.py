@@ -15,6 +15,7 @@ from itertools import permutations
 from etcdtui.errors import ConfigError, EtcdTuiError, Unreachable
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.lab.object_store import NODES
+from etcdtui.model.cluster.api_outage import list_members_to_ask_about_api
 from etcdtui.model.cluster.database_usage import KeyGroup, SpaceUsage
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PeerPortCheck, UnlistedEndpoint
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
@@ -39,6 +40,7 @@ from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.host.host_output import HostAccess
 from tests.sim import observations
 from tests.sim.api import ApiClient, ApiReader
+from tests.sim.api_pods import inspect_api_server
 from tests.sim.cluster import OPENSHIFT_ID
 from tests.sim.connections import CONNECT_TIMEOUT, ApiConnection, SshConnection
 from tests.sim.files import LAYOUT
@@ -345,6 +347,8 @@ class Monitor:
             result = replace(
                 result, own_host=inspection, host_evidence=observations.collect_host_evidence(cluster, host)
             )
+            if member_id in list_members_to_ask_about_api(view):
+                result = replace(result, api_server=inspect_api_server(cluster, host))
         elif own_host:
             result = replace(result, own_host_problem=own_host.link.problem)
         if self._has_api and cluster.api.find_error() is None:

@@ -131,10 +131,11 @@ class Nodes:
             waiting,
         )
         stored = self._store.find(PODS, name)
-        if stored is None or (stored["report"], stored["attempt"]) != (report, etcd.attempt):
+        attempt = etcd.attempt + host.has_stray_etcd
+        if stored is None or (stored["report"], stored["attempt"]) != (report, attempt):
             document = self._describe_etcd_pod(host, is_ready, waiting) | {
                 "report": report,
-                "attempt": etcd.attempt,
+                "attempt": attempt,
             }
             ready = {
                 "type": "Ready",
@@ -154,6 +155,8 @@ class Nodes:
         statuses = [{"name": name, "ready": True} for name in names if name != "etcd"]
         state = {"waiting": {"reason": waiting}} if waiting else {}
         state = state or ({"running": {}} if is_ready else {})
+        if host.has_stray_etcd:  # the pod stays Ready, because its probes reach that process
+            state = {"running": {"startedAt": format_timestamp(host.etcd.successor.started_at)}}
         statuses.append(
             {"name": "etcd", "ready": is_ready, "state": state, "restartCount": host.etcd.attempt}
         )

@@ -257,7 +257,7 @@ def withhold_from_probe(cluster, view, member_id, probe, withheld):
 
 def _drop_own_host(probe, problem):
     """Without a problem, the host has not answered by the end of the probe."""
-    probe = replace(probe, own_host=None, host_evidence=None, own_host_problem=problem)
+    probe = replace(probe, own_host=None, host_evidence=None, api_server=None, own_host_problem=problem)
     if problem is not None:
         return probe
     return complete_probe(replace(probe, pending=(OWN_HOST_CHECK, EVIDENCE_CHECK)), PROBE_TIMEOUT)
@@ -269,4 +269,4 @@ def _limit_to_pod(probe):
         probe.own_host, containers=containers, kubelet="", time_source=None, has_host_access=False
     )
     evidence = probe.host_evidence and HostEvidence(probe.host_evidence.containers)
-    return replace(probe, own_host=inspection, host_evidence=evidence)
+    return replace(probe, own_host=inspection, host_evidence=evidence, api_server=None)

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from etcdtui.lab.object_store import ETCDS, MACHINE_SETS, NODES
 from etcdtui.model.diagnosis.causes import Cause
-from tests.sim.faults import CRASH_LINES
+from tests.sim.faults import API_SERVER_FAULTS, CRASH_LINES
 from tests.sim.files import MANIFESTS
 from tests.sim.operators import DAY
 
@@ -162,6 +162,8 @@ def list_host_faults(cluster, host):
         Cause.PROCESS_EXITED: host.kubelet != "active" and not host.is_etcd_running,
         Cause.MANIFEST_MISSING: MANIFESTS["etcd"] not in host.files,
         Cause.CRASH_LOOP: host.restart_exit_code is not None,
+        Cause.STRAY_PROCESS: host.has_stray_etcd,
+        **({API_SERVER_FAULTS[host.api_fault]: True} if host.api_fault else {}),
         Cause.FROZEN: host.is_etcd_running and host.etcd.stall == "frozen",
         Cause.HUNG: host.is_etcd_running and host.etcd.stall in ("hung", "frozen"),
         Cause.CLOCK_SKEW: host.clock_offset,

@@ -85,13 +85,22 @@ def list_next_steps(
     for step in filter(None, steps):
         is_cluster_wide = has_trait(step.problem, Trait.CLUSTER_WIDE) or step.problem == FindingCode.LOCK_HELD
         unique_steps.setdefault((step.problem, "" if is_cluster_wide else step.node), step)
-    return _put_stale_api_before_replacements(list(unique_steps.values()))
+    return _move_api_steps_forward(list(unique_steps.values()))
 
 
-def _put_stale_api_before_replacements(steps: list[NextStep]) -> tuple[NextStep, ...]:
-    """A replacement relies on what the API says about pods and nodes, and so do the operators."""
-    first = next((index for index, step in enumerate(steps) if _may_replace(step)), len(steps))
-    later = sorted(steps[first:], key=lambda step: step.problem is not Cause.API_STALE)
+def _move_api_steps_forward(steps: list[NextStep]) -> tuple[NextStep, ...]:
+    """A replacement relies on what the API says about pods and nodes, and so do the operators.
+
+    The API also matters more than an early warning, or than slowness that cannot be the reason for its fault.
+    """
+    may_be_effect = any(has_trait(step.problem, Trait.MAY_FOLLOW_SLOWNESS) for step in steps)
+
+    def can_wait(step: NextStep) -> bool:
+        is_only_slow = has_trait(step.problem, Trait.SLOW) and not may_be_effect
+        return _may_replace(step) or is_only_slow or has_trait(step.problem, Trait.EARLY_WARNING)
+
+    first = next((index for index, step in enumerate(steps) if can_wait(step)), len(steps))
+    later = sorted(steps[first:], key=lambda step: not has_trait(step.problem, Trait.AFFECTS_API))
     return (*steps[:first], *later)
 
 

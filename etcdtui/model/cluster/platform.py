@@ -290,6 +290,7 @@ class PodFacts:
     restore_pod: RestorePod | None = None
     etcd_exits: int = 0  # how often its etcd container has exited
     etcd_error: str = ""  # the last output or the exit code of that container's last run, if it failed
+    etcd_started_at: float = field(default=0.0, compare=False)  # of that container, while it is running
     ready_changed_at: float = field(default=0.0, compare=False)
 
     @property

@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.model.cluster.api_server import ApiServerInspection
 from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.platform import DiskSpace, TimeSource
 from etcdtui.model.sources.problems import Problem
@@ -264,6 +265,7 @@ class MemberProbeResult:
     machine: MachineInfo | None = None
     host_evidence: HostEvidence | None = None  # collected only for a failed member
     unfinished: tuple[str, ...] = ()  # the results that were still outstanding when the probe ended
+    api_server: ApiServerInspection | None = None  # on its host; only while the API is down beside etcd
 
     @property
     def is_complete(self) -> bool:

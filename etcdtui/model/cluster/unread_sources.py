@@ -13,6 +13,7 @@ from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.member_state import MemberHealth, MemberState
 from etcdtui.model.cluster.restart_loop import may_be_in_restart_loop
+from etcdtui.model.cluster.stray_process import may_run_outside_pod
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, list_unknown
@@ -131,12 +132,19 @@ def _explain_unknown_state(view: ClusterView, row: MemberHealth) -> Unknown:
 
 
 def find_unread_containers(view: ClusterView, row: MemberHealth) -> Unknown | None:
-    """Return what is missing if a voter is corrupt or may be in a restart loop, and its host is unprobed."""
+    """Return what is missing if a voter is corrupt or may be undependable, and no probe has settled it."""
     probe = view.probes.get(row.member.id)
-    if not row.is_voting or (probe and probe.own_host):
+    own_host = probe.own_host if probe else None
+    container = own_host.latest_container if own_host else None
+    # Only its log shows whether a running container has got past the ports.
+    lacks_log = own_host is None or (container is not None and not container.last_lines)
+    # An alarm keeps the pod's status from being updated, so the probe was the only way to tell.
+    relies_on_probe = row.state is MemberState.ALARM and probe is not None and probe.is_complete
+    may_be_stray = lacks_log and (relies_on_probe or may_run_outside_pod(row))
+    if not row.is_voting or (own_host and not may_be_stray):
         return None
     is_corrupt = row.status is not None and row.member.id in row.status.corrupt_members
-    if not (is_corrupt or may_be_in_restart_loop(view, row)):
+    if not (is_corrupt or may_be_stray or may_be_in_restart_loop(view, row)):
         return None
     has_failed = probe is not None and probe.is_complete
     reason = UnknownReason.FAILED if has_failed else UnknownReason.PENDING

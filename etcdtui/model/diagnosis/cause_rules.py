@@ -46,6 +46,7 @@ from etcdtui.model.diagnosis.routine_rules import (
     diagnose_routine_work,
     diagnose_shutdown,
 )
+from etcdtui.model.diagnosis.surroundings.stray_process import diagnose_stray_process
 from etcdtui.model.diagnosis.uninspected_host_rules import diagnose_uninspected_host
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.problems import Fault
@@ -497,6 +498,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     unreachable_rules.diagnose_waiting_to_join,
     unreachable_rules.diagnose_missing_manifest,
     partial(_find_host_condition, Cause.DISK_FULL),
+    diagnose_stray_process,
     host_rules.diagnose_memory_kill,
     exit_rules.diagnose_exited_process,
     exit_rules.diagnose_repeated_exits,

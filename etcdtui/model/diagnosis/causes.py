@@ -117,6 +117,15 @@ class Cause(StrEnum):
     CSR_PENDING = "csr-pending"
     POD_MISSING = "pod-missing"
     NOT_READ = "not-read"
+    STRAY_PROCESS = "process-outside-pod"
+    API_ETCD_TLS = "api-etcd-tls"
+    API_CERTIFICATE_EXPIRED = "api-certificate-expired"
+    API_STARTING = "api-starting"
+    API_CRASHING = "api-crash-loop"
+    API_STOPPED = "api-stopped"
+    API_NOT_READY = "api-not-ready"
+    API_LOAD_BALANCER = "api-load-balancer"
+    API_UNREACHABLE = "api-unreachable"
 
     @property
     def label(self) -> str:
@@ -168,6 +177,9 @@ class Trait(Flag):
     DEPENDENT = auto()  # it ends when another member's problem does
     CLUSTER_WIDE = auto()  # one step serves all nodes
     CHANGES_MEMBERS = auto()  # the step adds or removes a member
+    STOPS_MEMBER = auto()  # the step takes its vote away for a while
+    AFFECTS_API = auto()  # replacements and operators rely on the API, so it comes before them
+    MAY_FOLLOW_SLOWNESS = auto()  # a slow member or host can cause it, and then comes first
 
     # What its repair needs
     NEEDS_SSH = auto()  # a debug pod needs a working kubelet, and planning does not create one
@@ -302,6 +314,42 @@ CAUSES: dict[Cause, CauseInfo] = {
         RecommendedAction.REPAIR,
         "Restart the API servers one at a time, then all their clients. If an undo by an earlier version "
         "caused this, restore the fresh backup that the undone restore took instead",
+        traits=Trait.AFFECTS_API,
+    ),
+    Cause.API_ETCD_TLS: CauseInfo(
+        RecommendedAction.REPAIR, "Issue a new client certificate. Do not restore", traits=Trait.AFFECTS_API
+    ),
+    Cause.API_CERTIFICATE_EXPIRED: CauseInfo(
+        RecommendedAction.REPAIR,
+        "Check the clock, and why the serving certificate is not renewed",
+        traits=Trait.AFFECTS_API,
+    ),
+    Cause.API_STARTING: CauseInfo(
+        RecommendedAction.WAIT,
+        "Wait up to 5 minutes for an API server to become ready",
+        wait_seconds=300.0,  # a new pod first waits for the old one to shut down
+        traits=Trait.AFFECTS_API | Trait.MAY_FOLLOW_SLOWNESS,
+    ),
+    Cause.API_CRASHING: CauseInfo(
+        RecommendedAction.REPAIR,
+        "Fix what that container reports",
+        traits=Trait.AFFECTS_API | Trait.MAY_FOLLOW_SLOWNESS,
+    ),
+    Cause.API_STOPPED: CauseInfo(
+        RecommendedAction.REPAIR,
+        "Find out who moved kube-apiserver-pod.yaml, then move it back",
+        traits=Trait.AFFECTS_API,
+    ),
+    Cause.API_NOT_READY: CauseInfo(
+        RecommendedAction.REPAIR,
+        "Read the API server's log",
+        traits=Trait.AFFECTS_API | Trait.MAY_FOLLOW_SLOWNESS,
+    ),
+    Cause.API_LOAD_BALANCER: CauseInfo(
+        RecommendedAction.REPAIR, "Check the API's load balancer and DNS name", traits=Trait.AFFECTS_API
+    ),
+    Cause.API_UNREACHABLE: CauseInfo(
+        RecommendedAction.REPAIR, "Check this machine's VPN, proxy and kubeconfig", traits=Trait.AFFECTS_API
     ),
     Cause.WRITES_STALLED: CauseInfo(
         RecommendedAction.REPAIR, "Check that large packets pass between the hosts (MTU). Do not restore"
@@ -449,6 +497,12 @@ CAUSES: dict[Cause, CauseInfo] = {
         RecommendedAction.REPAIR,
         "Find the process that is using its ports, and stop or move it",
         "sudo ss -tanp '( sport = :2379 or sport = :2380 or sport = :9978 )'",
+    ),
+    Cause.STRAY_PROCESS: CauseInfo(
+        RecommendedAction.REPAIR,
+        "Keep the member. Find and end that process, so that the pod can start etcd",
+        "sudo ss -tlnp '( sport = :2379 or sport = :2380 )'",
+        traits=Trait.ENDANGERS_VOTE | Trait.HIDDEN_RISK | Trait.STOPS_MEMBER,
     ),
     Cause.DATABASE_LOCKED: CauseInfo(
         RecommendedAction.REPAIR,

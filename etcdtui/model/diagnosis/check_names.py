@@ -11,6 +11,7 @@ from etcdtui.text import join_with_and
 
 OWN_HOST_CHECK = "its own host"
 EVIDENCE_CHECK = "the evidence on its host"
+API_SERVER_CHECK = "the API server on its host"
 MACHINE_CHECK = "its machine"
 LOAD_CHECK = "the load of the hosts"
 INVARIANTS_CHECK = "the checks of the whole cluster"
@@ -18,6 +19,7 @@ INVARIANTS_CHECK = "the checks of the whole cluster"
 _DESCRIPTION_BY_CHECK = {
     OWN_HOST_CHECK: "the host inspection",
     EVIDENCE_CHECK: "the journal search",
+    API_SERVER_CHECK: "the API server inspection",
     MACHINE_CHECK: "the Machine lookup",
     LOAD_CHECK: "the load measurement",
     INVARIANTS_CHECK: "the cluster health checks",

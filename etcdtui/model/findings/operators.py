@@ -156,6 +156,9 @@ def _list_degraded_operator_causes(view: ClusterView, name: str) -> tuple[str, .
     """
     nodes = [n for n in join_nodes(view) if name == "etcd" or (n.api_node and not n.api_node.ready)]
     keys = [make_failed_member_key(n.row.member) for n in nodes if n.row and not n.row.is_healthy]
+    if name == "etcd":  # a voting member has a finding if it is at risk, as when its pod keeps failing
+        rows = (node.row for node in nodes if node.row and node.row.is_healthy)
+        keys += (make_failed_member_key(row.member) for row in rows if row.pod and not row.pod.is_ready)
     if name == "etcd" or any(node.row is None for node in nodes):
         keys.append("voters")
     unready_names = [node.name for node in view.platform.unready_nodes]

@@ -12,6 +12,7 @@ from etcdtui.model.cluster.operators.node_faults import explain_unready_node, qu
 from etcdtui.model.cluster.shared_hosts import find_shared_hosts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
+from etcdtui.model.findings.api_outage import explain_api_outage
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
     NO_NETWORK_FINDING_KEY,
@@ -43,7 +44,7 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "The Kubernetes API is not responding." if is_unresponsive else _describe_api_refusal(problem)
         )
         step = ssh_step or problem.hint or _advise_working_without_api(view)
-        yield Finding(
+        finding = Finding(
             FindingCode.API_UNAVAILABLE,
             "api",
             Severity.WARNING,
@@ -55,6 +56,7 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             # The "quorum" finding exists only while quorum is lost.
             effect_of=("quorum", NO_NETWORK_FINDING_KEY) if is_unresponsive else (),
         )
+        yield explain_api_outage(view, finding)
     if not view.last_platform.authenticated:
         yield Finding(
             FindingCode.API_UNAUTHENTICATED,

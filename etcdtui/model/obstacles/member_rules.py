@@ -155,7 +155,9 @@ def _report_imminent_failures(situation: Situation, rows: Iterable[MemberHealth]
             reason = f"{name} may fail at any moment ({failure.headline})"
             hint = f"Deal with that first ({situation.diagnosis_hint})."
             yield Obstacle(Refusal.MEMBER_UNHEALTHY, reason, hint, (row.member.id,))
-        elif row.is_voting and (probe is None or probe.own_host is None):
+        elif row.is_voting and (
+            probe is None or probe.own_host is None or find_unread_containers(view, row) is not None
+        ):
             yield from _report_unread_host(view, row)
 
 

@@ -24,7 +24,7 @@ class Action(Enum):
     RESTART_HUNG = auto()
     RENEW_INVALID_CERTIFICATE = auto()
     RENEW_EXPIRING_CERTIFICATE = auto()
-    STOP_CORRUPT = auto()
+    STOP_MEMBER = auto()
     RESTART_RESTORED = auto()  # to get rid of the pod of a quorum restore
     REMOVE = auto()  # without a successor
     REPLACE = auto()

@@ -132,7 +132,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     ),
     Action.RENEW_INVALID_CERTIFICATE: (*_RENEWAL, accept_failing_peers),
     Action.RENEW_EXPIRING_CERTIFICATE: (*_RENEWAL, require_dependable_peers),
-    Action.STOP_CORRUPT: (require_spare_vote,),
+    Action.STOP_MEMBER: (require_spare_vote,),
     Action.RESTART_RESTORED: (require_no_other_restart,),
     # Removing a member that has failed costs no vote, and can only lower the number that is needed.
     Action.REMOVE: (*_REMOVAL, warn_of_nospace_for_debug_pods),

@@ -207,7 +207,9 @@ def _choose_action(health: ClusterHealth, problem: NodeProblem) -> Action | None
         return get_repair_action(diagnosis.cause)
     may_vote = row.is_voting or row.state in (MemberState.TLS_ERROR, MemberState.UNKNOWN)
     if may_vote and is_reported_corrupt(health, row) and kind is not NextStepKind.REPLACE:
-        return Action.STOP_CORRUPT
+        return Action.STOP_MEMBER
+    if may_vote and has_trait(problem.cause, Trait.STOPS_MEMBER):
+        return Action.STOP_MEMBER
     if kind is NextStepKind.REPLACE and diagnosis:
         return Action.REMOVE if diagnosis.advice is RecommendedAction.REMOVE else Action.REPLACE
     return None

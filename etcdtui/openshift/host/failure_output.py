@@ -168,7 +168,7 @@ def _parse_kubelet_errors(sections: _Sections, now: float | None) -> tuple[HostM
 def _parse_containers(sections: _Sections, now: float | None) -> tuple[PodContainer, ...] | None:
     if get_first_line(sections, "containers-status") != "0":
         return None
-    containers = {name: _parse_container(sections, name) for name in reversed(sections.get("container", ()))}
+    containers = {name: parse_container(sections, name) for name in reversed(sections.get("container", ()))}
     # The runtime knows nothing of a container that could not be created, as when its image is missing.
     for name, failed_at, reason in _parse_start_failures(sections, now):
         if name not in containers or (containers[name].created or math.inf) < failed_at:
@@ -185,7 +185,7 @@ def _parse_start_failures(sections: _Sections, now: float | None) -> Iterator[tu
             yield name, failed_at, reason
 
 
-def _parse_container(sections: _Sections, name: str) -> PodContainer:
+def parse_container(sections: _Sections, name: str) -> PodContainer:
     fields: dict[str, str] = {}
     for match in filter(None, map(_INSPECT_FIELD_PATTERN.match, sections.get(f"inspect:{name}", ()))):
         fields.setdefault(match[1], _unquote(match[2]))

@@ -4,10 +4,10 @@
 # and starts with its keyword. A query that does not end with "KEYWORD-status 0" counts as not checked.
 
 . ./common.sh
+. ./say.sh
 . ../common/pod_label.sh
 
 limit=$1 root=$2 manifest=$3 resources=$4 data=$5
-say() { cut -c 1-600 | while IFS= read -r line; do printf '%s %s\n' "$1" "$line"; done; }
 # query KEYWORD COMMAND...: the command's output, and its exit status. A part of the output would be taken for
 # all of it, so a long one is dropped.
 query() {

@@ -65,7 +65,11 @@ def _is_left_over(cluster, host):
 def check_maintenance(cluster, view):
     state = cluster.state or cluster.last_agreed_state
     voting = map(cluster.hosts.get, cluster.voting_hosts)
-    dependable = {host.name for host in voting if not host.disk.is_full and host.restart_exit_code is None}
+    dependable = {
+        host.name
+        for host in voting
+        if not (host.disk.is_full or host.has_stray_etcd) and host.restart_exit_code is None
+    }
     for member in state.members:
         keeps_quorum = 2 * len(dependable - {member.name}) > len(state.voters)
         if not keeps_quorum and (verdict := check_take_down(view, member.id)).allowed:

@@ -4,13 +4,14 @@ from __future__ import annotations
 
 import json
 import shlex
+from functools import partial
 
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import ETCDS, MACHINES, NODES
 from etcdtui.model.diagnosis.causes import Cause, Trait, list_causes
 from etcdtui.model.findings.codes import FindingCode
 from tests.sim.etcd import EtcdError
-from tests.sim.faults import CRASH_LINES
+from tests.sim.faults import API_SERVER_FAULTS, CRASH_LINES, MOVED_API_MANIFEST
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.operators import DAY
 from tests.simulation import by_hand, truth
@@ -114,7 +115,15 @@ def _remove_learner(cluster, host, step):
     return True
 
 
+def _end_stray_process(cluster, host, step):
+    if is_stray := host.has_stray_etcd:
+        assert not truth.read_facts(cluster).needs_vote_of(host.name), "ending it costs quorum"
+        host.end_etcd(0)
+    return is_stray
+
+
 _HOST_CURES = {
+    Cause.STRAY_PROCESS: _end_stray_process,
     Cause.MACHINE_MISSING: _remove_learner,
     Cause.NODE_DOWN: _power_on,
     Cause.NOT_MOUNTED: _mount_disk,
@@ -237,7 +246,36 @@ def _restart_api_servers(cluster, step):
     return is_stale
 
 
+def _list_named_hosts(cluster, step):
+    hosts = truth.list_live_hosts(cluster)
+    return [host for host in hosts if step.message.startswith("On each host") or host.name in step.message]
+
+
+def _repair_api_servers(cluster, step):
+    hosts = [
+        h for h in _list_named_hosts(cluster, step) if API_SERVER_FAULTS.get(h.api_fault) == step.problem
+    ]
+    for host in hosts:
+        host.api_fault = ""
+    return hosts
+
+
+def _return_api_manifests(cluster, step):
+    hosts = _list_named_hosts(cluster, step)
+    return [host for host in hosts if host.files.move(MOVED_API_MANIFEST, MANIFESTS["kube-apiserver"])]
+
+
+def _clear_api_fault(name, cluster, step):
+    was_set = getattr(cluster.api, name)
+    setattr(cluster.api, name, False)
+    return was_set
+
+
 _CLUSTER_CURES = {
+    **dict.fromkeys(API_SERVER_FAULTS.values(), _repair_api_servers),
+    Cause.API_STOPPED: _return_api_manifests,
+    Cause.API_LOAD_BALANCER: partial(_clear_api_fault, "is_balancer_down"),
+    Cause.API_UNREACHABLE: partial(_clear_api_fault, "is_unreachable"),
     Cause.API_STALE: _restart_api_servers,
     FindingCode.CLUSTER_IDS_DIFFER: _stop_other_cluster,
     FindingCode.NO_HOST_REACHABLE: _power_on_all,

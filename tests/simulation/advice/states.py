@@ -9,7 +9,7 @@ from functools import partial
 from itertools import combinations, combinations_with_replacement
 
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
-from tests.sim.faults import MEMBER_FAULTS, keep_restarting
+from tests.sim.faults import MEMBER_FAULTS, SURROUNDING_FAULTS, keep_restarting
 from tests.simulation.advice import documented, half_done, incidents
 from tests.simulation.starts import KIB, MIB, RELEASES
 
@@ -139,6 +139,19 @@ def _generate_restart_states():
             yield f"restarts/exit-{exit_code},{fault}", State(partial(_restart_beside, exit_code, [fault]))
 
 
+def _apply_beside(surrounding, faults, cluster):
+    surrounding.apply(cluster)
+    _apply_faults(faults, [NODE_2] * len(faults), cluster)
+
+
+def _generate_surrounding_states():
+    for name, surrounding in SURROUNDING_FAULTS.items():
+        prefix = f"around/{name.lower().replace(' ', '-')}"
+        yield prefix, State(partial(_apply_beside, surrounding, ()))
+        for fault in ("stopped", "wal", "off", "nospace"):
+            yield f"{prefix},{fault}", State(partial(_apply_beside, surrounding, [fault]))
+
+
 def _generate_states_without_backup():
     yield "no-backup/healthy", State(lambda cluster: None, has_backup=False)
     for fault in FAULTS:
@@ -156,6 +169,7 @@ STATES = dict(
         *_generate_restore_states(),
         *_generate_incident_states(),
         *_generate_restart_states(),
+        *_generate_surrounding_states(),
         *_generate_states_without_backup(),
     )
 )

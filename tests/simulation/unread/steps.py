@@ -23,6 +23,7 @@ from tests.simulation.unread.naming import UNEXPLAINED_CAUSES, is_named_by_findi
 _REACHING_PROBLEMS = (
     *UNEXPLAINED_CAUSES,
     Cause.NODE_DOWN,
+    Cause.API_UNREACHABLE,
     FindingCode.STATE_UNKNOWN,
     FindingCode.API_UNAVAILABLE,
     FindingCode.API_INCOMPLETE,

@@ -20,6 +20,7 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring import member_probe
 from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.member_probe import MemberProber
+from etcdtui.monitoring.read_only_commands import is_read_only_command
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import CommandResult, Stream
@@ -63,6 +64,9 @@ class FakeHost:
         if argv[5] == "etcdtui-failure":
             self.evidence_requests += 1
             return CommandResult(tuple(argv), 0, b"etcdtui failure\nuptime 42.5\nend\n", b"")
+        if argv[5] == "etcdtui-api-pod":
+            assert is_read_only_command(argv)
+            return CommandResult(tuple(argv), 0, b"etcdtui api\ndate 1\nmanifest no\nend\n", b"")
         response = {"etcdtui-try": self.connect_response, "etcdtui-member": self.inspect_response}[argv[5]]
         if isinstance(response, Exception):
             raise response
@@ -290,6 +294,12 @@ def test_machine_is_queried_only_when_the_api_is_available():
         probe, updates = FakeCluster(current_view=view).run_probe()
         assert probe.machine is None and "its machine" not in updates[0].pending
     assert not FakeCluster(machines=FakeMachineApi(TimedOut("x"))).run_probe()[0].skipped_hosts
+
+
+def test_api_server_is_inspected_only_while_the_api_is_down():
+    down = make_healthy_view(api=Reading(None, None, Problem(Fault.REFUSED, "refused"), NOW - 30))
+    assert FakeCluster(current_view=down).run_probe()[0].api_server.has_manifest is False
+    assert FakeCluster().run_probe()[0].api_server is None
 
 
 def test_probe_skips_unlisted_members_and_the_client_port_of_unstarted_members():

@@ -1,0 +1,56 @@
+"""Adds the cause and its cure to the finding that the API is down."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, capitalize_summary, format_default_step
+from etcdtui.model.diagnosis.surroundings.api_rules import API_DOWN_PAGE, ApiOutage, diagnose_api_outage
+from etcdtui.model.findings.finding import Finding
+from etcdtui.text import join_with_and
+
+
+def explain_api_outage(view: ClusterView, finding: Finding) -> Finding:
+    """Return the finding with what the hosts show, or unchanged if they were not asked."""
+    outage = diagnose_api_outage(view)
+    if outage is None:
+        return finding
+    diagnosis = outage.diagnosis
+    place = f" from {outage.hosts[0]}" if outage.hosts else ""
+    evidence = f"Evidence{place}: {'; '.join(reason.rstrip('.') for reason in diagnosis.reasons)}."
+    finding = replace(finding, evidence=f"{evidence} {finding.evidence}".rstrip())
+    if diagnosis.cause is Cause.UNKNOWN:
+        page = view.hints.format_help_command(API_DOWN_PAGE)
+        return replace(finding, next_step=f"etcd has quorum, so do not restore. See {page}")
+    action = _make_step(view, outage)
+    is_seen_from_here = diagnosis.cause is Cause.API_UNREACHABLE
+    if is_seen_from_here and view.api.problem is not None and view.api.problem.hint:
+        finding = replace(finding, evidence=f"{finding.evidence} {view.api.problem.hint}")
+    return replace(
+        finding,
+        summary=f"{capitalize_summary(diagnosis.summary, 'etcd')}.",
+        next_step=action.message,
+        cause=diagnosis.cause,
+        action=action,
+    )
+
+
+def _make_step(view: ClusterView, outage: ApiOutage) -> NextStep:
+    diagnosis, info = outage.diagnosis, outage.diagnosis.cause.info
+    text = diagnosis.step or format_default_step(diagnosis.cause, view.hints)
+    if info.advice is RecommendedAction.WAIT:
+        return NextStep(
+            NextStepKind.WAIT, f"{text}.", problem=diagnosis.cause, wait_seconds=info.wait_seconds
+        )
+    if outage.hosts:
+        is_everywhere = len(outage.hosts) == len(view.hosts) > 1
+        hosts = "each host" if is_everywhere else join_with_and(outage.hosts)
+        text = f"On {hosts}, {text[:1].lower()}{text[1:]}"
+    command, host = diagnosis.command or "", next(iter(outage.hosts), "")
+    page = view.hints.format_help_command(API_DOWN_PAGE)
+    message = f"{text}: {command}" if command else f"{text}. See {page}"
+    return NextStep(
+        NextStepKind.MANUAL, message, node=host, command=command, host=host, problem=diagnosis.cause
+    )
