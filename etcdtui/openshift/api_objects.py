@@ -4,7 +4,7 @@ missing and invalid values are skipped."""
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -273,10 +273,13 @@ def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
     return tuple(sorted(operators, key=lambda operator: operator.name))
 
 
-def _parse_quoted_report(summaries: Iterable[OperatorCondition]) -> OperatorReport:
+def _parse_quoted_report(summaries: Collection[OperatorCondition]) -> OperatorReport:
     conditions = tuple(operator_quotes.split_quoted_conditions(summaries))
     unready_nodes = operator_quotes.parse_unready_nodes(conditions)
-    return OperatorReport(conditions, parse_member_availability(conditions), unready_nodes)
+    # The two counts are written one after the other, so the lower one may be the only one that has changed.
+    reports = map(parse_member_availability, (conditions, operator_quotes.find_degraded_count(summaries)))
+    lowest = min(filter(None, reports), key=lambda report: report.available, default=None)
+    return OperatorReport(conditions, lowest, unready_nodes)
 
 
 def parse_pools(items: Iterable[Any]) -> tuple[PoolFacts, ...]:

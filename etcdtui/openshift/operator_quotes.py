@@ -34,6 +34,16 @@ def split_quoted_conditions(summaries: Iterable[OperatorCondition]) -> Iterator[
             yield OperatorCondition(kind, summary.status, "", "\n".join(lines), summary.changed_at)
 
 
+def find_degraded_count(summaries: Iterable[OperatorCondition]) -> tuple[OperatorCondition, ...]:
+    """Return EtcdMembersDegraded's message as an EtcdMembersAvailable, even if it is too recent to count."""
+    lines = (
+        line for summary in summaries if summary.type == "Degraded" for line in summary.message.splitlines()
+    )
+    prefix = "EtcdMembersDegraded: "
+    messages = (line.removeprefix(prefix) for line in lines if line.startswith(prefix))
+    return tuple(OperatorCondition("EtcdMembersAvailable", "True", "", message, None) for message in messages)
+
+
 def parse_unready_nodes(conditions: Iterable[OperatorCondition]) -> tuple[NodeFacts, ...]:
     """Return the nodes that NodeControllerDegraded names, with the Ready condition that it quotes."""
     message = next((c.message for c in conditions if c.type == "NodeControllerDegraded"), "")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import argparse
 import gc
 from dataclasses import replace
 
@@ -62,7 +63,7 @@ def test_garbage_collection_is_on_again_after_a_start_that_failed(monkeypatch: p
 
     monkeypatch.setattr(dashboard, "load_cluster_config", fail)
     with pytest.raises(ConfigError, match="collection is on: False"):
-        dashboard.run_dashboard(None)
+        dashboard.run_dashboard(argparse.Namespace())
     assert gc.isenabled()
 
 

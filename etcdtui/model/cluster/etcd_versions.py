@@ -37,6 +37,7 @@ class _DefectEntry:
     summary: str
     advice: str
     issue: str = ""
+    is_spontaneous: bool = False  # it can lose data without anybody doing anything
     affects_defrag: bool = False  # a defragmentation alone can lose data
 
 
@@ -61,18 +62,21 @@ _DEFECTS = (
         "data inconsistency after a member is killed under load",
         "{upgrade} to {etcd}3.5.6 or newer now, then compare members: {hashes}",
         "#13766",
+        is_spontaneous=True,
     ),
     _DefectEntry(
         (_make_version_range("3.5.0", "3.5.6"),),
         "members can diverge, and committed writes can be lost",
         "{upgrade} to {etcd}3.5.6 or newer.",
         "#14139, #14424, #14429",
+        is_spontaneous=True,
     ),
     _DefectEntry(
         (_make_version_range("3.4.18", "3.4.19"),),
         "members have been reported to diverge",
         "{upgrade} to {etcd}3.4.19 or newer, then 3.5.",
         "#14211",
+        is_spontaneous=True,
     ),
     _DefectEntry(
         _make_ranges_before_fixes("3.5.6"),
@@ -242,6 +246,10 @@ def _get_min_bump_version(version: Version) -> Version:
 def list_known_defects(version: str) -> tuple[KnownDefect, ...]:
     """Return the known defects of ``version``, most serious first. An invalid version has none."""
     return tuple(_make_known_defect(defect) for defect in _DEFECTS if _affects_version(defect, version))
+
+
+def can_lose_data_spontaneously(version: str) -> bool:
+    return any(defect.is_spontaneous and _affects_version(defect, version) for defect in _DEFECTS)
 
 
 def find_defrag_defect(version: str) -> KnownDefect | None:

@@ -9,7 +9,7 @@ from etcdtui import text
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.etcd_versions import list_known_defects
+from etcdtui.model.cluster.etcd_versions import can_lose_data_spontaneously, list_known_defects
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES
@@ -265,7 +265,8 @@ def check_known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
     has_operator = view.last_platform.has_etcd_operator is True
     for version in sorted(running_versions):
         version_defects = list_known_defects(version)
-        if not version_defects:
+        # Every version has some, and OpenShift's users cannot choose theirs.
+        if not version_defects or (has_operator and not can_lose_data_spontaneously(version)):
             continue
         worst = version_defects[0]
         other_count = len(version_defects) - 1

@@ -24,6 +24,7 @@ from etcdtui.model.cluster.operators.messages import end_sentence, shorten_messa
 from etcdtui.model.cluster.platform import (
     CONTROL_PLANE_OPERATORS,
     NodeUpdate,
+    OperatorCondition,
     OperatorFacts,
     OperatorMemberReport,
 )
@@ -98,6 +99,9 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
     if meanings:
         summary = ": ".join(filter(None, (summary, meanings[0].meaning)))
         step = meanings[0].format_step(name)
+    if _are_reported_nodes_back(view, name, conditions):
+        summary = f"{_describe_state(operator)}, but the node that it names is Ready again"
+        step = f"If it stays degraded, read its log: {format_log_command(name)}"
     evidence = " ".join(map(quote_condition, conditions[:MAX_CONDITIONS_QUOTED]))
     causes = _list_degraded_operator_causes(view, name)
     if conditions and find_rollout_obstacle(conditions) is conditions[0]:
@@ -124,6 +128,20 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
         effect_of=causes,
         effect_notes=tuple(notes),
     )
+
+
+def _are_reported_nodes_back(view: ClusterView, name: str, conditions: Sequence[OperatorCondition]) -> bool:
+    operator = view.platform.find_operator(name)
+    if (
+        not conditions
+        or conditions[0].type != "NodeControllerDegraded"
+        or not operator
+        or not operator.quoted
+    ):
+        return False
+    ready_names = {node.name for node in get_seen(view.platform.nodes, ()) if node.ready}
+    reported_names = {node.name for node in operator.quoted.unready_nodes}
+    return bool(reported_names) and reported_names <= ready_names
 
 
 def _check_rollouts_of_degraded_operators(operators: Sequence[OperatorFacts]) -> Iterator[Finding]:

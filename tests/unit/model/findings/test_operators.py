@@ -270,3 +270,20 @@ def test_defect_on_openshift_is_cured_by_an_update_of_openshift():
     view = make_healthy_view(endpoints=(make_endpoint(1, status=status), make_endpoint(2), make_endpoint(3)))
     finding = next(finding for finding in assess_cluster(view).findings if finding.key == "defect-3.5.0")
     assert finding.next_step.startswith("Update OpenShift to get etcd 3.5.6 or newer")
+
+
+def test_defect_that_needs_a_trigger_is_not_reported_on_openshift():
+    assert not [f for f in assess_cluster(make_healthy_view()).findings if f.code == "etcd-defect"]
+
+
+def test_member_that_only_the_degraded_message_counts_as_away_is_in_a_rollout():
+    etcd = make_etcd(Progressing="NodeInstallerProgressing: 1 node is at revision 5")
+    recent = make_condition("Degraded", f"EtcdMembersDegraded: {ONE_DOWN}", status="False")
+    etcd["status"]["conditions"].append(recent)
+    assessment = assess_cluster(keep_only_operators(make_view(etcd)))
+    assert (assessment.headline[0], assessment.health.quorum.healthy) == ("UPDATING", 2)
+
+
+def test_report_of_a_node_that_is_ready_again_does_not_advise_bringing_it_back():
+    (finding,) = list_urgent(make_view(make_etcd(Degraded=NODE_DOWN)))
+    assert "Ready again" in finding.summary and "Bring back" not in finding.next_step
