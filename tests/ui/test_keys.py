@@ -115,7 +115,7 @@ async def test_y_copies_the_selection_of_each_pane() -> None:
         for pane, expected in {
             "1": "masternode1",
             "3": "2026-11-23 02:00",
-            "4": "etcd 3.5.14: ",
+            "4": "on the cluster only",
             "2": "FSYNC",
         }.items():
             await driver.press(pane, "y")

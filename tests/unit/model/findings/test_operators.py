@@ -285,5 +285,5 @@ def test_member_that_only_the_degraded_message_counts_as_away_is_in_a_rollout():
 
 
 def test_report_of_a_node_that_is_ready_again_does_not_advise_bringing_it_back():
-    (finding,) = list_urgent(make_view(make_etcd(Degraded=NODE_DOWN)))
+    (finding,) = list_urgent(keep_only_operators(make_view(make_etcd(Degraded=NODE_DOWN))))
     assert "Ready again" in finding.summary and "Bring back" not in finding.next_step
