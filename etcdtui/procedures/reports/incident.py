@@ -192,6 +192,7 @@ def _format_timeline(incident: Incident, runs: Sequence[RunRecord]) -> Iterator[
 def _format_logs(logs: LogSnapshot, span_seconds: float) -> Iterator[str]:
     """Yield the section with the logs' warnings, their marks, and what could not be read."""
     from etcdtui.etcd.logs.entry_text import describe_entry
+    from etcdtui.model.logs.digest import LogDigest
     from etcdtui.model.logs.formatting import format_line_count, format_took
 
     yield from ("## etcd's logs", "")
@@ -207,6 +208,13 @@ def _format_logs(logs: LogSnapshot, span_seconds: float) -> Iterator[str]:
             f"- **{notice.kind}**: {_escape_markdown(notice.message, 1000)}" for notice in logs.notices
         )
         yield ""
+    digest = logs.digest or LogDigest()
+    for episode in digest.episodes[-MAX_LOG_MARKS:]:
+        yield f"- {_format_time(episode.start)}  {_escape_markdown(f'{episode.host}: {episode.describe()}')}"
+    if digest.episodes:
+        yield ""
+    if explained_share := digest.describe_explained_share():
+        yield from (explained_share, "")
     if logs.summary:
         yield from ("| Member | Warning | Count | First | Last | Worst | Meaning |", "|---" * 7 + "|")
         for row in logs.summary:

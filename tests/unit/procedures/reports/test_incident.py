@@ -5,6 +5,7 @@ from __future__ import annotations
 import stat
 import time
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
@@ -15,6 +16,7 @@ from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.logs.digest import LogDigest
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.monitoring.logs.session import LogSnapshot
@@ -69,6 +71,12 @@ def test_report_states_the_times_that_each_log_covers():
     lines = format_markdown(make_incident(), [], logs=logs).splitlines()
     assert "- a: 1970-01-01 00:01:00 +0000 to 1970-01-01 00:02:00 +0000" in lines
     assert "- b: no lines" in lines
+
+
+def test_report_lists_the_episodes_of_harm_in_the_logs():
+    episode = Mock(host="a", start=60.0, describe=lambda: "crashed 3 times")
+    logs = LogSnapshot(hosts=("a",), total_count=2, digest=LogDigest([episode]))
+    assert "- 1970-01-01 00:01:00 +0000  a: crashed 3 times" in format_markdown(make_incident(), [], logs)
 
 
 def test_timeline_records_when_findings_appear_and_disappear():
