@@ -9,7 +9,7 @@ from typing import Any
 from etcdtui import text
 from etcdtui.cli.next_steps import format_next_steps
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
-from etcdtui.model.assessment.headline import describe_origin, format_member_count
+from etcdtui.model.assessment.headline import describe_origin, format_member_count, format_reported_count
 from etcdtui.model.backups.locations import Backup, LocationView
 from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
@@ -147,7 +147,7 @@ def format_status(assessment: Assessment) -> Iterator[str]:
     """Yield the verdict, the members and the findings as lines, with untrusted text sanitized."""
     view, health, quorum = assessment.view, assessment.health, assessment.health.quorum
     if health.source == "operator":
-        voters = f"etcd operator: {quorum.healthy}/{quorum.voters} available"
+        voters = format_reported_count(view, health)
     elif health.write_outage:
         voters = f"{health.write_outage}, {format_member_count(health)}"
     else:

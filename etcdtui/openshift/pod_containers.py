@@ -9,7 +9,7 @@ from etcdtui.etcd.logs.line_formats import extract_message
 from etcdtui.model.cluster.host_evidence import PodContainer
 from etcdtui.model.cluster.probe import ContainerInfo
 from etcdtui.openshift.host.container_log import add_log, drop_stale_signatures
-from etcdtui.openshift.json_values import dicts_at, parse_timestamp, text_at, value_at
+from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, parse_timestamp, text_at, value_at
 from etcdtui.text import sanitize
 
 CONTAINER_NAME = "etcd"
@@ -31,23 +31,23 @@ def parse_pod_containers(
 
     ``logs`` are the responses to ``build_log_queries``, and ``now`` is in epoch seconds.
     """
-    statuses = (pod.get("status") or {}).get("containerStatuses") or []
+    statuses = dicts_at(pod, "status", "containerStatuses")
     container = next((status for status in statuses if status.get("name") == CONTAINER_NAME), None)
     if container is None:
         return ()
-    state = container.get("state") or {}
-    last_terminated = (container.get("lastState") or {}).get("terminated")
-    attempt = int(container.get("restartCount") or 0)
+    state = dict_at(container, "state")
+    last_terminated = dict_at(container, "lastState", "terminated")
+    attempt = count_at(container, "restartCount")
     current_log, previous_log = logs[0], logs[1]
     containers = []
     # No current container: the previous one is the newest, and has the log
     if "waiting" in state:
         previous_log = current_log or previous_log
     else:
-        terminated = state.get("terminated")
-        running = {"containerID": container.get("containerID", ""), **(state.get("running") or {})}
+        terminated = dict_at(state, "terminated")
+        running = {"containerID": container.get("containerID", ""), **dict_at(state, "running")}
         containers.append(
-            _parse_container(terminated or running, current_log, attempt, now, running=terminated is None)
+            _parse_container(terminated or running, current_log, attempt, now, running=not terminated)
         )
     if last_terminated:
         containers.append(

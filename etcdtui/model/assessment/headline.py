@@ -54,6 +54,13 @@ def format_member_count(health: ClusterHealth) -> str:
     return f"{health.quorum.healthy}/{health.quorum.voters} {'voting' if health.violations else 'healthy'}"
 
 
+def format_reported_count(view: ClusterView, health: ClusterHealth) -> str:
+    """Return the count of a verdict that rests on the operator's report. Saved failures may lower it."""
+    report = view.platform.etcd_report.member_report
+    source = "etcd operator: " if report is None or report.available == health.quorum.healthy else "at most "
+    return f"{source}{health.quorum.healthy}/{health.quorum.voters} available"
+
+
 def format_collection_time(view: ClusterView) -> str:
     """Return when a saved view was collected, such as "2026-01-31 14:05 UTC"."""
     moment = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(view.now))

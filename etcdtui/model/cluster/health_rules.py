@@ -68,25 +68,27 @@ def _assess_members(view: ClusterView, rows: tuple[MemberHealth, ...]) -> Cluste
             return make_health(HealthLevel.HEALTHY, f"{healthy_summary}.")
         quorum_counts = f"{quorum.healthy} of {quorum.voters} healthy, {quorum.needed} needed"
         return make_health(
-            HealthLevel.DEGRADED, f"{_describe_members(unhealthy)}. Quorum holds: {quorum_counts}."
+            HealthLevel.DEGRADED, f"{_describe_members(view, unhealthy)}. Quorum holds: {quorum_counts}."
         )
     voting = [row for row in voters if row.is_voting]
     if voting:
         # A confirmed read needs a quorum, even if the members that took part are unreachable from here.
-        read_summary = f"{_describe_members(unhealthy)}. {voting[0].member.label} still serves quorum reads."
+        read_summary = (
+            f"{_describe_members(view, unhealthy)}. {voting[0].member.label} still serves quorum reads."
+        )
         awaiting_replies = all(
             row.problem is None or row.problem.fault is Fault.NOT_QUERIED for row in unhealthy
         )
         return make_health(HealthLevel.UNKNOWN if awaiting_replies else HealthLevel.DEGRADED, read_summary)
     if _may_be_electing(view, voters, quorum):
-        summary = f"The members may be electing a leader: {_describe_members(unhealthy)}."
+        summary = f"The members may be electing a leader: {_describe_members(view, unhealthy)}."
         return replace(make_health(HealthLevel.DEGRADED, summary), is_electing=True)
     non_voting_count = sum(1 for row in voters if _is_known_not_voting(view, row))
     if voters and quorum.voters - non_voting_count < quorum.needed:
         return make_health(
             HealthLevel.NO_QUORUM,
             f"{quorum.healthy} of {quorum.voters} members healthy, {quorum.needed} needed: "
-            f"{_describe_members(unhealthy)}.",
+            f"{_describe_members(view, unhealthy)}.",
         )
     was_queried = any(
         row.problem is not None and row.problem.fault is not Fault.NOT_QUERIED for row in voters
@@ -94,7 +96,7 @@ def _assess_members(view: ClusterView, rows: tuple[MemberHealth, ...]) -> Cluste
     if was_queried and _is_query_host_reachable(view):
         # etcd itself was queried, and the operator's report may be older.
         return make_health(
-            HealthLevel.UNKNOWN, f"{_describe_members(unhealthy)}, seen from {view.query_host} only."
+            HealthLevel.UNKNOWN, f"{_describe_members(view, unhealthy)}, seen from {view.query_host} only."
         )
     return _assess_from_operator_report(view, rows, quorum) or make_health(
         HealthLevel.UNKNOWN, _explain_unknown_health(view)
@@ -153,8 +155,12 @@ def _is_query_host_reachable(view: ClusterView) -> bool:
     )
 
 
-def _describe_members(rows: list[MemberHealth]) -> str:
-    return ", ".join(f"{row.member.label} {describe_member_state(row.state)}" for row in rows)
+def _describe_members(view: ClusterView, rows: list[MemberHealth]) -> str:
+    def describe(state: MemberState) -> str:
+        is_unsaved = state is MemberState.UNKNOWN and view.is_saved_without_hosts
+        return "has no saved status" if is_unsaved else describe_member_state(state)
+
+    return ", ".join(f"{row.member.label} {describe(row.state)}" for row in rows)
 
 
 def _assess_from_operator_report(
@@ -167,12 +173,16 @@ def _assess_from_operator_report(
     if report is None:
         return None
     voter_count = max(report.members, observed_quorum.voters)
-    # The report lags behind a saved pod. Live, a member that is down here was queried only earlier.
-    down = [row for row in rows if row.state is MemberState.DOWN and view.is_saved_without_hosts]
+    # The report lags behind saved failures. Live, a member that has failed here was queried only earlier.
+    failed_states = (MemberState.DOWN, MemberState.UNRESPONSIVE, *NO_QUORUM_STATES)
+    voters = [row for row in rows if not row.member.learner]
+    down = [row for row in voters if row.state in failed_states and view.is_saved_without_hosts]
     quorum = Quorum(voter_count, min(report.available, voter_count - len(down)))
-    summary = f"The etcd operator reports: {report.message}. etcd itself was not queried."
+    summary = f"The etcd operator reports: {report.message}."
+    if not view.is_saved_without_hosts:
+        summary += " etcd itself was not queried."
     if quorum.healthy < report.available:
-        summary = f"{_describe_members(down)}. {summary}"
+        summary = f"{_describe_members(view, down)}. {summary}"
     node_count = 0
     if not quorum.has_majority:
         # Without a quorum the operator cannot update its report, so this one is outdated.

@@ -40,7 +40,13 @@ class UnreadSource:
 
 @cache_per_view
 def list_unread_sources(view: ClusterView) -> tuple[UnreadSource, ...]:
-    return (*_iter_api(view), *_iter_hosts(view), *_iter_members(view), *_iter_locations(view))
+    return (
+        *_iter_api(view),
+        *_iter_hosts(view),
+        *_iter_members(view),
+        *_iter_unsaved_logs(view),
+        *_iter_locations(view),
+    )
 
 
 def describe_unread_sources(view: ClusterView) -> str:
@@ -116,6 +122,18 @@ def _iter_members(view: ClusterView) -> Iterator[UnreadSource]:
             yield UnreadSource(SourceKind.MEMBER, row.member.label, unknown)
         elif (containers := find_unread_containers(view, row)) is not None:
             yield UnreadSource(SourceKind.CONTAINERS, row.member.label, containers)
+
+
+def _iter_unsaved_logs(view: ClusterView) -> Iterator[UnreadSource]:
+    if not view.is_saved_without_hosts:
+        return
+    if view.log_review is None:
+        yield UnreadSource(SourceKind.CONTAINERS, "", Unknown("etcd's logs", UnknownReason.NOT_SAVED))
+        return
+    for row in assess_cluster_health(view).members:
+        if row.member.name and row.member.name not in view.log_review.members:
+            unknown = Unknown(f"the log of {row.member.name}", UnknownReason.NOT_SAVED)
+            yield UnreadSource(SourceKind.CONTAINERS, row.member.name, unknown)
 
 
 def _explain_unknown_state(view: ClusterView, row: MemberHealth) -> Unknown:

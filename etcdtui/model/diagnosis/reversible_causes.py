@@ -223,7 +223,7 @@ def list_ruled_out_causes(evidence: Evidence, diagnosis: Diagnosis) -> tuple[Rev
 
     Any that is part of the diagnosis, or of an alternative to it, is left out.
     """
-    if evidence.row.is_current or not evidence.host_was_inspected:
+    if evidence.row.is_current or not evidence.host_was_inspected or evidence.view.is_saved_without_hosts:
         return ()
     open_causes = (diagnosis.cause, *diagnosis.alternative_causes)
     involved = {topic for cause in open_causes for topic in _TOPICS_BY_CAUSE.get(cause, ())}

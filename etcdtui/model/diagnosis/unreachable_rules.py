@@ -515,7 +515,7 @@ def diagnose_failed_probe(evidence: Evidence) -> Diagnosis | None:
         summary = f"{evidence.name} did not answer, and there is no cause in {label}"
         if evidence.row.state is MemberState.UNKNOWN:
             summary = f"the status of {evidence.name} is not in {label}"
-        step = f"Diagnose it on the live cluster: {evidence.view.hints.format_cli_command('diagnose')}"
+        step = f"Run {evidence.view.hints.format_cli_command('diagnose')} on the live cluster"
         known = ("its container was running",) if evidence.is_container_running else ()
         return Diagnosis(Cause.CANNOT_PROBE, summary, known, Confidence.UNSURE, step)
     reasons = tuple(f"{host}: {problem.message}" for host, problem in evidence.probe.skipped_hosts[:3])

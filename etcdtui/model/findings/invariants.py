@@ -12,7 +12,7 @@ from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.invariants.checks import (
     Invariant,
     InvariantCheck,
-    list_active_alarms,
+    list_known_alarms,
     list_removed_alarm_members,
 )
 from etcdtui.model.cluster.view import ClusterView
@@ -74,7 +74,7 @@ def check_alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     violation = health.find_violation(Invariant.NO_ALARM)
     if violation is None:
         return
-    alarms = list_active_alarms(health.members)
+    alarms = list_known_alarms(view, health.members)
     if "NOSPACE" in alarms:
         yield _make_nospace_finding(view, health)
     if "CORRUPT" in alarms:

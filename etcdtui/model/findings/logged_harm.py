@@ -56,6 +56,7 @@ def _make_finding(
     step: str,
     effect_of: tuple[str, ...] = (),
 ) -> Finding:
+    paths = view.origin.paths if view.origin else ()
     age = max(0.0, view.now - max(harm.end for harm in harms))
     is_warning = any(harm.is_severe and view.now - harm.end <= RECENT_SECONDS for harm in harms)
     listed = sorted(harms, key=lambda harm: (harm.is_severe, harm.end))[-MAX_LISTED_HARMS:]
@@ -66,9 +67,9 @@ def _make_finding(
         FindingCode.LOGGED_HARM,
         f"logged-{key}",
         Severity.WARNING if is_warning else Severity.ADVICE,
-        f"{subject}, last {format_duration(age)} before the collection.",
+        f"{subject}, most recently {format_duration(age)} before the collection.",
         " ".join(lines),
-        f"{step} To see the lines, run: {view.hints.format_cli_command('logs --summary --from PATH')}",
+        f"{step} To see the lines, run: {view.hints.format_cli_command('logs --summary --from', *paths)}",
         effect_of=effect_of,
     )
 

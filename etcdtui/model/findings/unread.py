@@ -81,7 +81,7 @@ def _report_unsaved_sources(view: ClusterView, origin: Origin, sources: Sequence
     evidence = "Latencies, disks, clocks and services were not checked."
     if minor:
         subjects.append(format_count(len(minor), "minor part") + " of the API")
-        evidence += f" Missing of the API: {join_with_and([source.unknown.subject for source in minor])}."
+        evidence += f" Missing from the API: {join_with_and([source.unknown.subject for source in minor])}."
     summary = f"Not in {origin.label}: {join_with_and(list(dict.fromkeys(subjects)))}."
     step = f"To check the rest, run this on the live cluster: {view.hints.format_cli_command('status')}"
     return Finding(FindingCode.NOT_READ, "not-read", Severity.ADVICE, summary, evidence, step)

@@ -24,6 +24,8 @@ class Origin:
     kind: OriginKind
     is_time_estimated: bool = False  # no time was recorded, so it is the newest one in the files
     problems: tuple[str, ...] = ()
+    paths: tuple[str, ...] = ()  # as the user gave them
+    alarms: tuple[str, ...] = ()  # saved apart from the members' status, which may be missing
 
     @property
     def has_hosts(self) -> bool:

@@ -11,7 +11,7 @@ from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, nullcontext
 from functools import partial
 from pathlib import Path
-from typing import IO
+from typing import IO, Any
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.monitoring.logs.saved_file import (
@@ -116,8 +116,22 @@ def _iter_zip_entries(path: Path) -> Iterator[_Entry]:
                 yield entry.filename, entry.file_size, partial(archive.open, entry.filename)
 
 
+class _Unbuffered(io.RawIOBase):
+    """Returns what a stream has at hand, so that the data before a damaged part is still delivered."""
+
+    def __init__(self, stream: io.BufferedIOBase) -> None:
+        self._stream = stream
+
+    def readable(self) -> bool:
+        return True
+
+    def readinto(self, buffer: Any, /) -> int:
+        return self._stream.readinto1(buffer)
+
+
 def _iter_tar_entries(path: Path) -> Iterator[_Entry]:
-    with _open_decompressed(path) as stream:
+    # Small reads from a decompressor are slow.
+    with _open_decompressed(path) as file, io.BufferedReader(_Unbuffered(file), BLOCK_BYTES) as stream:
         for name, size, content in iter_tar_files(stream):
             yield name, size, partial(nullcontext, content) if content else None
 

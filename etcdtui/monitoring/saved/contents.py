@@ -39,12 +39,15 @@ def load_objects(files: SavedFiles) -> SavedApi:
                 api.add_document(item, resource)
         return True
 
+    listed: set[tuple[str, str]] = set()
     # A must-gather has many objects twice: in a list, and each in a file of its own.
     for path, file in sorted(files.select(FileRole.OBJECTS).items(), key=lambda item: not item[1].is_list):
-        if api.is_listed(file.name):
+        if (file.root, file.name) in listed:
             continue
         if not _parse_file(files, path, partial(add_documents, file.name)) or files.is_cut_off:
             api.mark_incomplete(file.name)
+        elif file.is_list and api.is_listed(file.name):
+            listed.add((file.root, file.name))
     for path in files.loose:
         _parse_file(files, path, partial(add_documents, guess_resource(path.as_posix())))
     return api

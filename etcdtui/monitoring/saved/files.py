@@ -83,7 +83,7 @@ def find_saved_files(paths: Sequence[Path]) -> SavedFiles:
                     "Pass the files that you need to --from.",
                 )
             found.loose += loose
-    _require_one_collection(found)
+    _require_one_collection(found, [require_saved_path(path) for path in paths])
     return found
 
 
@@ -141,7 +141,7 @@ def _walk(top: Path, selection: _Selection, found: SavedFiles) -> Iterator[Path]
                 yield file
 
 
-def _require_one_collection(found: SavedFiles) -> None:
+def _require_one_collection(found: SavedFiles, given_paths: Sequence[Path]) -> None:
     """Refuse several collections, and drop what other images have added beside etcd's own."""
     roles = (FileRole.ETCD_INFO, FileRole.OWN_VIEW)
     roots = sorted({file.root for file in found.known.values() if file.role in roles})
@@ -151,5 +151,10 @@ def _require_one_collection(found: SavedFiles) -> None:
             f"There are {len(roots)} collections, among them {names}.", "Pass only one of them to --from."
         )
     if roots:
-        found.known = {path: file for path, file in found.known.items() if file.root == roots[0]}
-        found.logs = [path for path in found.logs if path.is_relative_to(roots[0])]
+        containing = [path for path in given_paths if Path(roots[0]).is_relative_to(path)]
+
+        def is_beside(file: Path) -> bool:
+            return not file.is_relative_to(roots[0]) and any(map(file.is_relative_to, containing))
+
+        found.known = {path: file for path, file in found.known.items() if not is_beside(path)}
+        found.logs = [path for path in found.logs if not is_beside(path)]

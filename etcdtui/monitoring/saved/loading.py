@@ -95,7 +95,9 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
         prometheus=PrometheusData(Reading() if alerts is None else Reading(alerts, now)),
     )
     view = add_log_review(view, logs, files.problems.append)
-    view = replace(view, origin=Origin(kind, recorded_time is None, _limit_problems(files.problems)))
+    problems = _limit_problems(files.problems)
+    origin = Origin(kind, recorded_time is None, problems, tuple(map(str, paths)), info.alarm_kinds)
+    view = replace(view, origin=origin)
     probes = {
         row.member.id: build_probe(
             view, row, pods.get(format_pod_name(row.member.name), {}), api, files, logs

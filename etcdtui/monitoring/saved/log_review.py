@@ -38,7 +38,11 @@ def add_log_review(
     names_by_id = {member.hex_id: member.name for member in members if member.listed and member.name}
     harms = tuple(map(_convert_episode, build_log_timeline(entries, names_by_id).episodes))
     history = build_logged_history(entries, names_by_id)
-    return replace(view, log_review=LogReview(min(times), harms), history=history)
+    return replace(
+        view,
+        log_review=LogReview(min(times), harms, tuple(dict.fromkeys(entry.host for entry in entries))),
+        history=history,
+    )
 
 
 def _rank_by_age(log: SavedLog) -> tuple[bool, bool, str]:
@@ -53,7 +57,8 @@ def _read_telling_entries(
     for log in logs:
         try:
             for entries in SavedFileParser(log, now).parse_all():
-                kept.extend(filter(_is_telling, entries))
+                # The first line dates the start of the log.
+                kept.extend(entry for entry in entries if not kept or _is_telling(entry))
         except READ_ERRORS as error:
             on_problem(f"Cannot read {sanitize(str(log.path), 1000)}: {describe_exception(error)}.")
     if len(kept) == limit:

@@ -12,6 +12,9 @@ import yaml
 from etcdtui.errors import UnexpectedOutput
 
 MAX_DEPTH = 100
+MAX_VALUES = 2_000_000  # in one file; a Node has about a thousand
+_TOO_MANY_VALUES = f"it has more than {MAX_VALUES:,} values"
+_SPACE_PATTERN = re.compile(r"\s*")
 _CONSTANTS = {"": None, "~": None, "null": None, "true": True, "false": False}
 _INTEGER_PATTERN = re.compile(r"-?(?:0|[1-9][0-9]{0,19})")
 # A terminal's prompt, a warning of oc, or the fence of a chat message above or below the output
@@ -41,12 +44,15 @@ def parse_documents(content: bytes) -> list[Any]:
 
 
 def _parse_json(text: str) -> list[Any]:
-    documents, rest = [], text.strip()
+    if sum(map(text.count, ",[{")) > MAX_VALUES:
+        raise UnexpectedOutput(_TOO_MANY_VALUES)
+    documents, decoder, text, position = [], json.JSONDecoder(), text.strip(), 0
     try:
-        while rest:
-            document, end = json.JSONDecoder().raw_decode(rest)
+        while position < len(text) and len(documents) < MAX_VALUES:
+            document, position = decoder.raw_decode(text, position)
             documents.append(document)
-            rest = rest[end:].lstrip()
+            if space := _SPACE_PATTERN.match(text, position):
+                position = space.end()
     except (ValueError, RecursionError):
         raise UnexpectedOutput("it is not valid JSON") from None
     return documents
@@ -59,7 +65,9 @@ def _build_values(events: Iterable[yaml.Event]) -> list[Any]:
     deep nesting.
     """
     stack: list[list[Any]] = [[]]  # A mapping is collected as keys and values in turn.
-    for event in events:
+    for count, event in enumerate(events):
+        if count > MAX_VALUES:
+            raise UnexpectedOutput(_TOO_MANY_VALUES)
         if isinstance(event, yaml.ScalarEvent):
             stack[-1].append(event.value if event.style else _convert_plain(event.value))
         elif isinstance(event, yaml.CollectionStartEvent):

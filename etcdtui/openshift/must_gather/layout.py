@@ -61,6 +61,8 @@ _OBJECT_DIRECTORIES = ("/namespaces/", "/cluster-scoped-resources/", "/etcd_info
 
 def recognize_file(path: str) -> GatherFile | None:
     """Return what the file at this absolute POSIX path holds, or None if that is not needed."""
+    if path.endswith(".log") and "/openshift-etcd/" not in path:  # most of a must-gather
+        return None
     for relative_path, role in _ROLE_BY_PATH.items():
         if path.endswith(f"/{relative_path}"):
             return GatherFile(path[: -len(relative_path) - 1], role)

@@ -22,6 +22,8 @@ from etcdtui.text import sanitize
 
 _MAX_MEMBERS = 20
 _NAME_VARIABLE_PATTERN = re.compile(r"(NODE_\w+)_ETCD_NAME")
+# etcdctl looks for alarms only after its read has succeeded, and then calls every member unhealthy.
+_ALARM_PREFIX = "Active Alarm"
 _NOT_QUERIED = Problem(Fault.NOT_QUERIED, "Its status was not saved.")
 
 
@@ -33,6 +35,13 @@ class EtcdInfo:
     statuses: Mapping[str, EndpointStatus] = field(default_factory=dict)
     health: Sequence[EndpointHealth] = ()
     alarms: Sequence[MemberAlarm] = ()
+
+    @property
+    def alarm_kinds(self) -> tuple[str, ...]:
+        """The active alarms according to the list of alarms and the health checks."""
+        reports = [alarm.kind for alarm in self.alarms]
+        reports += [entry.error for entry in self.health if entry.error.startswith(_ALARM_PREFIX)]
+        return tuple(kind for kind in ("CORRUPT", "NOSPACE") if any(kind in report for report in reports))
 
 
 def list_configured_members(pods: Sequence[Mapping[str, Any]]) -> MemberList | None:
@@ -75,11 +84,14 @@ def build_endpoint(
     )
 
 
+def _has_answered(health: EndpointHealth) -> bool:
+    return health.healthy or health.error.startswith(_ALARM_PREFIX)
+
+
 def _convert_health(health: EndpointHealth | None, status: EndpointStatus, now: float) -> Reading[ReadTimes]:
     if health is None:
         return Reading()
-    # etcdctl looks for alarms only after its read has succeeded, and then calls every member unhealthy.
-    if health.healthy or health.error.startswith("Active Alarm"):
+    if _has_answered(health):
         return Reading(ReadTimes(health.took or 0.0, serializable=None), now)
     fault = Fault.NO_QUORUM_READ if status.leader_id else Fault.NO_LEADER
     return Reading(None, None, Problem(fault, f"endpoint health: {health.error or 'no reason given'}."), now)
@@ -89,7 +101,7 @@ def _explain_missing_status(
     member: Member, info: EtcdInfo, health: EndpointHealth | None, platform: PlatformFacts
 ) -> Problem:
     """etcdctl leaves out a member that does not answer, and reports every failure as a timeout."""
-    if health is not None and health.healthy:
+    if health is not None and _has_answered(health):
         return _NOT_QUERIED
     pod = get_seen(platform.find_pod_on_node(member.name), None)
     node = get_seen(platform.find_node(member.name), None)

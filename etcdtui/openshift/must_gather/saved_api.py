@@ -86,7 +86,7 @@ class SavedApi:
         if resource == "clusterversions":
             self.cluster_ids.add(text_at(item, "spec", "clusterID"))
         objects = self._objects.setdefault(resource, {})
-        objects[name] = max(objects.get(name, item), item, key=_get_resource_version)
+        objects[name] = max(item, objects.get(name, item), key=_get_resource_version)
         return resource
 
     def mark_incomplete(self, resource: str) -> None:

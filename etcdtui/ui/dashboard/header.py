@@ -6,6 +6,7 @@ from etcdtui.model.assessment.headline import (
     describe_missing_checks,
     format_collection_time,
     format_member_count,
+    format_reported_count,
 )
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.invariants.checks import Invariant
@@ -84,7 +85,7 @@ def render_health(state: ScreenState) -> Line:
     has_voters = health.quorum.voters > 0
     spans: list[Span] = [(f" {symbol} {label}", role)]
     if health.source == "operator":
-        text = f"  etcd operator: {health.quorum.healthy}/{health.quorum.voters} available"
+        text = f"  {format_reported_count(state.view, health)}"
         spans.append((text, Role.PLAIN))
     elif health.write_outage:
         spans += [(f"  {health.write_outage}", Role.BAD), (" · ", Role.MUTED)]

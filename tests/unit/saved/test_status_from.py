@@ -99,7 +99,7 @@ def test_lost_node_is_the_cause_although_its_pod_was_last_reported_running(gathe
 def test_silent_member_without_a_visible_cause_is_referred_to_the_live_cluster(gather, tmp_path, capsys):
     gather.silence("cp-b")
     assert main(["diagnose", "--from", str(gather.save(tmp_path))]) == 3
-    assert "Diagnose it on the live cluster: etcdtui diagnose" in capsys.readouterr().out
+    assert "Run etcdtui diagnose on the live cluster" in capsys.readouterr().out
 
 
 def test_alarm_is_a_write_outage_although_etcdctl_calls_every_member_unhealthy(gather, tmp_path, read_status):
@@ -214,9 +214,10 @@ def test_truncated_archive_is_judged_as_far_as_it_was_read(gather, tmp_path, rea
         ("a: " + "[" * 500 + "]" * 500, "nested more than"),
         ("[" * 100_000, "not valid JSON"),
         ("a: b: secret-text", "not valid YAML near line 1"),
+        ("{}" * 2_000_001, "more than 2,000,000 values"),
         ("kind: Proxy", "No objects of a control plane"),
     ],
-    ids=["aliases", "deep YAML", "deep JSON", "syntax", "other kind"],
+    ids=["aliases", "deep YAML", "deep JSON", "syntax", "many values", "other kind"],
 )
 def test_file_without_usable_objects_is_refused_with_the_reason(tmp_path, capsys, content, reason):
     (path := tmp_path / "objects.yaml").write_text(content)
@@ -254,7 +255,7 @@ from etcdtui.cli.main import main
 def audit(event, args):
     if event == "open":
         path, _, flags = args
-        is_forbidden = "secrets.yaml" in str(path) or (flags & 3 and "__pycache__" not in str(path))
+        is_forbidden = "secrets.yaml" in str(path) or flags & 3
     else:
         is_forbidden = event.startswith(("socket.", "subprocess.", "os.exec", "os.system", "os.posix_spawn"))
     if is_forbidden:
@@ -271,7 +272,7 @@ def test_from_opens_no_socket_starts_no_program_writes_nothing_and_opens_no_secr
     secret = make_object("Secret", "etcd-peer", {}, "openshift-etcd") | {"data": {"tls.key": "private"}}
     gather.extra_files["namespaces/openshift-etcd/core/secrets.yaml"] = yaml.safe_dump(make_list([secret]))
     paths = [gather.save(tmp_path / "directory"), gather.pack(tmp_path / "packed.tgz")]
-    argv = [sys.executable, "-c", _AUDITED_RUN, *map(str, paths)]
+    argv = [sys.executable, "-B", "-c", _AUDITED_RUN, *map(str, paths)]
     output = subprocess.run(argv, capture_output=True, text=True, timeout=WAIT_TIMEOUT, check=True).stdout
     assert output.count("[1, 1, 0]") == 2
     assert "FORBIDDEN" not in output
@@ -287,3 +288,42 @@ def test_link_in_a_must_gather_is_not_followed(gather, tmp_path, read_status):
 def test_member_ids_above_63_bits_are_kept(gather, tmp_path, read_status):
     members = read_status(gather.save(tmp_path))["members"]
     assert [member["id"] for member in members] == [f"{IDS[name]:x}" for name in NAMES]
+
+
+@pytest.mark.parametrize("source", ["alarm_list", "endpoint_health"])
+def test_alarm_is_reported_even_without_the_members_status(gather, tmp_path, read_status, source):
+    if source == "alarm_list":
+        gather.extra_files["etcd_info/alarm_list.json"] = '{"alarms":[{"memberID":161,"alarm":1}]}'
+    for health in gather.health.values() if source == "endpoint_health" else ():
+        health |= {"health": False, "error": "Active Alarm(s): NOSPACE "}
+    status = read_status(gather.save(tmp_path, without=["endpoint_status"]))
+    assert status["verdict"] == "DEGRADED"
+    assert "NOSPACE" in status["sentence"]
+    assert status["findings"][0]["severity"] == "critical"
+    assert {member["state"] for member in status["members"]} == {"unknown"}
+
+
+def test_members_that_all_failed_to_answer_outrank_the_operators_report(gather, tmp_path, read_status):
+    for name in NAMES:
+        gather.silence(name)
+    assert read_status(gather.save(tmp_path))["verdict"] == "CANNOT TELL"
+
+
+def test_missing_log_is_named(gather, tmp_path, read_status):
+    (finding,) = find_findings(read_status(gather.save(tmp_path, without=["etcd-cp-b/"])), "not-read")
+    assert "the log of cp-b" in finding["sentence"]
+
+
+def test_newer_object_in_a_second_path_is_used(gather, tmp_path, read_status):
+    first = gather.save(tmp_path / "first")
+    gather.lose_node("cp-b")
+    gather.nodes["cp-b"]["metadata"]["resourceVersion"] = "9"
+    status = read_status(first, gather.save(tmp_path / "second", without=["etcd_info"]))
+    assert "cp-b" in status["findings"][0]["sentence"]
+
+
+@pytest.mark.parametrize("field", ["state", "lastState", "restartCount"])
+def test_malformed_container_status_is_no_defect(gather, tmp_path, read_status, field):
+    gather.crash("cp-c", **WAL_ERROR)
+    gather.pods["cp-c"]["status"]["containerStatuses"][0][field] = [1]
+    assert read_status(gather.save(tmp_path))["verdict"] == "DEGRADED"

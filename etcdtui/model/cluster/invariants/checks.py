@@ -75,7 +75,7 @@ def check_invariants(view: ClusterView, rows: Sequence[MemberHealth]) -> tuple[I
     one_cluster, same_revision = _check_one_cluster(view, rows), _check_revisions(view, rows)
     checks = (
         one_cluster,
-        _check_alarms(rows),
+        _check_alarms(view, rows),
         _check_commits(rows),
         same_revision,
         _check_peer_ports(view, rows),
@@ -184,10 +184,15 @@ def list_removed_alarm_members(rows: Sequence[MemberHealth]) -> list[int]:
     return sorted(named_ids)
 
 
-def _check_alarms(rows: Sequence[MemberHealth]) -> InvariantCheck:
-    if not any(row.is_running for row in rows):
+def list_known_alarms(view: ClusterView, rows: Iterable[MemberHealth]) -> tuple[str, ...]:
+    return list_active_alarms(rows) or (view.origin.alarms if view.origin else ())
+
+
+def _check_alarms(view: ClusterView, rows: Sequence[MemberHealth]) -> InvariantCheck:
+    alarms = list_known_alarms(view, rows)
+    if not alarms and not any(row.is_running for row in rows):
         return InvariantCheck(Invariant.NO_ALARM, InvariantState.NOT_CHECKED, "The alarms were not read")
-    if alarms := list_active_alarms(rows):
+    if alarms:
         subject = "alarm is" if len(alarms) == 1 else "alarms are"
         summary = f"The {join_with_and(alarms)} {subject} active, so etcd is rejecting writes"
         return InvariantCheck(Invariant.NO_ALARM, InvariantState.VIOLATED, summary)

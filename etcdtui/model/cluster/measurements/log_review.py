@@ -27,3 +27,4 @@ class LogReview:
 
     start: float
     harms: tuple[LoggedHarm, ...] = ()
+    members: tuple[str, ...] = ()  # whose logs had any lines
