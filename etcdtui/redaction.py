@@ -14,17 +14,22 @@ REDACTED = "…"
 MIN_SECRET_LENGTH = 8  # shorter values of environment variables are not redacted
 
 _SECRET_VARIABLE_PATTERN = re.compile("TOKEN|SECRET|PASS|_KEY", re.IGNORECASE)
-_NAME_PARTS = ("pass", "pwd", "token", "secret", "key", "credential", "auth", "cookie")
+_NAME_PARTS = ("pass", "pwd", "token", "secret", "key", "credential", "auth", "cookie", "etcdctl_user")
 _NAME_END = (
-    r"(?:pass(?:word|wd|phrase)|[_-](?:pass|pwd)|token|secret|credentials?|\bauth|authorization|cookie"
-    r"|(?:access|api|account|private|secret|encryption|signing)[_-]?key|key-data)"
+    r"(?:pass(?:word|wd|phrase)(?:[_-]?(?:hash|digest))?|[_-](?:pass|pwd)|token|secret|credentials?|\bauth|authorization|cookie"
+    r"|(?:access|api|account|private|secret|encryption|signing)[_-]?key(?:[_-]?base)?|key-data|etcdctl_user)"
 )
-_SECRET_NAME_PATTERN = re.compile(rf"{_NAME_END}$", re.IGNORECASE)
+_SECRET_NAME_PATTERN = re.compile(rf"{_NAME_END}$|^--user$", re.IGNORECASE)
 # A quote may be escaped, because logs nest JSON. A line may also be cut before the closing one.
 _QUOTED = r"""(?P<quote>\\{0,7}["'])(?P<quoted>.*?)(?:(?<!\\)(?P=quote)|$)"""
 _BARE = r"""(?P<bare>(?:[^\s"'\\]++|\\(?![\\"']))+)"""
+_SEPARATOR = r"""(?:\\{0,7}["'])?[ \t]{0,9}[=:][ \t]{0,9}"""
+# The parameters of a header, as in: a=b; c="d"
+_PARAMETER = r"""[\w.%-]{1,200}=(?:\\{0,7}"(?![,}\]])[^"\\]{0,2000}\\{0,7}"|[^\s;,"\\]*)"""
+_PARAMETERS = rf"{_PARAMETER}(?:[;,] {{0,9}}{_PARAMETER})*"
+_USER_OPTION = r"""--user(?:=| +|\\{0,7}", ?)"""
 _ASSIGNMENT_PATTERN = re.compile(
-    rf"""(?P<name>{_NAME_END})(?P<separator>(?:\\{{0,7}}["'])?[ \t]{{0,9}}[=:][ \t]{{0,9}})"""
+    rf"(?P<name>{_NAME_END})(?P<separator>{_SEPARATOR})"
     rf"(?:(?:bearer|basic) +)?(?:{_QUOTED}|{_BARE})",
     re.IGNORECASE,
 )
@@ -57,6 +62,21 @@ _RULES = tuple(
         (("proxy",), r"(?i)proxy\W{1,8}([\w.%-]{1,200}:(?!//)[^\s\"]{1,300})@"),
         (("--",), rf"(?i)(?<![\w-])--[\w-]{{0,40}}?{_NAME_END} +(?:{_QUOTED}|(?!-){_BARE})"),
         (("curl ",), r" (?:-u|--user) *['\"]?[^\s:]{1,200}:([^\s\"']+)"),
+        # A number before the colon is the user ID of a container.
+        (("--user",), rf"""{_USER_OPTION}(\\{{0,7}}["'])(?!\d+:)[^\s:"']{{1,200}}:(.*?)(?:(?<!\\)\1|$)"""),
+        (("--user",), rf"""{_USER_OPTION}(?!\d+:)[^\s:"'\\]{{1,200}}:{_BARE}"""),
+        # These values go on after a space or a quote.
+        (("cookie",), rf"(?i)cookie{_SEPARATOR}({_PARAMETERS})"),
+        (
+            ("authorization",),
+            rf"(?i)authorization{_SEPARATOR}"
+            rf"((?:digest|negotiate|ntlm|oauth|token) +(?:{_PARAMETERS}|[\w.~+/=-]+))",
+        ),
+        (("pass",), r"""(?i)pass(?:word|wd|phrase)(?::| +=) ++(?!['"\[]|\\+")((?:[^"\\]++|\\++(?!"))+)"""),
+        (
+            _NAME_PARTS,
+            rf"""(?i){_NAME_END}{_SEPARATOR}\[ ?(\\{{0,7}}["'])(.*?)(?:(?<!\\)\1 ?\]|$)""",
+        ),
         (("ipmitool", "sshpass"), rf" -[Pp] +(?:{_QUOTED}|{_BARE})"),
         # The kubelet prints the environment of any container that fails to start.
         (("envvar{",), r"EnvVar\{Name:[^,]{0,200},Value:(.*?)(?:,ValueFrom:|$)"),
@@ -127,6 +147,8 @@ def _redact_assignments(line: str) -> str:
 def _is_secret_value(match: re.Match[str]) -> bool:
     """Tell a value from a structure, and from an error such as "cannot fetch token: connection refused"."""
     name, value = match["name"].lower(), match["bare"]
+    if value == "[":
+        return False  # a list, whose items have a rule of their own
     if value is None or "pass" in name or match.start("bare") > match.end("separator"):
         return True
     if _NO_VALUE_PATTERN.fullmatch(value):

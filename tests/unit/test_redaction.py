@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from etcdtui.openshift.objects.sharing import remove_private_values
 from etcdtui.redaction import make_redactor, redact_text
 
 KEY_LINE = "MIIEvQIBADANBgkqhkiG9w0BAQEFAASCBKcwggSjAgEAAoIBAQhunter2C7VJTUt9"
@@ -21,6 +22,18 @@ KEY_LINE = "MIIEvQIBADANBgkqhkiG9w0BAQEFAASCBKcwggSjAgEAAoIBAQhunter2C7VJTUt9"
         "oc login --token hunter2",
         "mysql --password 'a hunter2'",
         "curl -k -u root:hunter2 https://bmc",
+        "etcdctl --user root:hunter2 get a",
+        "etcdctl --user=root:hunter2",
+        "etcdctl --user 'root:a hunter2'",
+        '["--user","root:hunter2"]',
+        "ETCDCTL_USER=root:hunter2",
+        "SECRET_KEY_BASE=hunter2",
+        '{"passwordHash":"hunter2"}',
+        'Authorization: Digest username="me", nc=1, response="hunter2"',
+        "Authorization: Negotiate hunter2",
+        '{"password":["hunter2","a hunter2"]}',
+        "Cookie: a=b; session=hunter2",
+        "password: correct hunter2 battery",
         "ipmitool -U root -P hunter2",
         "redfish://root:a/b@hunter2@bmc/1",
         "https://a:2379,https://me:hunter2@b:2379",
@@ -53,6 +66,7 @@ def test_secret_is_removed_also_inside_a_json_log_line(text):
         "missing required resources: secrets: etcd-all-certs-3",
         "secret: etcd-peer-master-0 is invalid",
         "failed to fetch token: connection refused",
+        "podman run --user 1000:1000 etcd",
         "sudo: a password is required",
         "Permission denied (publickey,password).",
         '{"automountServiceAccountToken":true,"serviceAccountToken":{"path":"token"}}',
@@ -75,3 +89,8 @@ def test_key_without_an_end_does_not_take_the_rest_of_the_log():
 def test_secret_from_the_environment_is_removed_wherever_it_is(monkeypatch):
     monkeypatch.setenv("NEXUS_PASSWORD", "correct horse")
     assert make_redactor()("refused correct horse.") == "refused …."
+
+
+def test_login_of_etcdctl_is_removed_from_a_shared_pod():
+    container = {"env": [{"name": "ETCDCTL_USER", "value": "root:hunter2"}], "args": ["--user", "a:hunter2"]}
+    assert "hunter2" not in json.dumps(remove_private_values(container))
