@@ -21,6 +21,7 @@ from types import NoneType, UnionType
 from typing import Any, Literal, TypeVar, Union, get_args, get_origin
 
 from etcdtui import model
+from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import Unknown, UnknownReason
 from etcdtui.text import sanitize
 
@@ -148,6 +149,10 @@ def _read_dataclass(data: Any, kind: Any, omitted: tuple[str, ...], depth: int) 
         except InvalidValue as error:
             error.path.insert(0, name)
             raise
+    if dataclass is Reading and values.get("read_at") is not None and values.get("value") is None:
+        (value_kind,) = get_args(kind)
+        if value_kind is not Any and NoneType not in get_args(value_kind):
+            raise InvalidValue("has a time but no value")
     return dataclass(**values)
 
 

@@ -105,6 +105,8 @@ def test_text_is_sanitized_and_shortened():
         ({"started": "inf"}, "view.started is out of range"),
         ({"started": 1e300}, "view.started is out of range"),
         ({"query_host_count": 1.5}, "view.query_host_count is not of type int"),
+        ({"members": {"read_at": 1.0}}, "view.members has a time but no value"),
+        ({"api": {"value": None, "read_at": 1.0}}, "view.api has a time but no value"),
         ({"hosts": {}}, "view.hosts is not a list"),
         ({"hosts": [{"name": "a"}]}, "view.hosts.address is missing"),
         ({"endpoints": [{"url": "u", "transport": ["x"]}]}, "view.endpoints.transport has a value"),
