@@ -14,6 +14,8 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.data_inventory import DataInventory, list_hosts
 from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
+from etcdtui.model.cluster.etcd_versions import parse_version
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.api_servers import read_cached_revisions
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
@@ -37,6 +39,8 @@ UNREADABLE_HOSTS_FACT: Final = "unreadable_hosts"  # their revision may be highe
 COMMAND_TIMEOUT = 60.0  # seconds
 RAISE_SNAPSHOT_TIMEOUT = 900.0
 NO_BUMP_EXIT_CODE = 3  # of raise_snapshot.sh
+OLD_TOOLS_EXIT_CODE = 4  # the same for tools that could not be refreshed
+_FIRST_VERSION_WITH_BUMP = (3, 5, 10)
 
 
 def make_raise_revision_step(decision: RestoreTargets) -> Step:
@@ -61,6 +65,15 @@ def make_raise_revision_step(decision: RestoreTargets) -> Step:
         changes=(StepChange(change, host=host),),
         added_on_resume=True,
     )
+
+
+def is_too_old_to_raise(view: ClusterView, exit_code: int | None) -> bool:
+    """Return whether to go on with a warning. A failed refresh is worth a retry only for a newer etcd."""
+    if exit_code != OLD_TOOLS_EXIT_CODE:
+        return exit_code == NO_BUMP_EXIT_CODE
+    statuses = filter(None, (endpoint.status.value for endpoint in view.endpoints))
+    versions = filter(None, (parse_version(status.version) for status in statuses))
+    return all(version < _FIRST_VERSION_WITH_BUMP for version in versions)
 
 
 def _build_raft_index_command(decision: RestoreTargets, index: str) -> tuple[str, ...]:
@@ -186,10 +199,11 @@ def _raise_snapshot(
     report.log(f"Raising the revision of a copy of the snapshot by {format_number(amount)}")
     report.check_before_change()
     result = runner.run(argv, timeout=RAISE_SNAPSHOT_TIMEOUT)
-    if result.status == NO_BUMP_EXIT_CODE:
+    if is_too_old_to_raise(context.view(), result.status):
+        tool = "etcd" if result.status == NO_BUMP_EXIT_CODE else "etcdctl could not be refreshed, and the one"
         warned = pass_with_warnings(
             f"Clients may have seen revision {format_number(highest)}.",
-            f"etcd on {node.host} is too old to raise the revision, so you must restart the API's clients.",
+            f"{tool} on {node.host} is too old to raise the revision, so you must restart the API's clients.",
         )
         return CheckResult(True, warned.reason, {**warned.facts, HIGHEST_FACT: highest})
     raised = read_database(context, node.host, raised_path) if result.ok else None

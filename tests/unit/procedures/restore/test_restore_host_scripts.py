@@ -9,12 +9,18 @@ from pathlib import Path
 import pytest
 
 from etcdtui.etcd.snapshot.verify import verify_snapshot
+from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.restore.decision import STATIC_PODS
-from etcdtui.procedures.restore.steps.raise_revision import NO_BUMP_EXIT_CODE
+from etcdtui.procedures.restore.steps.raise_revision import (
+    NO_BUMP_EXIT_CODE,
+    OLD_TOOLS_EXIT_CODE,
+    is_too_old_to_raise,
+)
 from etcdtui.remote.etcd_data import read_database_file
 from etcdtui.remote.local import LocalRunner
 from etcdtui.shell import load_script
 from tests.support.backups.snapshot_files import REAL_SNAPSHOTS
+from tests.support.clusters.views import make_endpoint, make_member_status, make_view_with_endpoints
 from tests.support.waiting import WAIT_TIMEOUT
 
 NEWER_ETCD = os.environ.get("ETCDTUI_TEST_NEWER_ETCD")
@@ -163,10 +169,20 @@ def test_tools_left_by_an_old_backup_are_refreshed_before_the_snapshot_is_raised
     assert status == 0 and raised is not None
 
 
-@pytest.mark.parametrize(("tool", "expected"), [(NEW_TOOL, 0), (OLD_TOOL, 1)], ids=["new", "old"])
+@pytest.mark.parametrize(
+    ("tool", "expected"), [(NEW_TOOL, 0), (OLD_TOOL, OLD_TOOLS_EXIT_CODE)], ids=["new", "old"]
+)
 def test_failed_refresh_matters_only_for_old_tools_and_is_not_blamed_on_etcd(root, tmp_path, tool, expected):
     tools = write_tools(tmp_path / "tools", tool)
     assert raise_snapshot(root, b"snapshot", tools, "false; etcdctl version")[0] == expected
+
+
+@pytest.mark.parametrize(("version", "goes_on"), [("3.4.9", True), ("", True), ("3.5.21", False)])
+def test_failed_refresh_of_old_tools_is_a_warning_unless_etcd_is_known_to_be_newer(version, goes_on):
+    status = Reading(make_member_status(1, version=version), 1.0)
+    view = make_view_with_endpoints(make_endpoint(1, status=status))
+    assert is_too_old_to_raise(view, OLD_TOOLS_EXIT_CODE) is goes_on
+    assert is_too_old_to_raise(view, NO_BUMP_EXIT_CODE) and not is_too_old_to_raise(view, 1)
 
 
 @pytest.mark.parametrize(("former_revision", "expected"), [(9, 9), (2, 10)], ids=["kept", "pruned"])
