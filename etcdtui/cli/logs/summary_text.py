@@ -106,8 +106,8 @@ def _format_routine(rows: Sequence[RoutineRow], shows_date: bool) -> Iterator[st
         explained = [warning for row in rows if row.event.kind is kind for warning in row.explained]
         if explained:
             yield f"- Explained by a {kind}: {describe_counts(explained)}."
-    if any(row.event.kind is RoutineKind.RESTART and not row.event.is_stop_logged for row in rows):
-        yield "- The logs do not show how each member had stopped. A rollout deletes that log."
+    if count := sum(row.event.kind is RoutineKind.RESTART and not row.event.is_stop_logged for row in rows):
+        yield f"- The stop before {count:,} of these starts is not logged. A rollout deletes that log."
 
 
 def _format_harmless(rows: Sequence[SummaryRow]) -> Iterator[str]:

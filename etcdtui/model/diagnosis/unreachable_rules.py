@@ -10,6 +10,7 @@ from dataclasses import replace
 
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_member_state
+from etcdtui.model.cluster.measurements.expected_delays import MAX_DEFRAGMENTATION_SECONDS
 from etcdtui.model.cluster.operator_progress import (
     count_pod_unready_seconds,
     count_quiet_seconds,
@@ -27,7 +28,6 @@ _PORTS_OPEN_SECONDS = 30.0  # By this time etcd has opened its ports, unless it 
 # From this many runnable processes per CPU on, a missing response says nothing about etcd.
 OVERLOADED_LOAD_PER_CPU = 3.0
 # After this long without a write, a defragmentation has failed or is hanging.
-_DEFRAG_STALL_SECONDS = 300.0
 REBOOT_GRACE_SECONDS = 300.0  # For this long, an unreachable machine may just be rebooting.
 
 
@@ -254,7 +254,7 @@ def diagnose_defragmentation(evidence: Evidence) -> Diagnosis | None:
         return None
     clock_offset = evidence.clock_offset or 0.0  # the file times are by the host's clock
     seconds_since_write = max(0.0, evidence.probe.started_at + clock_offset - data.defrag_written_at)
-    if seconds_since_write > _DEFRAG_STALL_SECONDS:
+    if seconds_since_write > MAX_DEFRAGMENTATION_SECONDS:
         return None
     seconds, duration = evidence.seconds_in_state, evidence.row.format_problem_duration(evidence.view.now)
     if data.defrag_started_at:

@@ -34,10 +34,11 @@ from etcdtui.model.logs import warning_codes
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.model.logs.formatting import format_took
 from etcdtui.model.logs.member_history import LeaderGap, MemberHistory
-from etcdtui.model.logs.routine import RESTART_LOOP_SECONDS, Routine, list_looping_starts
+from etcdtui.model.logs.routine import RESTART_LOOP_SECONDS, SLOW_LOOP_SECONDS, Routine, list_looping_starts
 from etcdtui.text import format_duration
 
 MIN_LEADERLESS_SECONDS = 3 * STALL_SECONDS  # A shorter time without a leader counts as an election.
+MIN_SEVERE_WAIT_SECONDS = 10.0  # One such wait outlasts the timeouts of requests and probes.
 _RATING_INTERVAL = 30.0  # seconds of a log between two ratings of brief delays
 # The signs of slowness in the singular and the plural, the most telling first.
 _SLOWNESS_NOUNS = {
@@ -158,7 +159,8 @@ def _list_slowness(
         lines = [entry for burst in bursts for entry in burst.entries]
         worst = max(lines, key=lambda entry: entry.took or 0.0)
         counts = Counter(entry.kind.category.code for entry in lines if entry.kind.category)
-        start, end, is_severe = bursts[0].start, bursts[-1].end, level is HarmLevel.SEVERE
+        start, end = bursts[0].start, bursts[-1].end
+        is_severe = level is HarmLevel.SEVERE or (worst.took or 0.0) >= MIN_SEVERE_WAIT_SECONDS
         yield LogEpisode(
             history.host, EpisodeKind.SLOWNESS, start, end, len(lines), worst.took, is_severe, worst, counts
         )
@@ -234,7 +236,8 @@ def _list_process_failures(history: MemberHistory) -> Iterator[LogEpisode]:
         (EpisodeKind.KILLS, kills, 2),
         (EpisodeKind.RESTART_LOOP, looping, 1),
     ):
-        for group in _group(entries, attrgetter("at", "at"), RESTART_LOOP_SECONDS):
+        max_pause = SLOW_LOOP_SECONDS if kind is EpisodeKind.RESTART_LOOP else RESTART_LOOP_SECONDS
+        for group in _group(entries, attrgetter("at", "at"), max_pause):
             if kind is EpisodeKind.RESTART_LOOP and after_stop.isdisjoint(group[1:]):
                 continue  # The crashes and kills say it all.
             first, count = group[0], len(group)

@@ -15,6 +15,7 @@ from operator import attrgetter
 
 from etcdtui.model.cluster.measurements.expected_delays import (
     AFTERMATH_SECONDS,
+    MAX_DEFRAGMENTATION_SECONDS,
     MAX_EXPECTED_REPEATS,
     START_SECONDS,
 )
@@ -31,6 +32,7 @@ MAX_RESTART_SECONDS = 20 * 60.0  # A server may take this long to reboot.
 MAX_UNLOGGED_RESTART_SECONDS = 180.0  # Without a logged stop, a longer absence may be a crash loop.
 MAX_JOIN_SECONDS = 60.0  # from a start until the member has a leader
 RESTART_LOOP_SECONDS = 15 * 60.0  # The operator needs longer to roll out four revisions.
+SLOW_LOOP_SECONDS, MAX_SLOW_LOOP_STARTS = 2 * 3600.0, 7  # An upgrade needs fewer restarts.
 MAX_PEER_SILENCE_SECONDS = 45.0  # etcd probes a peer at least every 30 seconds.
 RECONNECT_SECONDS = 30.0  # The other members are busier while a stopped member's clients move to them.
 HANDOVER_SECONDS = 2.0  # between a handover and the lines about it, which may be by another clock
@@ -159,14 +161,21 @@ class Routine:
 
 def list_looping_starts(history: MemberHistory) -> list[LogEntry]:
     """Return the starts that followed each other too closely to be routine, as when a probe keeps failing."""
-    return _list_repeated([run.start for run in history.runs if run.start], RESTART_LOOP_SECONDS)
+    starts = [run.start for run in history.runs if run.start]
+    looping = {
+        *_list_repeated(starts, RESTART_LOOP_SECONDS),
+        *_list_repeated(starts, SLOW_LOOP_SECONDS, MAX_SLOW_LOOP_STARTS),
+    }
+    return [start for start in starts if start in looping]
 
 
-def _list_repeated(entries: Sequence[LogEntry], window_seconds: float) -> list[LogEntry]:
+def _list_repeated(
+    entries: Sequence[LogEntry], window_seconds: float, max_count: int = MAX_EXPECTED_REPEATS
+) -> list[LogEntry]:
     repeated: dict[LogEntry, None] = {}
-    for index, last in enumerate(entries[MAX_EXPECTED_REPEATS:]):
+    for index, last in enumerate(entries[max_count:]):
         if last.at - entries[index].at <= window_seconds:
-            repeated.update(dict.fromkeys(entries[index : index + MAX_EXPECTED_REPEATS + 1]))
+            repeated.update(dict.fromkeys(entries[index : index + max_count + 1]))
     return list(repeated)
 
 
@@ -180,7 +189,7 @@ def _list_defragmentations(history: MemberHistory) -> Iterator[RoutineEvent]:
             started = entry
             continue
         start = started.at if started and entry.took is None else entry.at - (entry.took or 0.0)
-        if entry not in repeated and entry.at - start <= MAX_RESTART_SECONDS:
+        if entry not in repeated and entry.at - start <= MAX_DEFRAGMENTATION_SECONDS:
             yield RoutineEvent(history.host, RoutineKind.DEFRAGMENTATION, start, entry.at, started or entry)
         started = None
 

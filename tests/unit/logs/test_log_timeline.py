@@ -103,6 +103,7 @@ def test_rollout_is_a_restart_from_the_moment_that_a_peer_lost_the_member():
         (ROLLOUT, log("b", 120, "something new", "warn"), False),
         (DEFRAGMENTATION, wait("a", 102, 2.1), True),
         (DEFRAGMENTATION, wait("a", 102, 5), False),
+        (defragment("a", 100, 900), wait("a", 1000, 890), False),
         (DEFRAGMENTATION, wait("a", 105, 0.2), False),
         (DEFRAGMENTATION, wait("b", 102, 1), False),
         (DEFRAGMENTATION, wait("a", 102, 1.1, "slow fdatasync"), False),
@@ -144,6 +145,10 @@ def test_requested_handover_is_routine_unless_it_leaves_no_leader():
             lose_peer("b", "a", 100, 160) + change_leader("b", 101.2) + start("a", 160),
             [("lost its leader", False)],
         ),
+        (
+            join(start("a", at) + stop("a", at + 390) for at in range(0, 3200, 400)),
+            [("started 8 times in 46 min", True)],
+        ),
         (lose_peer("b", "a", 100, 400) + start("a", 400), []),
         (stop("a", 100) + log("a", 110, "starting an etcd server"), []),
     ],
@@ -154,6 +159,7 @@ def test_requested_handover_is_routine_unless_it_leaves_no_leader():
         "kill",
         "probe",
         "dead leader",
+        "slow loop",
         "long absence",
         "unjoined",
     ],
@@ -197,6 +203,10 @@ def test_missing_or_repeated_lines_are_not_taken_for_a_kill():
 )
 def test_episode_needs_a_stall_or_repetition(entries, episodes):
     assert list_episodes(entries) == episodes
+
+
+def test_single_stall_of_many_seconds_is_severe():
+    assert [is_severe for _, is_severe in list_episodes(wait("a", 0, 25, "slow fdatasync"))] == [True]
 
 
 def test_discarded_warnings_are_never_set_aside():

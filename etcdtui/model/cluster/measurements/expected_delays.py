@@ -16,6 +16,7 @@ from etcdtui.model.cluster.view import ClusterView
 # How long the effects last: a started member catches up, and a backup's file is written to disk.
 START_SECONDS, AFTERMATH_SECONDS = 15.0, 5.0
 MAX_UNFINISHED_SECONDS = 30.0  # A cancelled operation does not log its end.
+MAX_DEFRAGMENTATION_SECONDS = 300.0  # One that takes longer is itself the fault.
 MAX_EXPECTED_REPEATS = 3  # An operation that is repeated more often on one member is itself the fault.
 
 
