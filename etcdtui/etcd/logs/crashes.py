@@ -55,6 +55,15 @@ _OUTSIDE_ERROR_PATTERN = re.compile(
     r"\b[a-z]+ /\S+( /\S+)?: |\b(listen|accept|dial|read|write) (tcp|udp|unix)|x509: |tls: "
     r"|temporarily unavailable|newosproc|thread exhaustion"
 )
+# bbolt and the WAL pass some of them on with only the reason.
+_ERRNO_PATTERN = re.compile(
+    r"connection (timed out|refused|reset)|caused connection abort|broken pipe"
+    r"|(host|network) is (down|unreachable)"
+    r"|no route to host|structure needs cleaning|disk quota exceeded|file too large|remote i/o error"
+    r"|interrupted system call|no (data|buffer space) available|no medium found|link has been severed"
+    r"|operation not permitted|bad address|invalid exchange|timer expired|errno \d",
+    re.IGNORECASE,
+)
 # These may come from the host, from whoever deleted a file or sent a signal, or from etcd.
 _AMBIGUOUS_ERROR_PATTERN = re.compile(r"no such file|bad file descriptor|closed network connection|SIGQUIT")
 _SETTING_PATTERN = re.compile(
@@ -77,11 +86,16 @@ _BAD_CONTENT_PATTERN = re.compile(
     r"unmarshal|proto: |corrupt|version mismatch|is out of range|unexpected (EOF|smaller)|too small"
     r"|none as id|assertion failed|\bsnap: |recover(ing)? (v3 )?backend"
 )
+# A read of a key found something other than the index promised, which a damaged file explains too.
+_KEY_READ_PATTERN = re.compile(r"mvcc\..*([rR]ange|storeTxn)")
+_BAD_KEY_PATTERN = re.compile(r"unmarshal|(find|found) rev")
 # Which files: these match both the functions and the messages.
 _LOG_FILES_PATTERN = re.compile(r"\bwal(pb)?\b|^raft\.|state\.commit|discovery failed: proto: ", re.I | re.M)
 _DATABASE_PATTERN = re.compile(
     r"^(b?bolt|backend|mvcc|mvccpb|snap|lease|schema|membership|v2store)[./:]|\b(mvcc|snap): "
-    r"|database|backend|freepages|freelist|\b[Pp]age (\d|expected)|crc mismatch",
+    # The names of settings contain "backend" and "freelist" too, so only etcd's own phrases count.
+    r"|/backend\.go|(open|invalid) database|database (snapshot )?file|recover(ing)? (v3 )?backend"
+    r"|snapshot backend|freepages|invalid freelist page|\b[Pp]age (\d|expected)|crc mismatch",
     re.MULTILINE,
 )
 
@@ -124,7 +138,10 @@ def judge_crash(crash: Crash) -> tuple[Symptom | None, CrashSite]:
         return None, site
     if _OUTSIDE_ERROR_PATTERN.search(crash.message):
         return catalogue.OUTSIDE_ERROR, site
-    if site.phase not in (CrashPhase.STARTING, CrashPhase.UNKNOWN):
+    is_running = site.phase not in (CrashPhase.STARTING, CrashPhase.UNKNOWN)
+    if (is_running or is_in_storage) and _ERRNO_PATTERN.search(crash.message):
+        return catalogue.OUTSIDE_ERROR, site
+    if is_running:
         return _judge_running_crash(crash, site), site
     if site.phase is CrashPhase.STARTING and _SETTING_PATTERN.search(crash.message):
         return catalogue.INVALID_SETTING, site
@@ -182,5 +199,7 @@ def _judge_running_crash(crash: Crash, site: CrashSite) -> Symptom | None:
     # bbolt trusts the offsets in a page, so a damaged one leads to a wild read, but not to a nil pointer.
     is_wild_read = is_in_bbolt and _WILD_READ_PATTERN.search(crash.message)
     if is_wild_read or _FAILED_CHECK_PATTERN.search(crash.message) or not site.place:
+        return None
+    if _KEY_READ_PATTERN.match(site.place) and _BAD_KEY_PATTERN.search(crash.message):
         return None
     return catalogue.ETCD_BUG

@@ -443,6 +443,7 @@ CAUSES: dict[Cause, CauseInfo] = {
     Cause.ETCD_BUG: CauseInfo(
         RecommendedAction.REPAIR,
         "Keep the member. Report the stack in its log ({logs}), and update etcd",
+        when_to_replace="If the others run the same version, replace it as a last resort",
         traits=Trait.NEEDS_EVIDENCE | Trait.ENDANGERS_VOTE | Trait.HIDDEN_RISK,
     ),
     Cause.FROZEN: CauseInfo(

@@ -337,7 +337,17 @@ def _diagnose_crash(
         Confidence.CERTAIN if others else Confidence.LIKELY,
         step if others else "",
         log_entries=(crash,),
+        may_need_replacement=bool(recurrence) and not others and _do_peers_run_same_version(evidence),
     )
+
+
+def _do_peers_run_same_version(evidence: Evidence) -> bool:
+    """Return whether all other voters work, and no version is known to differ."""
+    voters = [row for row in evidence.health.members if not row.member.learner]
+    peers = [row for row in voters if row.member.id != evidence.row.member.id]
+    statuses = (row.endpoint.status.value for row in (evidence.row, *peers) if row.endpoint)
+    versions = {status.version for status in statuses if status}
+    return bool(peers) and all(row.is_voting for row in peers) and len(versions) == 1
 
 
 def _has_died_at(container: ContainerInfo, site: CrashSite) -> bool:

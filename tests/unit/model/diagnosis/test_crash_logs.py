@@ -156,7 +156,10 @@ def test_failure_is_named_and_only_damage_leads_to_a_replacement_or_restore(tmp_
     for containers in (read_over_ssh(case, tmp_path), read_through_api(case)):
         report = diagnose(case, containers)
         assert report.cause == case["cause"] and re.search(case.get("names", ""), report.summary)
-        assert (report.advice is RecommendedAction.REPLACE) == is_damaged and not report.may_need_replacement
+        assert (report.advice is RecommendedAction.REPLACE) == is_damaged
+        # Only a bug that keeps this one member down has a replacement as its last resort.
+        is_kept_down = report.cause is Cause.ETCD_BUG and "keeps crashing" in report.summary
+        assert report.may_need_replacement == (is_kept_down and not case.get("responds"))
         assert report.confidence is Confidence.CERTAIN or not is_damaged
         assert is_restore_advised(case, containers) == is_damaged
 
@@ -226,6 +229,7 @@ RESTORE, COMMIT = "etcd/server/v3/mvcc.(*store).restore", "bbolt.(*Tx).Commit"
 BACKEND, MAIN = "etcd/server/v3/mvcc/backend.newBackend", "etcd/server/v3/etcdmain.Main"
 STARTED, READY = (make_line("info", text) for text in ("starting an etcd server", "serving client traffic"))
 BAD_VALUE, NIL = "proto: illegal tag 0", "runtime error: invalid memory address or nil pointer dereference"
+RANGE = "etcd/server/v3/mvcc.(*storeTxnRead).rangeKeys"
 SITES = {
     "bad value at the start": (make_panic(BAD_VALUE, RESTORE, NEW_SERVER), Cause.DATA_DAMAGED),
     "bad value in the leader's snapshot": (make_panic(BAD_VALUE, RESTORE, APPLY), Cause.ETCD_BUG),
@@ -253,6 +257,20 @@ SITES = {
         Cause.DATA_DAMAGED,
     ),
     "bad setting": (make_panic("--backend-bbolt-freelist-type is unknown", MAIN), Cause.MISCONFIGURED),
+    "bad value in a read": (
+        make_panic("failed to unmarshal mvccpb.KeyValue", RANGE, APPLY),
+        Cause.CRASH_LOOP,
+    ),
+    "missing revision": (make_panic("range failed to find revision pair", RANGE, APPLY), Cause.CRASH_LOOP),
+    "bare errno": (make_panic("failed to commit tx: connection timed out", COMMIT, APPLY), Cause.CRASH_LOOP),
+    "setting of the backend": (
+        [STARTED, make_line("fatal", "cannot unmarshal string into configYAML.quota-backend-bytes")],
+        Cause.CRASH_LOOP,
+    ),
+    "setting of the freelist": (
+        [STARTED, make_line("fatal", "unknown backend freelist a")],
+        Cause.CRASH_LOOP,
+    ),
     "raft gives up": ([STARTED, *make_panic("removed all voters", "raft/v3.(*node).run")], Cause.ETCD_BUG),
     "bad page in every run": ([READY, *make_panic("page 9 already freed", COMMIT)], Cause.DATA_DAMAGED),
 }
@@ -263,6 +281,13 @@ def test_crash_is_judged_by_where_and_when_it_happened(name):
     log, cause = SITES[name]
     report = diagnose_log(log)
     assert (report.cause, report.advice is RecommendedAction.REPLACE) == (cause, cause is Cause.DATA_DAMAGED)
+
+
+def test_bug_ends_in_a_replacement_only_if_it_recurs():
+    log = make_panic(NIL, APPLY)
+    report = diagnose_log(log)
+    assert report.cause is Cause.ETCD_BUG and "last resort" in report.conditional_replacement
+    assert not diagnose_log(log, previous={"log": [READY, SIGNAL], "exit_code": 0}).may_need_replacement
 
 
 def test_failed_system_call_never_leads_to_a_replacement():
@@ -297,6 +322,7 @@ def test_bug_is_certain_if_another_member_died_at_the_same_place(other_place, is
     report = diagnose_member(replace(TWO_DOWN, probes=probes), 0xA3, probes[0xA3])
     assert report.cause is Cause.ETCD_BUG and (report.confidence is Confidence.CERTAIN) == is_shared
     assert ("etcd on masternode2 died at the same place" in report.reasons) == is_shared
+    assert not report.may_need_replacement
 
 
 @pytest.mark.parametrize(
