@@ -103,6 +103,8 @@ def _order_problems(
     # Nodes get their members one at a time, and a plan also deals with its node's successor.
     plan = next((problem for problem in ready if problem.step.kind in _PLAN_KINDS), None)
     later = [problem for problem in ready[ready.index(plan) + 1 :] if not problem.node.row] if plan else []
+    # Members are stopped one at a time, because each stop uses up the same spare vote.
+    later += [problem for problem in ready if has_trait(problem.cause, Trait.STOPS_MEMBER)][1:]
     ready = [_wait_for_operator_report(view, problem) for problem in ready if problem not in later]
     waiting = (problem for problem in problems if problem not in chosen or problem in later)
     return (*ready, *(_defer_problem(view, health, problem, ready) for problem in waiting))

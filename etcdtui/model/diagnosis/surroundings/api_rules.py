@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.model.cluster.api_outage import is_api_down_beside_etcd
@@ -75,11 +75,19 @@ def _choose_outage(view: ClusterView, servers: Sequence[ApiServerInspection]) ->
     for rule in rules:
         found = {server.host: diagnosis for server in servers if (diagnosis := rule(server))}
         if found:
-            return ApiOutage(next(iter(found.values())), tuple(found))
+            return _name_hosts(view, found)
     if ready:
         return ApiOutage(_diagnose_route(ready))
     reasons = tuple(f"on {server.host}, {_describe_server(server)}" for server in servers)
     return ApiOutage(Diagnosis(Cause.UNKNOWN, "", reasons))
+
+
+def _name_hosts(view: ClusterView, found: Mapping[str, Diagnosis]) -> ApiOutage:
+    """A rule speaks for one server, so the summary says on which hosts it holds."""
+    first = next(iter(found.values()))
+    hosts = tuple(host for host, diagnosis in found.items() if diagnosis.summary == first.summary)
+    place = "each host" if len(hosts) == len(view.hosts) > 1 else join_with_and(hosts)
+    return ApiOutage(replace(first, summary=f"the API is down: on {place}, {first.summary}"), hosts)
 
 
 def _quote_rejections(probes: Sequence[MemberProbeResult]) -> list[str]:
@@ -99,7 +107,7 @@ def _diagnose_route(ready: Sequence[ApiServerInspection]) -> Diagnosis:
     if reaching := [host for host, result in results.items() if result.is_ready]:
         reasons = (readiness, f"its external address works from {join_with_and(reaching)}")
         return Diagnosis(Cause.API_UNREACHABLE, "the API is up, but this machine cannot use it", reasons)
-    summary = "the API servers are ready, but their address does not lead to them"
+    summary = f"{readiness}, but its address does not lead there"
     if not results:
         step = "Check this machine's route to the API, then the load balancer and DNS"
         return Diagnosis(Cause.API_UNREACHABLE, summary, (readiness,), step=step)
@@ -112,13 +120,13 @@ def _diagnose_client_certificate(server: ApiServerInspection) -> Diagnosis | Non
     check = server.client_certificate
     if check is None or check.error_code not in (_NOT_YET_VALID, _EXPIRED, *_UNKNOWN_SIGNER_CODES):
         return None
-    summary = "the API is down: etcd rejects its expired client certificate"
+    summary = "etcd rejects its expired client certificate"
     step = f"Issue a new client certificate as {check.path}"
     if check.error_code in _UNKNOWN_SIGNER_CODES:
-        summary = "the API is down: etcd does not trust its client certificate"
+        summary = "etcd does not trust its client certificate"
         detail = f"is not signed by a CA in {check.ca_path}"
     elif check.error_code == _NOT_YET_VALID:
-        summary = "the API is down: its client certificate for etcd is not valid yet"
+        summary = "its client certificate for etcd is not valid yet"
         detail = "is not valid yet"
         step = "Correct the clock, by which the client certificate is not valid yet"
     elif check.is_signer_at_fault:
@@ -136,7 +144,7 @@ def _diagnose_ca_bundle(server: ApiServerInspection) -> Diagnosis | None:
         return None
     return Diagnosis(
         Cause.API_ETCD_TLS,
-        "the API is down: its servers do not trust etcd's certificate",
+        "the server does not trust etcd's certificate",
         (f"{check.path} is not signed by a CA in {check.ca_path}",),
         step="Add etcd's CA bundle to the API server's, then stop the kube-apiserver container",
         command=f"sudo cat {shlex.quote(client.ca_path)} | sudo tee -a {shlex.quote(check.ca_path)}",
@@ -151,7 +159,7 @@ def _diagnose_serving_certificate(server: ApiServerInspection) -> Diagnosis | No
     if not server.containers or server.containers[0].state != "running" or _find_crash(server):
         return None
     reasons = tuple(f"{item.path} {_describe_expiry(server, item.not_after)}" for item in expired[:2])
-    summary = "the API is down: its serving certificate has expired"
+    summary = "its serving certificate has expired"
     is_users = all("/user-serving-cert" in item.path for item in expired)
     step = "Use the host's own kubeconfig to replace your serving certificate" if is_users else ""
     return Diagnosis(Cause.API_CERTIFICATE_EXPIRED, summary, reasons, step=step)
@@ -172,7 +180,7 @@ def _diagnose_start(server: ApiServerInspection) -> Diagnosis | None:
     if not is_on_its_way or age >= Cause.API_STARTING.info.wait_seconds:
         return None
     reason = f"its container {newest.name} was started {format_duration(age)} ago"
-    return Diagnosis(Cause.API_STARTING, "the API is down: its servers are starting", (reason,))
+    return Diagnosis(Cause.API_STARTING, "the server is starting", (reason,))
 
 
 def _find_newest_container(server: ApiServerInspection) -> PodContainer | None:
@@ -201,10 +209,10 @@ def _diagnose_crash(server: ApiServerInspection) -> Diagnosis | None:
         return None
     reasons = (describe_container(crashed),)
     if crashed.reason == "OOMKilled":
-        summary = "the API is down: its servers run out of memory"
+        summary = "the server runs out of memory"
         step, command = "Free up memory, or add some", "ps -eo rss,comm --sort=-rss | head"
         return Diagnosis(Cause.API_CRASHING, summary, reasons, step=step, command=command)
-    summary = f"the API is down: its container {crashed.name} keeps failing (exit code {crashed.exit_code})"
+    summary = f"its container {crashed.name} keeps failing (exit code {crashed.exit_code})"
     return Diagnosis(Cause.API_CRASHING, summary, reasons, command=_format_log_command(crashed.name))
 
 
@@ -216,8 +224,22 @@ def _format_log_command(container: str) -> str:
 def _diagnose_missing_manifest(server: ApiServerInspection) -> Diagnosis | None:
     if server.has_manifest is not False:
         return None
-    summary = "the API is down: its static pod manifest is missing"
+    summary = "its static pod manifest is missing"
     return Diagnosis(Cause.API_STOPPED, summary, ("the kubelet has no kube-apiserver-pod.yaml",))
+
+
+def _diagnose_slow_setup(server: ApiServerInspection) -> Diagnosis | None:
+    """The kubelet has done its part if the pod's first container still runs."""
+    newest = _find_newest_container(server)
+    if newest is None or not newest.is_init or newest.state != "running":
+        return None
+    return Diagnosis(
+        Cause.API_NOT_READY,
+        f"its container {newest.name} does not finish",
+        (describe_container(newest),),
+        step="Read what that container is waiting for",
+        command=_format_log_command(newest.name),
+    )
 
 
 def _diagnose_stopped_server(server: ApiServerInspection) -> Diagnosis | None:
@@ -225,7 +247,7 @@ def _diagnose_stopped_server(server: ApiServerInspection) -> Diagnosis | None:
         return None
     return Diagnosis(
         Cause.API_STOPPED,
-        "the API is down: the kubelet does not start its servers",
+        "the kubelet does not start the server",
         (_describe_server(server),),
         step="Check that the kubelet is running, and read why it does not start the pod",
         command="sudo journalctl -u kubelet --since -15min | grep kube-apiserver",
@@ -235,10 +257,10 @@ def _diagnose_stopped_server(server: ApiServerInspection) -> Diagnosis | None:
 def _diagnose_unready_server(server: ApiServerInspection) -> Diagnosis | None:
     if server.local_readiness is None or not server.containers or server.containers[0].state != "running":
         return None
-    summary = "the API is down: its servers run, but are not ready"
+    summary = "the server runs, but is not ready"
     step = ""
     if any(check.startswith("etcd") for check in server.local_readiness.failed_checks):
-        summary = "the API is down: its servers cannot use etcd, although it has quorum"
+        summary = "the server cannot use etcd, which has quorum"
         step = "Check that port 2379 of the members can be reached, and read the API server's log"
     command = _format_log_command("kube-apiserver")
     return Diagnosis(Cause.API_NOT_READY, summary, (_describe_server(server),), step=step, command=command)
@@ -270,6 +292,7 @@ _SERVER_RULES: tuple[Callable[[ApiServerInspection], Diagnosis | None], ...] = (
     _diagnose_start,
     _diagnose_crash,
     _diagnose_missing_manifest,
+    _diagnose_slow_setup,
     _diagnose_unready_server,
     _diagnose_stopped_server,
 )

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcdtui.model.cluster.probe import ContainerInfo, StartupPhase
-from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
+from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, format_default_step
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.text import format_count
 
@@ -28,11 +28,14 @@ def diagnose_stray_process(evidence: Evidence) -> Diagnosis | None:
     if conflict is not None:
         reasons.append(f"its log: {conflict.line}")
     reasons.append("nothing will restart that process if it exits")
-    step = ""
+    step = format_default_step(Cause.STRAY_PROCESS, evidence.view.hints)
     if own_host.has_manifest is False:
         step = "Keep the member. Move etcd-pod.yaml back, then end that process"
     elif not is_blocked:
         step = "Keep the member. Make sure that its pod can start, then end that process"
+    quorum = evidence.health.quorum
+    if quorum.has_majority and not quorum.fault_tolerance and not evidence.row.member.learner:
+        step = f"Ending that process loses quorum until the pod has started etcd. {step}"
     return Diagnosis(
         Cause.STRAY_PROCESS,
         f"another etcd process on {evidence.name}, outside its pod, holds the ports",

@@ -25,7 +25,7 @@ from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from tests.support.clusters.views import NOW, make_healthy_view
+from tests.support.clusters.views import NOW, make_endpoint, make_healthy_view
 
 RUNNING = PodContainer("kube-apiserver", "running", created=NOW - 9000)
 NEW = replace(RUNNING, created=NOW - 10, restarts=1)
@@ -76,6 +76,13 @@ def test_expired_certificate_of_a_ready_server_explains_only_a_tls_error(fault, 
     assert find_api_finding(server, fault=fault).cause is cause
 
 
+def test_setup_container_that_does_not_finish_is_shown_with_its_log_and_host():
+    setup = PodContainer("setup", "running", is_init=True, created=NOW - 400)
+    finding = find_api_finding({"containers": (), "setup_container": setup})
+    assert finding.summary == "The API is down: on masternode1, its container setup does not finish."
+    assert "crictl logs" in finding.action.command and "^setup$" in finding.action.command
+
+
 PORT = LogSignature("port", "its port is in use", "bind: address already in use", 87, ended_run=True)
 EXITED = ContainerInfo("a", "exited", 1, 1, NOW - 70, NOW - 60, last_lines=("bye",))
 WAITING = ContainerInfo(
@@ -102,3 +109,28 @@ def test_member_that_answers_is_outside_its_pod_if_its_container_is_idle(
     attempt = ConnectionAttempt("masternode1", Port.CLIENT, "a:2379", True, ServerCertificate(), 0)
     probe = MemberProbeResult(probed_at, (attempt,), replace(host, **changes), duration=1.0)
     assert (diagnose_member(make_healthy_view(), 0xA3, probe).cause is Cause.STRAY_PROCESS) is is_stray
+
+
+def make_stray_probe(number):
+    host = HostInspection(
+        f"masternode{number}", has_manifest=True, runtime_responded=True, containers=(WAITING,)
+    )
+    attempt = ConnectionAttempt("masternode1", Port.CLIENT, "a:2379", True, ServerCertificate(), 0)
+    return MemberProbeResult(NOW, (attempt,), host, duration=1.0)
+
+
+def test_processes_outside_their_pods_are_ended_one_at_a_time():
+    view = make_healthy_view(probes={0xA2: make_stray_probe(2), 0xA3: make_stray_probe(3)})
+    first, second = assess_cluster(view).problems
+    assert (first.must_wait, second.must_wait, second.step.node) == (False, True, first.node.name)
+    assert "quorum" not in first.step.message
+
+
+@pytest.mark.parametrize("count", [1, 2])
+def test_step_for_a_process_outside_its_pod_warns_if_no_vote_is_spare(count):
+    view = make_healthy_view(probes={0xA1: make_stray_probe(1)})
+    members = replace(view.members.value, members=view.members.value.members[:count])
+    endpoints = tuple(make_endpoint(number + 1) for number in range(count))
+    view = replace(view, members=replace(view.members, value=members), endpoints=endpoints)
+    (step,) = (item.step for item in assess_cluster(view).problems if item.cause is Cause.STRAY_PROCESS)
+    assert "loses quorum until the pod has started etcd" in step.message
