@@ -31,7 +31,13 @@ from etcdtui.model.cluster.probe import (
     Port,
 )
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.diagnosis.check_names import API_SERVER_CHECK, EVIDENCE_CHECK, LOAD_CHECK, MACHINE_CHECK, OWN_HOST_CHECK
+from etcdtui.model.diagnosis.check_names import (
+    API_SERVER_CHECK,
+    EVIDENCE_CHECK,
+    LOAD_CHECK,
+    MACHINE_CHECK,
+    OWN_HOST_CHECK,
+)
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.monitoring.hosts.query_host import QueryHost

@@ -8,7 +8,7 @@ import lzma
 import zipfile
 import zlib
 from collections.abc import Callable, Iterator
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, closing
 from functools import partial
 from pathlib import Path
 from typing import IO, Any
@@ -133,7 +133,7 @@ def _iter_tar_entries(path: Path) -> Iterator[_Entry]:
     # Small reads from a decompressor are slow.
     with _open_decompressed(path) as file, io.BufferedReader(_Unbuffered(file), BLOCK_BYTES) as stream:
         for name, size, content in iter_tar_files(stream):
-            yield name, size, partial(nullcontext, content) if content else None
+            yield name, size, partial(closing, content) if content else None
 
 
 def _starts_with(path: Path, magic: bytes) -> bool:

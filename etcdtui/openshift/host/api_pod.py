@@ -21,7 +21,9 @@ _SCRIPT = load_script("probe/api_pod")
 _VERIFY_ERROR_PATTERN = re.compile(r"error (\d{1,4}) at (\d{1,2}) depth", re.ASCII)
 _SERVING_PATTERN = re.compile(r"notAfter=(.*? GMT) (/.*)")
 # The host's own credentials were rejected or are unusable, which says nothing about the server's readiness.
-_LOGIN_ERROR_PATTERN = re.compile(r"Unauthorized|must be logged in|Forbidden|error loading config|invalid conf")
+_LOGIN_ERROR_PATTERN = re.compile(
+    r"Unauthorized|must be logged in|Forbidden|error loading config|invalid conf"
+)
 
 _Sections = Mapping[str, Sequence[str]]
 
