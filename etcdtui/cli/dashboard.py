@@ -50,7 +50,10 @@ def run_dashboard(options: argparse.Namespace) -> int:
     config = load_cluster_config(options)
     require_valid_kubeconfig_flags(options, config)
     _require_terminal(f"In a script, use {format_cli_command('status')} or {format_cli_command('journal')}")
-    return _run_with_context_switching(options, config)
+    from etcdtui.ui.outline import show_outline
+
+    with show_outline(config.name):
+        return _run_with_context_switching(options, config)
 
 
 def _require_terminal(hint: str) -> None:
@@ -75,10 +78,11 @@ def _run_with_context_switching(options: argparse.Namespace, config: ClusterConf
     """Run the dashboard until the user quits. Each cluster gets a new app, so that no state carries over."""
     from etcdtui.cli.contexts import Contexts
     from etcdtui.config.user import get_state_directory
-    from etcdtui.procedures.service import Operations
-    from etcdtui.ui.app import EtcdTui
 
     def make_app(cluster: Cluster) -> EtcdTui:
+        from etcdtui.procedures.service import Operations
+        from etcdtui.ui.app import EtcdTui
+
         return EtcdTui(cluster, Operations(cluster, get_state_directory()), contexts=contexts)
 
     contexts = Contexts(options, config)
@@ -97,12 +101,16 @@ def open_dashboard(config: ClusterConfig, make_app: MakeApp, *, mouse: bool) -> 
 
 
 def _run_app(cluster: Cluster, make_app: MakeApp, *, mouse: bool) -> EtcdTui:
-    """Run the app until it exits, close the cluster, and return the app."""
-    cluster.start_diagnosing()
-    cluster.set_history_span(0)  # until the graphs are shown
-    cluster.start_prometheus_polling()
-    app = make_app(cluster)
+    """Run the app until it exits, close the cluster, and return the app.
+
+    The app is loaded while the connections wait for the network.
+    """
     try:
+        cluster.start_before_screen()
+        cluster.start_diagnosing()
+        cluster.set_history_span(0)  # until the graphs are shown
+        cluster.start_prometheus_polling()
+        app = make_app(cluster)
         app.run(mouse=mouse)
     finally:
         cluster.close()

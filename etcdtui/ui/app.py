@@ -103,10 +103,7 @@ class EtcdTui(AppActions, TerminalApp):
         self.call_after_refresh(self._start_monitoring)
 
     def _start_monitoring(self) -> None:
-        """Start the monitors and timers.
-
-        This is called after the first frame is drawn, because imports and connections are slow.
-        """
+        """Follow the cluster, which the command line has already started, and start the timers."""
         self.cluster.start(self._post_view_changed)
         self.update_state()
         self.set_timer(GC_FREEZE_DELAY_SECONDS, _freeze_long_lived_objects)

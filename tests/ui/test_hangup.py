@@ -12,13 +12,20 @@ import sys
 
 import pytest
 
-from tests.bench.launch import make_environment
+from tests.bench.launch import FOOTER_TEXT, make_environment
 from tests.support.waiting import WAIT_TIMEOUT
 
 
 @pytest.mark.tier("ci")
-@pytest.mark.parametrize("sends_sighup", [False, True])
-def test_dashboard_exits_with_0_when_its_terminal_is_closed(tmp_path, sends_sighup):
+@pytest.mark.parametrize(
+    ("awaited_text", "sends_sighup"),
+    [
+        (FOOTER_TEXT, False),
+        (FOOTER_TEXT, True),
+        pytest.param("STARTING", False, marks=pytest.mark.tier("all")),
+    ],
+)
+def test_dashboard_exits_with_0_when_its_terminal_is_closed(tmp_path, awaited_text, sends_sighup):
     with socket.create_server(("127.0.0.1", 0)) as listener:
         config = tmp_path / "clusters.toml"
         config.write_text(
@@ -36,7 +43,7 @@ def test_dashboard_exits_with_0_when_its_terminal_is_closed(tmp_path, sends_sigh
         os.close(child_end)
         try:
             output = b""
-            while b"Members" not in output:
+            while awaited_text.encode() not in output:
                 assert select.select([terminal], [], [], WAIT_TIMEOUT)[0], output
                 output += os.read(terminal, 65536)
             if sends_sighup:

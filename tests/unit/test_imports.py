@@ -98,7 +98,7 @@ def test_packages_have_no_import_cycles(imports):
     assert ROOT / "etcdtui" / "ui" in graph.static_order()  # raises on a cycle
 
 
-AFTER_THE_FIRST_FRAME = (
+NOT_NEEDED_BY_THE_APP = (
     *("paramiko", "kubernetes", "humanize", "crc32c", "wsproto"),
     *("etcdtui.cli.backup.backups", "etcdtui.etcd.snapshot", "etcdtui.model.findings.all_rules"),
     *("etcdtui.model.diagnosis", "etcdtui.openshift.csrs", "etcdtui.procedures.journal.migration"),
@@ -128,7 +128,7 @@ AFTER_THE_FIRST_VERDICT = (
         ),
         (
             "import etcdtui.cli.main, etcdtui.monitoring, etcdtui.procedures.service, etcdtui.ui.app",
-            AFTER_THE_FIRST_FRAME,
+            NOT_NEEDED_BY_THE_APP,
         ),
         (
             "import etcdtui.monitoring.watchers.endpoint_watcher, etcdtui.monitoring.watchers.host_watchers, "

@@ -8,16 +8,8 @@ from functools import lru_cache
 from textual.content import Content
 from textual.style import Style
 
-from etcdtui.ui.dashboard.layout import BACKUPS, FINDINGS, GRAPHS, LATENCY, MEMBERS
+from etcdtui.ui.dashboard.layout import PANE_TITLES
 from etcdtui.ui.widgets.footer import KeyHint
-
-PANE_TITLES = {
-    MEMBERS: "1 Members",
-    LATENCY: "2 Latency (ms)",
-    BACKUPS: "3 Backups",
-    FINDINGS: "4 Findings",
-    GRAPHS: "5 Graphs",
-}
 
 
 def make_title_with_tabs(pane: int, hidden_panes: Collection[int]) -> Content:

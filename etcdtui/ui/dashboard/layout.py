@@ -11,6 +11,13 @@ from typing import NamedTuple
 
 MEMBERS, LATENCY, BACKUPS, FINDINGS, GRAPHS, DETAIL = 1, 2, 3, 4, 5, 6
 STACKED_PANES = (LATENCY, BACKUPS, FINDINGS)  # from top to bottom, to the left of the detail pane
+PANE_TITLES = {
+    MEMBERS: "1 Members",
+    LATENCY: "2 Latency (ms)",
+    BACKUPS: "3 Backups",
+    FINDINGS: "4 Findings",
+    GRAPHS: "5 Graphs",
+}
 
 STANDARD_SCREEN_COLUMNS = 80  # beside the detail pane, the backups can always have this many
 MIN_DETAIL_COLUMNS, PREFERRED_DETAIL_COLUMNS = 40, 50

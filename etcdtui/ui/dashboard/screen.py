@@ -23,7 +23,7 @@ from etcdtui.text import format_count
 from etcdtui.ui import keys
 from etcdtui.ui.base import BaseScreen
 from etcdtui.ui.dashboard.backups import BackupsPane
-from etcdtui.ui.dashboard.borders import PANE_TITLES, make_key_buttons, make_title_with_tabs
+from etcdtui.ui.dashboard.borders import make_key_buttons, make_title_with_tabs
 from etcdtui.ui.dashboard.detail import DetailPane
 from etcdtui.ui.dashboard.findings import (
     FindingsPane,
@@ -42,6 +42,7 @@ from etcdtui.ui.dashboard.layout import (
     GRAPHS,
     LATENCY,
     MEMBERS,
+    PANE_TITLES,
     STACKED_PANES,
     TABLE_FRAME_LINES,
     PaneArea,
