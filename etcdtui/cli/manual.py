@@ -13,7 +13,8 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``help`` command."""
     command = commands.add_parser(
         "help",
-        description="Print a page of the manual. Without a topic, list the pages.",
+        description="Show a page of the manual. Without a topic, list the pages. "
+        "On a terminal, the text opens in $PAGER (default: less).",
         examples=("etcdtui help restore",),
         codes={0: "the page was shown", 64: "there is no such page"},
     )
@@ -22,9 +23,14 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 
 def _run_help_command(options: argparse.Namespace) -> int:
+    from etcdtui.child_processes.pager import show_in_pager
+
     text = _format_topic(options.topic) if options.topic else _format_table_of_contents()
+    text = text.rstrip() + "\n"
+    if show_in_pager(text):
+        return 0
     try:
-        print(text.rstrip(), flush=True)
+        print(text, end="", flush=True)
     except BrokenPipeError:  # closed by head or less
         silence_stream(sys.stdout)
     return 0
