@@ -37,6 +37,7 @@ TOPIC_GROUPS: Mapping[str, tuple[str, ...]] = {
         "openshift",
         "json",
         "files",
+        "performance",
         "architecture",
     ),
 }
@@ -44,7 +45,7 @@ TOPIC_GROUPS: Mapping[str, tuple[str, ...]] = {
 
 FORMER_TOPICS: Mapping[str, tuple[str, str]] = {
     "cronjob": ("schedule", "Backing up with a CronJob"),
-    "figures": ("architecture", "Measured performance"),
+    "figures": ("performance", "Measured performance"),
     "manifest": ("json", "Backup manifest"),
     "objects": ("recover", "Extracting objects from a backup"),
     "operator": ("openshift", "The etcd operator"),

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 import argparse
+import os
+import pty
 import re
 import subprocess
 import sys
@@ -29,6 +31,7 @@ from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.openshift.paths import Layout
 from etcdtui.stores import factory
+from etcdtui.ui.commands import COMMANDS as DASHBOARD_COMMANDS
 from tests.support.backups.sample_manifest import FULL_MANIFEST
 from tests.support.clusters.api_facts import without_parts
 from tests.support.clusters.views import make_down_endpoint, make_endpoint, make_view_with_endpoints
@@ -37,7 +40,15 @@ README = Path(__file__).parents[3] / "README.md"
 PACKAGE_DIRECTORY = PAGES_DIRECTORY.parent
 PAGES = list_pages()
 CONTRIBUTING = README.with_name("CONTRIBUTING.md")
+CODE_READMES = sorted(
+    path
+    for directory in (PACKAGE_DIRECTORY, README.with_name("tests"))
+    for path in directory.rglob("README.md")
+    if path.parent != PAGES_DIRECTORY and not path.is_relative_to(README.with_name("tests") / "data")
+)
 DOCUMENT_FILES = [
+    *CODE_READMES,
+    PAGES_DIRECTORY / "README.md",
     README,
     CONTRIBUTING,
     README.with_name("CHANGELOG.md"),
@@ -53,7 +64,12 @@ EARLIER_TOPICS = """
     retention safety schedule slowness space stores terms testing verify
 """.split()  # noqa: SIM905
 
-for_every_file = pytest.mark.parametrize("file", DOCUMENT_FILES, ids=lambda file: file.stem)
+
+def name_document(file: Path) -> str:
+    return str(file.relative_to(README.parent))
+
+
+for_every_file = pytest.mark.parametrize("file", DOCUMENT_FILES, ids=name_document)
 for_every_page = pytest.mark.parametrize("page", PAGES, ids=lambda page: page.topic)
 
 
@@ -192,6 +208,58 @@ def test_help_exits_without_an_error_when_its_output_pipe_is_closed():
     assert process.returncode == 0
 
 
+@pytest.fixture
+def show_on_terminal(monkeypatch):
+    """Return a function that runs `etcdtui help start` on a terminal, and returns what that shows."""
+    monkeypatch.setenv("TERM", "xterm")
+    monkeypatch.delenv("PAGER", raising=False)
+    monkeypatch.delenv("LESS", raising=False)
+
+    def show(**environment: str) -> str:
+        screen, device = pty.openpty()
+        with open(device, "w", encoding="utf-8") as terminal, monkeypatch.context() as patch:
+            patch.setattr(sys, "stdout", terminal)
+            for name, value in environment.items():
+                patch.setenv(name, value)
+            assert main.main(["help", "start"]) == 0
+            print("\0", end="", flush=True)
+            output = b""
+            while not output.endswith(b"\0"):
+                output += os.read(screen, 4096)
+        os.close(screen)
+        return output[:-1].decode().replace("\r\n", "\n")
+
+    return show
+
+
+def test_help_on_a_terminal_goes_through_the_pager(show_on_terminal):
+    assert show_on_terminal(PAGER="head -n 1") == "# Getting started\n"
+    assert show_on_terminal(PAGER="head -n 1 | tr a-z A-Z") == "# GETTING STARTED\n"
+
+
+def test_default_pager_is_less_with_the_options_of_git_unless_the_user_has_others(show_on_terminal, tmp_path):
+    (tmp_path / "less").write_text('#!/bin/sh\necho "options: $LESS"\n')
+    (tmp_path / "less").chmod(0o755)
+    assert show_on_terminal(PATH=str(tmp_path)) == "options: FRX\n"
+    assert show_on_terminal(PATH=str(tmp_path), LESS="-i") == "options: -i\n"
+    assert show_on_terminal(PATH=str(tmp_path), TERM="dumb") == find_page("start").text
+
+
+@pytest.mark.parametrize("pager", ["", "cat", "no-such-pager", "no-such-pager 2>/dev/null"])
+def test_help_is_printed_if_the_pager_is_off_or_missing(pager, show_on_terminal):
+    assert show_on_terminal(PAGER=pager) == find_page("start").text
+
+
+def test_ctrl_c_in_the_pager_does_not_end_help(show_on_terminal):
+    assert show_on_terminal(PAGER="kill -INT $PPID; head -n 1") == "# Getting started\n"
+
+
+def test_help_in_a_pipe_starts_no_pager(monkeypatch, capfd):
+    monkeypatch.setenv("PAGER", "head -n 1")
+    assert main.main(["help", "start"]) == 0
+    assert capfd.readouterr().out == find_page("start").text
+
+
 def test_manual_package_is_not_imported_at_startup():
     script = (
         "import sys, etcdtui.cli.main as m; m.build_parser(); "
@@ -290,6 +358,16 @@ def test_documented_member_states_and_drills_match_the_code():
     assert "\n".join(drills) in find_page("drills").text
 
 
+def test_keys_page_lists_every_dashboard_command_with_its_key():
+    rows = re.findall(r"^:(\w+)( \S+)?(?: +(\S|Enter)(?:  |$))?", find_page("keys").text, re.MULTILINE)
+    symbols = {"at": "@", "question_mark": "?", "x,space": "x"}
+    keys = {command.name: symbols.get(command.key, command.key) for command in DASHBOARD_COMMANDS}
+    keys["diagnose"] = "Enter"  # bound by the member list
+    assert sorted((name, bool(argument), key) for name, argument, key in rows) == sorted(
+        (command.name, bool(command.example_argument), keys[command.name]) for command in DASHBOARD_COMMANDS
+    )
+
+
 # -- the architecture notes
 
 
@@ -311,6 +389,13 @@ def test_paths_in_the_architecture_notes_exist():
         for path in paths
         if not (PACKAGE_DIRECTORY / path).exists() and not (README.parent / path).exists()
     ] == []
+
+
+@pytest.mark.parametrize("file", [CONTRIBUTING, *CODE_READMES], ids=name_document)
+def test_paths_in_the_notes_for_contributors_exist(file):
+    paths = re.findall(r"`((?:tests|etcdtui)/[\w/.-]+|[\w/]+\.(?:py|sh))`", file.read_text(encoding="utf-8"))
+    roots = (file.parent, PACKAGE_DIRECTORY, README.parent)
+    assert [path for path in paths if not any((root / path).exists() for root in roots)] == []
 
 
 def test_names_in_the_architecture_notes_are_defined_in_the_code():
