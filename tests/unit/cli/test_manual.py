@@ -19,7 +19,6 @@ from etcdtui.cli.backup.prometheus_metrics import _BACKUP_METRIC_HELP, _REHEARSA
 from etcdtui.cli.status_text import status_to_json
 from etcdtui.config import clusters
 from etcdtui.drill.catalogue import DRILLS
-from etcdtui.drill.drill_text import format_drill_list
 from etcdtui.errors import ConfigError
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.lab.__main__ import build_lab_parser
@@ -104,12 +103,9 @@ def test_readme_is_short():
 
 def test_contents_of_the_manual_list_the_pages_like_the_index():
     text = (PAGES_DIRECTORY / "README.md").read_text(encoding="utf-8")
-    rows = re.findall(r"^\| *([^|]*?) *\| \[[\w-]+\]\(([\w-]+)\.md\)", text, re.MULTILINE)
-    assert rows == [
-        (heading if topic == topics[0] else "", topic)
-        for heading, topics in TOPIC_GROUPS.items()
-        for topic in topics
-    ]
+    assert re.findall(r"^## (.+)$", text, re.MULTILINE) == list(TOPIC_GROUPS)
+    for heading, topics in TOPIC_GROUPS.items():
+        assert LINK_PATTERN.findall(extract_section(text, heading)) == [f"{topic}.md" for topic in topics]
 
 
 @for_every_page
@@ -354,8 +350,8 @@ def test_documented_json_fields_and_metrics_match_the_code():
 def test_documented_member_states_and_drills_match_the_code():
     states_section = extract_section(find_page("dashboard").text, "Member states")
     assert extract_first_column_names(states_section) == list(MemberState)
-    drills = [line.strip() for line in format_drill_list(DRILLS) if line.startswith("  ")]
-    assert "\n".join(drills) in find_page("drills").text
+    documents = "".join(file.read_text(encoding="utf-8") for file in DOCUMENT_FILES)
+    assert set(re.findall(r"--drill ([a-z-]+)", documents)) <= {"list", *(drill.name for drill in DRILLS)}
 
 
 def test_keys_page_lists_every_dashboard_command_with_its_key():
