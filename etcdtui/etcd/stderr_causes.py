@@ -210,13 +210,14 @@ def _extract_messages(stderr: str) -> list[str]:
     stderr_tail = stderr[-64_000:]
     lines = sanitize_lines(stderr_tail, 16_000)[-_MAX_LINES:]
     return [
-        _extract_zap_message(line) if line.startswith("{") else line
+        extract_zap_message(line) if line.startswith("{") else line
         for line in lines
         if not _WARNING_PATTERN.match(line)
     ]
 
 
-def _extract_zap_message(line: str) -> str:
+def extract_zap_message(line: str) -> str:
+    """Return the message and the error of a line that is logged as JSON, or else the line itself."""
     try:
         entry = json.loads(line)
     except (ValueError, RecursionError):

@@ -13,7 +13,7 @@ from etcdtui.procedures.host_query import describe_unreadable_host
 MOVE_SCRIPT_NAME = "etcdtui-move"  # the script's name, which distinguishes it from others
 
 # Arguments: SOURCE DESTINATION. A repeated run may find the file already moved.
-_MOVE_SCRIPT = '[ ! -e "$1" ] || mv -n -- "$1" "$2"'
+MOVE_SCRIPT = '[ ! -e "$1" ] || mv -n -- "$1" "$2"'
 
 
 def can_move_data_out(view: ClusterView, host: str) -> bool:
@@ -55,4 +55,4 @@ def check_move_is_rename(host: str, source: str, target: str, *, crosses_mounts:
 
 def build_move_command(sudo: Sequence[str], source: str, target: str) -> tuple[str, ...]:
     """Build the command that moves ``source`` to ``target``."""
-    return (*sudo, "sh", "-c", _MOVE_SCRIPT, MOVE_SCRIPT_NAME, source, target)
+    return (*sudo, "sh", "-c", MOVE_SCRIPT, MOVE_SCRIPT_NAME, source, target)

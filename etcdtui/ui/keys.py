@@ -177,14 +177,14 @@ PROCEED = Binding(
 )
 PROCEDURE = [
     PROCEED,
-    Binding("n", "choose('no')", "Skip", show=True, tooltip="Continue without this step"),
     Binding("r", "choose('retry')", "Retry", show=True, tooltip="Run the step again"),
     Binding("w", "choose('keep waiting')", "Wait", show=True, tooltip="Keep waiting for the step"),
     Binding("x", "choose('skip')", "Skip…", show=True, tooltip="Skip the step; asks for a reason"),
+    Binding("x,n", "choose('no')", "Skip", show=True, key_display="x", tooltip="Skip an optional step"),
     Binding(
         "b", "choose('break the lock')", "Break…", show=True, tooltip="Break another run's lock; asks why"
     ),
-    Binding("s", "choose('stop here')", "Stop here", show=True, tooltip="Stop and keep the changes so far"),
+    Binding("s", "choose('stop here')", "Stop…", show=True, tooltip="Stop at this step; asks first"),
     Binding("c", "cancel", "Stop…", show=True, tooltip="Stop the run; shows the consequences first"),
     Binding("d", "details", "Details", show=True, tooltip="Show a step's reason, command and output"),
     Binding("y", "copy", "Copy", show=True, tooltip="Copy the command"),

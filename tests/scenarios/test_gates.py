@@ -10,7 +10,9 @@ from etcdtui.procedures.engine.procedure import Gate, LocalWork, ManualTask, Ste
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
+from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.text import format_shell_command
+from etcdtui.ui.procedure.commands import render_gate_commands
 from etcdtui.ui.procedure.details import render_phase_details
 from etcdtui.ui.procedure.facts import render_facts
 from tests.sim.cluster import NODE_3
@@ -78,7 +80,7 @@ def test_every_confirmation_of_every_procedure_shows_the_command_that_it_starts(
             if effect is None:
                 expected = "runs no command"
             elif gate.command or effect.argv:
-                expected = f"$ {gate.command or format_shell_command(effect.argv)}"[:60]
+                expected = f"$ {gate.command or format_typed_command(effect.argv)}"[:60]
             elif isinstance(effect.action, ManualTask):
                 expected = effect.explanation
             else:
@@ -104,6 +106,17 @@ def test_details_of_the_confirmation_to_stop_etcd_list_every_stop_command(simula
     )
 
 
+def test_every_command_at_a_confirmation_says_who_runs_it_and_has_no_wrapper(plans):
+    for plan in plans:
+        for step in plan.steps:
+            typed = format_typed_command(step.argv)
+            assert '"$' not in typed or isinstance(step.action, ManualTask), (plan.kind, step.key)
+            if step.argv or step.manual_commands:
+                text = join_lines(render_gate_commands(plan, step, Gate(GateKind.CONFIRM), WIDTH))
+                is_manual = isinstance(step.action, ManualTask)
+                assert ("you run this" in text, "etcdtui runs this" in text) == (is_manual, not is_manual)
+
+
 def test_every_restore_needs_a_typed_phrase_to_stop_etcd_whatever_was_typed_before(plans):
     steps = [step for plan in plans for step in plan.steps if step.key == "begin"]
     assert steps and all(step.gate.kind is GateKind.PHRASE and not step.skippable for step in steps)
@@ -114,7 +127,9 @@ def test_command_stays_visible_when_the_confirmation_text_does_not_fit_on_the_sc
     step = make_command_step(gate=gate)
     lines = render_facts(wait_at(make_procedure(step), step, gate), WIDTH, HEIGHT)
     assert len(lines) == HEIGHT
-    assert join_lines(lines).endswith("$ short-thing on masternode2 Type prod and press Enter:")
+    assert join_lines(lines).endswith(
+        "$ short-thing etcdtui runs this on masternode2 Type prod and press Enter:"
+    )
 
 
 def test_restore_confirmation_keeps_the_age_of_the_backup_up_to_date():

@@ -151,7 +151,7 @@ def move_data_within_its_mount(shell, data, beside, inside):
     return shell.run(("mv", "-n", "-T", "--", data, inside if _check_filesystems(shell, beside) else beside))
 
 
-@imitates(move_aside._MOVE_SCRIPT)
+@imitates(move_aside.MOVE_SCRIPT)
 def move_if_present(shell, source, target):
     if shell.files.exists(source) and not shell.files.is_directory(posixpath.dirname(target)):
         return shell.fail(f"mv: cannot move '{source}' to '{target}': No such file or directory")

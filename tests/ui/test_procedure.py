@@ -222,7 +222,7 @@ async def run_to_failure(driver: AppDriver) -> None:
 async def test_step_is_shown_as_not_run_when_the_user_stops_at_its_confirmation() -> None:
     async with drive_app() as driver:
         await run_to_gate(driver)
-        await driver.press("s")
+        await driver.press("s", "c")
         assert driver.answers == [UserAnswer(UserChoice.STOP, "", "take")]
         await driver.emit([Finished(Ending.STOPPED, "Stopped before “Take the backup”.")])
         assert "not run" in driver.text and "●  2" not in driver.text and "● Take" not in driver.text
@@ -237,14 +237,44 @@ async def test_failed_step_can_be_retried_awaited_or_stopped_and_is_skipped_only
         assert driver.answers == [] and "A reason is required" in driver.text
         await driver.press("escape", "x", *"seen by eye", "enter")
         assert driver.answers == [UserAnswer(UserChoice.SKIP, "seen by eye", "verify")]
-        for key, choice in (("w", UserChoice.WAIT), ("r", UserChoice.RETRY), ("s", UserChoice.STOP)):
+        for keys, choice in (("w", UserChoice.WAIT), ("r", UserChoice.RETRY), ("sc", UserChoice.STOP)):
             driver.answers.clear()
             await driver.emit(fakes.make_failure_events())
             driver.time[0] += 2
-            await driver.press(key)
+            await driver.press(*keys)
             assert driver.answers == [UserAnswer(choice, "", "verify")]
             if choice is UserChoice.RETRY:
                 assert "●  3" in driver.text and "failed" not in driver.text
+
+
+async def test_phrase_typed_at_a_failed_step_does_not_stop_the_run() -> None:
+    async with drive_app() as driver:
+        await run_to_failure(driver)
+        await driver.press(*"masternodes")
+        assert driver.screen_name == "QuestionScreen" and "Stop the backup?" in driver.text
+        await driver.press("enter")
+        assert driver.screen_name == "ProcedureScreen" and driver.answers == []
+
+
+async def test_stop_that_is_confirmed_after_the_run_has_moved_on_is_not_sent() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        await driver.press("s")
+        await driver.emit([fakes.make_success_events()[0], *fakes.make_failure_events()])
+        await driver.press("c")
+        assert driver.answers == [] and "The run was not stopped" in driver.text
+
+
+@pytest.mark.parametrize("key", ["x", "n"])
+async def test_optional_step_is_skipped_with_the_same_key_as_a_failed_one_or_with_n(key: str) -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        choices = (UserChoice.PROCEED, UserChoice.NO, UserChoice.STOP)
+        await driver.emit([StepChanged("take", StepState.WAITING, "", choices)])
+        driver.time[0] += 2
+        assert "x Skip" in driver.footer
+        await driver.press(key)
+        assert driver.answers == [UserAnswer(UserChoice.NO, "", "take")]
 
 
 async def test_lock_finding_is_hidden_for_the_users_own_procedure() -> None:

@@ -14,9 +14,12 @@ from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedu
 from etcdtui.procedures.journal.reader import JournalEntry, JournalError, RunRecord
 from etcdtui.procedures.restore.plan import build
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from etcdtui.ui.procedure.activity import render_activity
 from etcdtui.ui.procedure.banner import render_run_position
+from etcdtui.ui.procedure.details import render_phase_details
 from etcdtui.ui.procedure.run_state import DisplayedRun
 from etcdtui.ui.rendering.styled_text import Role
+from tests.support.displayed_runs import join_lines, replay_events
 from tests.support.records import make_record
 from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
 from tests.support.ui import fakes
@@ -86,7 +89,7 @@ async def test_plan_explains_the_selected_step_and_its_run_shows_the_live_member
         await driver.open_plan()
         await driver.press("j")
         assert "Why this plan" not in driver.text
-        assert "saves the snapshot" in driver.text and "$ sudo -n /usr/local/bin/cluster-b" in driver.text
+        assert "saves the snapshot" in driver.text and "$ sudo /usr/local/bin/cluster-b" in driver.text
         await driver.press("enter")
         await driver.emit(fakes.make_running_events())
         assert "down" not in driver.text
@@ -108,6 +111,18 @@ async def test_output_follows_its_end_until_the_user_scrolls_up() -> None:
         await driver.press("G")
         await driver.emit([Output("take", "line 81.\n")])
         assert "line 81." in driver.text
+
+
+def test_output_is_dimmed_until_its_step_fails_and_is_only_in_the_details_once_it_is_done() -> None:
+    logged = '{"level":"info","msg":"restoring snapshot"}'
+    events = [StepChanged("take", StepState.RUNNING), Output("take", f"{logged}\n", stderr=True)]
+    run = replay_events(fakes.make_backup_plan(), events)
+    assert render_activity(run)[-1].line[-1] == ("restoring snapshot", Role.MUTED)
+    run.apply_event(StepChanged("take", StepState.FAILED))
+    assert render_activity(run)[-1].line[-1] == ("restoring snapshot", Role.PLAIN)
+    run.apply_event(StepChanged("take", StepState.DONE))
+    assert "restoring" not in join_lines(part.line for part in render_activity(run))
+    assert logged in join_lines(part.line for part in render_phase_details(run, run.phases[1]))
 
 
 async def test_selecting_another_step_replaces_the_output_until_the_current_one_is_selected_again() -> None:
@@ -243,7 +258,7 @@ async def test_short_plan_on_a_large_screen_shows_the_reason_of_every_step() -> 
     async with drive_app(size=(200, 55)) as driver:
         await driver.open_plan()
         assert all(step.explanation[:40] in driver.text for step in fakes.make_backup_plan().steps)
-        assert "$ sudo -n /usr/local/bin/cluster-b" in driver.text
+        assert "$ sudo /usr/local/bin/cluster-b" in driver.text
 
 
 @pytest.mark.tier("quick")

@@ -313,6 +313,7 @@ class LocalWork:
     # If this check passes, more work has come up and the step runs again, starting at its gate.
     repeat_if: Check | None = None
     transient: bool = False  # Its effect ends with the process, so a resumed run repeats it.
+    outline: str = ""  # what it acts on, in a few words; shown where there is no command
 
 
 @dataclass(frozen=True, slots=True)

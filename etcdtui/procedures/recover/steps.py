@@ -102,7 +102,7 @@ def make_recovery_steps(decision: RecoverDecision) -> tuple[Step, ...]:
                 f"create {stage}",
                 _STAGE_TITLES[stage],
                 f"{text.format_first_names([str(item) for item in items], MAX_NAMES_PER_STEP)}.",
-                LocalWork(_create_objects(items, bodies)),
+                LocalWork(_create_objects(items, bodies), outline=text.format_kind_counts(items)),
                 cancel_note="Objects that were already created remain.",
                 skippable=False,
                 estimate=1 + SECONDS_PER_OBJECT * len(items),

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Sequence
 from dataclasses import replace
 
@@ -39,6 +38,7 @@ from etcdtui.procedures.host_query import query_host_state
 from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.text import format_count, format_size, sanitize
 
 DISK_USAGE_TIMEOUT = 40.0  # seconds
@@ -131,7 +131,7 @@ def _make_delete_step(decision: RepairDecision, deletable: Sequence[PathSize]) -
             GateKind.CONFIRM,
             prompt=f"Delete {total} on {decision.host}?",
             facts=_format_usage_rows(deletable),
-            command=shlex.join(decision.argv),
+            command=format_typed_command(decision.argv),
             action="Delete",
         ),
         needs_screen=True,

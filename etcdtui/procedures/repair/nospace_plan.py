@@ -69,7 +69,11 @@ from etcdtui.procedures.repair.nospace_gain import (
     predict_gain,
 )
 from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
-from etcdtui.procedures.replace.backup_steps import describe_reused_backup, has_backup_from_offer
+from etcdtui.procedures.replace.backup_steps import (
+    BACKUP_OFFER_SUMMARY,
+    describe_reused_backup,
+    has_backup_from_offer,
+)
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration, format_number, format_size, join_with_and
 
@@ -240,7 +244,7 @@ def build(
         _make_test_write_step(decision),
         defragment_steps.make_final_check_step(targets),
     )
-    safeguard_rows = missing_safeguards or (("Backup", decision.reused_backup or "taken first"),)
+    safeguard_rows = missing_safeguards or (("Backup", decision.reused_backup or BACKUP_OFFER_SUMMARY),)
     summary = (
         *decision.gain,
         *defragment_steps.summarise_downtime(targets),

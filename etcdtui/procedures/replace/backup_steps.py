@@ -28,6 +28,7 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration
 
 BACKUP_PHASE = "Take a backup"
+BACKUP_OFFER_SUMMARY = "offered first"  # in the summary of a plan
 REMINDER_INTERVAL = 300.0  # seconds between reminders of a step that waits for the user
 _BACKUP_STEP_KEYS = ("take", "verify", "bring", "prove", "manifest")  # and every "store …"
 

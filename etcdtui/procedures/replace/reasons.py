@@ -15,7 +15,7 @@ from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.accept_steps import summarise_risks
 from etcdtui.procedures.engine.procedure import LabelledLines
 from etcdtui.procedures.replace import checks
-from etcdtui.procedures.replace.backup_steps import describe_reused_backup
+from etcdtui.procedures.replace.backup_steps import BACKUP_OFFER_SUMMARY, describe_reused_backup
 from etcdtui.procedures.replace.decision import ReplaceDecision, ReplacementCase
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence, describe_evidence
 from etcdtui.procedures.replace.inventory import count_node_members
@@ -40,7 +40,7 @@ def build_summary(
 ) -> LabelledLines:
     """Return the plan's summary: why each member is replaced, and the effect on quorum, host and backup."""
     first = decisions[0]
-    new_backup = "taken first" if offers_backup else "not possible from here (press d on step 2)"
+    new_backup = BACKUP_OFFER_SUMMARY if offers_backup else "not possible from here (press d on step 2)"
     lines = (
         *(
             (

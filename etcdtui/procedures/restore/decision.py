@@ -320,6 +320,7 @@ class RestoreDecision(RestoreTargets):
     stores: tuple[str, ...] = ()  # destinations of a new backup
     bump: bool = False
     raising: str = ""
+    etcd_without_bump: str = ""  # the version of etcd, if it is known to be too old to raise the revision
     ovn: str = ""
     counted: bool = True  # whether the loss can be counted in revisions
     old_data: OldData | None = None  # set in an undo, which makes its backup from these files

@@ -7,12 +7,26 @@ from dataclasses import replace
 from typing import Final
 
 from etcdtui.procedures.engine.procedure import Step
-from etcdtui.procedures.restore.decision import RestoreTargets
+from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 
 CHECK_PHASE: Final = "Check hosts and scripts"
-STOP_PHASE: Final = "Stop the control plane"
 BRING_UP_PHASE: Final = "Bring up the API and the nodes"
 VERIFY_PHASE: Final = "Verify the cluster"
+
+
+def format_copy_phase(decision: RestoreDecision) -> str:
+    """Return the title of the preparation, which includes a fresh backup if one can be taken."""
+    source = "old data" if decision.old_data else "backup"
+    if decision.fresh.host:
+        return f"Copy the {source}, save the current state"
+    return f"Copy the {source} to {decision.recovery.host}"
+
+
+def format_stop_phase(decision: RestoreTargets) -> str:
+    """Return the title of the steps after which no reachable host runs etcd."""
+    if not decision.reachable_others:
+        return f"Stop etcd on {decision.recovery.host}"
+    return f"Stop etcd on {len(decision.stopped_nodes)} hosts"
 
 
 def format_redeploy_phase(decision: RestoreTargets) -> str:

@@ -11,6 +11,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.data_inventory import list_hosts
 from etcdtui.model.advice.restore_advice import RestoreAdvice, describe_missing_ssh
 from etcdtui.model.backups.host_files import group_files_into_sets
+from etcdtui.model.cluster.etcd_versions import supports_revision_bump
 from etcdtui.model.cluster.surviving_data import has_comparable_revisions
 from etcdtui.model.cluster.topology import PACEMAKER, find_external_manager
 from etcdtui.model.cluster.view import ClusterView, HostView
@@ -174,6 +175,7 @@ def make_restore_decision(
         stores=tuple(stores),
         bump=bump,
         raising=bump_message,
+        etcd_without_bump=etcd_version if supports_revision_bump(etcd_version) is False else "",
         ovn=releases.choose_ovn_cleanup(version, candidate.script.traits.variant) or "",
         beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
         merges_questions=True,

@@ -16,6 +16,7 @@ from etcdtui.model.cluster.etcd_versions import format_min_bump_version, parse_v
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.releases import RESTORE_SCRIPT_NAME, RevisionBump, parse_restore_script
 from etcdtui.openshift.restore_scripts import HostReport
+from etcdtui.procedures.engine.procedure import LabelledLines
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.text import sanitize
 
@@ -95,6 +96,14 @@ def decide_revision_bump(bump: RevisionBump, host: str, etcd_version: str) -> tu
         f"etcd {sanitize(etcd_version)} supports raising the revision, so {script} will be told to do that. "
         f"{_CLIENTS_RELIST_NOTE}.",
     )
+
+
+def summarize_client_restarts(decision: RestoreTargets) -> LabelledLines:
+    """Return the plan's line about the restarts that are left to the user, if they are already certain."""
+    if not isinstance(decision, RestoreDecision) or not decision.etcd_without_bump:
+        return ()
+    version = sanitize(decision.etcd_without_bump)
+    return (("Clients", f"you restart them afterwards: etcd {version} cannot raise the revision"),)
 
 
 def build_restore_command(decision: RestoreDecision) -> tuple[str, ...]:

@@ -6,6 +6,7 @@ those declarations. With ``added_later``, a restore that was started without the
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator
 from itertools import chain
 
 from etcdtui.procedures.accept_steps import make_accept_risk_step
@@ -16,12 +17,14 @@ from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision,
 from etcdtui.procedures.restore.phases import (
     BRING_UP_PHASE,
     CHECK_PHASE,
-    STOP_PHASE,
     VERIFY_PHASE,
     assign_phase,
+    format_copy_phase,
     format_redeploy_phase,
+    format_stop_phase,
 )
 from etcdtui.procedures.restore.questions import merge_questions
+from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.bring_up_api import make_bring_up_steps
 from etcdtui.procedures.restore.steps.check_hosts import (
@@ -35,7 +38,11 @@ from etcdtui.procedures.restore.steps.rollout import make_rollout_steps
 from etcdtui.procedures.restore.steps.run_script import make_copy_to_host_steps, make_restore_script_steps
 from etcdtui.procedures.restore.steps.running_rollout import make_wait_for_rollout_step
 from etcdtui.procedures.restore.steps.safety_backup import make_fresh_backup_steps
-from etcdtui.procedures.restore.steps.stop_hosts import make_confirm_off_steps, make_stop_other_hosts_steps
+from etcdtui.procedures.restore.steps.stop_hosts import (
+    make_confirm_off_steps,
+    make_stop_other_hosts_steps,
+    make_stop_pod_step,
+)
 from etcdtui.procedures.restore.steps.survivor_data import (
     make_survivor_script_steps,
     make_verify_survivor_step,
@@ -61,7 +68,7 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
         script_steps = make_survivor_script_steps(decision)
     else:
         preparation = assign_phase(
-            f"Copy the {'old data' if decision.old_data else 'backup'} to {recovery_host}",
+            format_copy_phase(decision),
             *make_copy_to_host_steps(decision),
             *make_fresh_backup_steps(decision),
         )
@@ -73,9 +80,7 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
             *map(make_accept_risk_step, decision.extra_risks),
         ),
         preparation,
-        assign_phase(
-            STOP_PHASE, *make_confirm_off_steps(decision), make_wait_for_rollout_step(decision), *stop_steps
-        ),
+        _make_stop_phase(decision, stop_steps),
         assign_phase(f"Restore etcd on {recovery_host}", *script_steps),
         assign_phase(BRING_UP_PHASE, *bring_up_steps, *make_ovn_restart_steps(decision)),
         assign_phase(format_redeploy_phase(decision), *rollout_steps),
@@ -96,18 +101,23 @@ def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
             make_host_check_step(decision),
             *map(make_accept_risk_step, decision.extra_risks),
         ),
-        assign_phase(
-            STOP_PHASE,
-            *make_confirm_off_steps(decision),
-            make_wait_for_rollout_step(decision),
-            *etcd_only.make_stop_etcd_steps(decision),
-        ),
+        _make_stop_phase(decision, etcd_only.make_stop_etcd_steps(decision)),
         assign_phase(f"Restore the quorum on {decision.recovery.host}", *make_quorum_script_steps(decision)),
         assign_phase(BRING_UP_PHASE, *etcd_only.make_api_and_node_steps(decision)),
         assign_phase(format_redeploy_phase(decision), *etcd_only.make_etcd_rollout_steps(decision)),
         assign_phase(VERIFY_PHASE, *make_final_check_steps(decision, ends_run=True)),
     )
     return merge_questions(decision, chain.from_iterable(phases))
+
+
+def _make_stop_phase(decision: RestoreTargets, other_hosts_steps: Iterable[Step]) -> Iterator[Step]:
+    return assign_phase(
+        format_stop_phase(decision),
+        *make_confirm_off_steps(decision),
+        make_wait_for_rollout_step(decision),
+        *other_hosts_steps,
+        make_stop_pod_step(decision, decision.recovery, "etcd"),
+    )
 
 
 def make_steps_for_decision(decision: RestoreTargets) -> tuple[Step, ...]:
@@ -143,6 +153,7 @@ def make_restore_procedure(
                 source_row,
                 ("Down", downtime_text),
                 *summarize_ovn_restart(decision),
+                *summarize_client_restarts(decision),
             ),
             conditions=tuple(iter_restore_conditions(decision, steps)),
             incomplete=describe_missing_nodes(decision),

@@ -1,16 +1,17 @@
-"""What a run has done so far, oldest first: each step with its command, its output and its result."""
+"""What a run has done so far, oldest first: each step with its command and its result."""
 
 from __future__ import annotations
 
+from etcdtui.etcd.stderr_causes import extract_zap_message
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, Step
 from etcdtui.procedures.states import StepState
-from etcdtui.text import format_shell_command, sanitize
-from etcdtui.ui.procedure.run_state import COMPLETED_STATES, DisplayedRun
+from etcdtui.procedures.typed_command import format_typed_command
+from etcdtui.text import sanitize
+from etcdtui.ui.procedure.run_state import COMPLETED_STATES, DisplayedRun, DisplayedStep
 from etcdtui.ui.procedure.steps import choose_step_symbol
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 
-MAX_CURRENT_OUTPUT_LINES = 200
-MAX_EARLIER_OUTPUT_LINES = 12  # the details of a step have more
+MAX_OUTPUT_LINES = 200
 INDENT = "  "
 
 
@@ -32,17 +33,25 @@ def _render_step(run: DisplayedRun, step: Step, *, is_current: bool) -> list[Par
     # While a command runs, it is shown above the panes.
     is_shown_above = record.state is StepState.RUNNING and run.is_running
     if record.has_run and isinstance(step.action, HostCommand | HostJob) and not is_shown_above:
-        command = sanitize(format_shell_command(step.argv), 1000)
+        command = sanitize(format_typed_command(step.argv), 1000)
         paragraphs.append(Paragraph(((f"{INDENT}$ ", Role.KEY), (command, Role.PLAIN)), 4))
-    max_lines = MAX_CURRENT_OUTPUT_LINES if is_current else MAX_EARLIER_OUTPUT_LINES
-    if len(record.output) > max_lines:
-        paragraphs.append(Paragraph(((f"{INDENT}│ …", Role.MUTED),)))
-    paragraphs += [
-        Paragraph(((f"{INDENT}│ ", Role.MUTED), (line, Role.WARN if stderr else Role.PLAIN)), 4)
-        for line, stderr in record.output[-max_lines:]
-    ]
+    if record.state not in COMPLETED_STATES:  # afterwards the result matters, and the details have the output
+        paragraphs += render_output(record)
     is_in_banner = is_current and run.finished is not None and record.message in run.finished.message
     if record.state in COMPLETED_STATES and record.message and not is_in_banner:
         message_role = Role.WARN if record.warning else Role.MUTED
         paragraphs.append(Paragraph(((f"{INDENT}{sanitize(record.message, 1000)}", message_role),), 2))
     return paragraphs
+
+
+def render_output(record: DisplayedStep) -> list[Paragraph]:
+    """Render the end of a step's output, with only the message of each line that etcd's tools log as JSON.
+
+    It is dimmed unless the step has failed. Standard error is no warning, because progress goes there too.
+    """
+    role = Role.PLAIN if record.state is StepState.FAILED else Role.MUTED
+    lines = [line for line, _ in record.output[-MAX_OUTPUT_LINES:]]
+    if len(record.output) > MAX_OUTPUT_LINES:
+        lines.insert(0, "…")
+    messages = (sanitize(extract_zap_message(line), 2000) if line.startswith("{") else line for line in lines)
+    return [Paragraph(((f"{INDENT}│ ", Role.MUTED), (message, role)), 4) for message in messages]

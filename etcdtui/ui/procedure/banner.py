@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from etcdtui.procedures.engine.procedure import ManualCommand, ManualTask
+from etcdtui.procedures.engine.procedure import ManualTask
 from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.text import sanitize
+from etcdtui.ui.procedure.commands import render_user_command
 from etcdtui.ui.procedure.restore_stages import RestoreStage, list_stages, render_stages
 from etcdtui.ui.procedure.run_state import DisplayedRun
 from etcdtui.ui.procedure.timing import render_run_progress
@@ -113,19 +114,8 @@ def _render_plan_banner(run: DisplayedRun, width: int) -> list[Line]:
         (("▲ NOT RECOMMENDED: ", Role.WARN), (sanitize(procedure.warning, 1000), Role.WARN)), width
     )
     if procedure.alternative_command:
-        lines += render_command_lines(procedure.alternative_command, width, "y to copy")
+        lines += render_user_command(procedure.alternative_command, width, "y to copy")
     return lines
-
-
-def render_command_lines(command: ManualCommand, width: int, hint: str = "") -> list[Line]:
-    """Render a command on its own line, ready to copy, with its host on the right."""
-    left: Line = (("  $ ", Role.MUTED), (sanitize(command.command, 2000), Role.STRONG))
-    location = f"on {sanitize(command.host, 100)}" if command.host else "where you run oc"
-    right: Line = ((f"{location} · {hint}" if hint else location, Role.MUTED),)
-    lines = align_left_and_right(left, right, width)
-    if len(lines) == 1:
-        return lines
-    return [*wrap_line(left, width, 4), (("    ", Role.PLAIN), *right)]
 
 
 def _wrap_message(line: Line, width: int) -> list[Line]:

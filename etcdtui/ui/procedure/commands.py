@@ -1,23 +1,55 @@
-"""The commands that a gate shows."""
+"""The commands that a run shows, each with who runs it and where."""
 
 from __future__ import annotations
 
 import shlex
 
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
-from etcdtui.procedures.engine.procedure import Gate, LocalWork, ManualCommand, Procedure, Step
+from etcdtui.procedures.engine.procedure import Gate, LocalWork, ManualCommand, ManualTask, Procedure, Step
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import format_count, format_shell_command, sanitize
-from etcdtui.ui.procedure.banner import render_command_lines
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, truncate_lines, wrap_line
+from etcdtui.procedures.typed_command import format_typed_command, is_abridged
+from etcdtui.text import format_count, sanitize
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, truncate_lines, wrap_line
 
 MAX_COMMAND_LINES = 3  # of one command; the details page has it in full
 MAX_LIST_LINES = 7  # of several commands
 
 
 def format_exact_command(step: Step) -> str:
-    """Return the step's exact command, as it would be typed in a shell."""
+    """Return the step's exact command, quoted for a shell."""
     return shlex.join(step.argv)
+
+
+def list_user_commands(step: Step) -> tuple[ManualCommand, ...]:
+    """List the commands of a step that the user runs, and not etcdtui."""
+    if isinstance(step.action, ManualTask) and step.argv:
+        return (ManualCommand(format_typed_command(step.argv), step.host), *step.manual_commands)
+    return step.manual_commands
+
+
+def render_user_command(command: ManualCommand, width: int, hint: str = "") -> list[Line]:
+    """Render a command that the user runs, ready to copy."""
+    return _render_with_note(command.command, _format_note("you run this", command.host, hint), width)
+
+
+def render_own_command(command: str, host: str, width: int, hint: str = "") -> list[Line]:
+    """Render a command that etcdtui runs."""
+    return _render_with_note(command, _format_note("etcdtui runs this", host, hint), width)
+
+
+def _format_note(who: str, host: str, hint: str) -> str:
+    note = f"{who} on {sanitize(host, 100)}" if host else who
+    return f"{note} · {hint}" if hint else note
+
+
+def _render_with_note(command: str, note: str, width: int) -> list[Line]:
+    """Render a command on its own line, with the note on the right or else below it."""
+    left: Line = (("  $ ", Role.MUTED), (sanitize(command, 2000), Role.STRONG))
+    right: Line = ((note, Role.MUTED),)
+    lines = align_left_and_right(left, right, width)
+    if len(lines) == 1:
+        return lines
+    return [*wrap_line(left, width, 4), (("    ", Role.PLAIN), *right)]
 
 
 def render_gate_commands(procedure: Procedure, step: Step, gate: Gate, width: int) -> list[Line]:
@@ -25,9 +57,7 @@ def render_gate_commands(procedure: Procedure, step: Step, gate: Gate, width: in
     # While a phrase is being typed, Tab must first move the focus out of the input field.
     details_key = "tab, d" if gate.kind is GateKind.PHRASE else "d"
     if gate.command:
-        return render_command_lines(
-            ManualCommand(gate.command, step.host), width, f"{details_key}: full command"
-        )
+        return render_own_command(gate.command, step.host, width, f"{details_key}: full command")
     confirmed_steps = list_confirmed_steps(procedure, step)
     if not confirmed_steps:
         return [(("  Confirming runs no command.", Role.MUTED),)]
@@ -49,21 +79,18 @@ def _format_title(step: Step) -> Span:
 
 
 def _render_command(step: Step, width: int, details_key: str) -> list[Line]:
-    """Render what a step runs. A long command is shortened, with a hint on how to see all of it."""
-    if step.manual_commands:
-        return [line for command in step.manual_commands for line in render_command_lines(command, width)]
+    """Render what a step runs. If that is not the whole command, a hint says how to see all of it."""
+    if user_commands := list_user_commands(step):
+        return [line for command in user_commands for line in render_user_command(command, width)]
     if not step.argv:
         if not isinstance(step.action, LocalWork):
             return []
-        return wrap_line(
-            (_format_title(step), ("  done by etcdtui itself, without a command", Role.MUTED)), width, 4
-        )
-    short_command = format_shell_command(step.argv)
-    lines = render_command_lines(ManualCommand(short_command, step.host), width)
-    # One more line than the command's, because the host may be on a line of its own.
-    if len(lines) <= MAX_COMMAND_LINES + 1 and short_command == format_exact_command(step):
+        note = sanitize(step.action.outline, 400) or "etcdtui does this itself"
+        return truncate_lines(wrap_line((_format_title(step), (f"  {note}", Role.MUTED)), width, 4), 2, width)
+    command = format_typed_command(step.argv)
+    lines = render_own_command(command, step.host, width)
+    # One more line than the command's, because the note may be on a line of its own.
+    if len(lines) <= MAX_COMMAND_LINES + 1 and not is_abridged(step.argv):
         return lines
-    *command_lines, hint_line = render_command_lines(
-        ManualCommand(short_command, step.host), width, f"{details_key}: full command"
-    )
+    *command_lines, hint_line = render_own_command(command, step.host, width, f"{details_key}: full command")
     return [*truncate_lines(command_lines, MAX_COMMAND_LINES, width), hint_line]

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import ClassVar
 
 from textual.binding import BindingType
@@ -9,19 +10,20 @@ from textual.binding import BindingType
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.phases import PlanPhase
-from etcdtui.procedures.engine.procedure import HostJob, Step
+from etcdtui.procedures.engine.procedure import HostJob, ManualCommand, Step
 from etcdtui.procedures.states import GateKind, StepState
-from etcdtui.text import format_duration, format_shell_command, sanitize
+from etcdtui.procedures.typed_command import format_typed_command
+from etcdtui.text import format_duration, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.page import TextPage
-from etcdtui.ui.procedure.commands import format_exact_command
+from etcdtui.ui.procedure.activity import MAX_OUTPUT_LINES, render_output
+from etcdtui.ui.procedure.commands import format_exact_command, list_user_commands
 from etcdtui.ui.procedure.run_state import FINISHED_STATES, DisplayedRun, DisplayedStep
 from etcdtui.ui.procedure.steps import choose_step_symbol
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted_line, wrap_line
 from etcdtui.ui.rendering.symbols import STEP_SYMBOLS, STEP_WARNING_SYMBOL, get_result_symbol
 from etcdtui.ui.widgets.clipboard import copy_text
 
-MAX_OUTPUT_LINES = 200
 LABEL_WIDTH = 11  # cells
 
 
@@ -99,18 +101,17 @@ def render_plan_preview(run: DisplayedRun, index: int, width: int, height: int) 
 
 
 def _render_step_preview(run: DisplayedRun, step: Step) -> list[Paragraph]:
-    """Render a step's reason, command and changes. Scripts are shown by name; the details have their text."""
+    """Render a step's reason, command and changes. The details have the exact command and output."""
     record = run.records[step.key]
     symbol, role = choose_step_symbol(run, step)
     host = f"  on {sanitize(step.host, 200)}" if step.host not in step.title else ""
     title = ((f"{symbol} ", role), (sanitize(step.title, 200), Role.STRONG), (host, Role.MUTED))
     paragraphs = [Paragraph(title, 2), Paragraph(((f"  {sanitize(step.explanation, 2000)}", Role.PLAIN),), 2)]
-    commands = [manual.command for manual in step.manual_commands]
-    if step.argv:
-        commands.insert(0, format_shell_command(step.argv))
-    paragraphs += [
-        Paragraph((("  $ ", Role.KEY), (sanitize(command, 2000), Role.ADVICE)), 4) for command in commands
-    ]
+    if user_commands := list_user_commands(step):
+        paragraphs += _render_user_commands(user_commands, Role.ADVICE)
+    elif step.argv:
+        command = sanitize(format_typed_command(step.argv), 2000)
+        paragraphs.append(Paragraph((("  $ ", Role.KEY), (command, Role.ADVICE)), 4))
     if record.state in FINISHED_STATES and record.message and not record.is_prechecking:
         paragraphs.append(_make_labelled_row("result", sanitize(record.message, 1000)))
     elif step.gate.kind is GateKind.PHRASE:
@@ -118,7 +119,15 @@ def _render_step_preview(run: DisplayedRun, step: Step) -> list[Paragraph]:
     paragraphs += [
         _make_labelled_row(*_describe_change(change, record), Role.MUTED) for change in step.changes or ()
     ]
-    return [*paragraphs, *render_step_output(run, step)]
+    return [*paragraphs, *render_output(record)]
+
+
+def _render_user_commands(commands: Sequence[ManualCommand], role: Role) -> list[Paragraph]:
+    rows = []
+    for command in commands:
+        host_note = f"  # on {sanitize(command.host, 100)}" if command.host else ""
+        rows.append(_make_labelled_row("you run", sanitize(command.command, 2000) + host_note, role))
+    return rows
 
 
 def _render_step(run: DisplayedRun, step: Step) -> list[Paragraph]:
@@ -139,14 +148,12 @@ def _render_step(run: DisplayedRun, step: Step) -> list[Paragraph]:
     if step.host or isinstance(step.action, HostJob):
         job_note = " (continues if the connection drops)" if isinstance(step.action, HostJob) else ""
         paragraphs.append(_make_labelled_row("host", f"{sanitize(step.host, 200)}{job_note}"))
-    if step.argv:
+    if user_commands := list_user_commands(step):
+        paragraphs += _render_user_commands(user_commands, Role.STRONG)
+    elif step.argv:
         paragraphs.append(
             _make_labelled_row("command", sanitize(format_exact_command(step), 8000), Role.STRONG)
         )
-    paragraphs += [
-        _make_labelled_row("you run", sanitize(manual.command, 2000), Role.STRONG)
-        for manual in step.manual_commands
-    ]
     if step.gate.kind is GateKind.CONFIRM:
         paragraphs.append(_make_labelled_row("confirm", sanitize(step.gate.prompt) or "press Enter"))
     elif step.gate.kind is GateKind.PHRASE:
@@ -167,7 +174,10 @@ def _render_step(run: DisplayedRun, step: Step) -> list[Paragraph]:
     if record.output:
         paragraphs += [
             Paragraph(((f"  {'output':<{LABEL_WIDTH}}", Role.MUTED),)),
-            *render_step_output(run, step),
+            *(
+                Paragraph((("│ ", Role.MUTED), (line, Role.PLAIN)), 2)
+                for line, _ in record.output[-MAX_OUTPUT_LINES:]
+            ),
         ]
     return paragraphs
 
@@ -182,15 +192,8 @@ def _describe_change(change: StepChange, record: DisplayedStep) -> tuple[str, st
 def _describe_action(step: Step) -> str:
     if not step.argv:
         return sanitize(step.title, 200)
-    return sanitize(f"{step.host or 'where you run oc'}: {format_exact_command(step)}", 8000)
-
-
-def render_step_output(run: DisplayedRun, step: Step) -> list[Paragraph]:
-    """Render the last lines of output of the step's command."""
-    return [
-        Paragraph((("│ ", Role.MUTED), (line, Role.WARN if stderr else Role.PLAIN)), 2)
-        for line, stderr in run.records[step.key].output[-MAX_OUTPUT_LINES:]
-    ]
+    command = format_exact_command(step)
+    return sanitize(f"{step.host}: {command}" if step.host else command, 8000)
 
 
 def _make_labelled_row(label: str, text: str, role: Role = Role.PLAIN) -> Paragraph:

@@ -10,15 +10,22 @@ from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import (
     Gate,
     LabelledLines,
-    ManualCommand,
     ManualTask,
     Procedure,
     Step,
 )
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
+from etcdtui.procedures.typed_command import format_typed_command, is_abridged
 from etcdtui.text import format_shell_command, join_with_and, sanitize
-from etcdtui.ui.procedure.banner import REASON_PROMPTS, is_waiting_for_manual_step, render_command_lines
-from etcdtui.ui.procedure.commands import MAX_COMMAND_LINES, format_exact_command, render_gate_commands
+from etcdtui.ui.procedure.banner import REASON_PROMPTS, is_waiting_for_manual_step
+from etcdtui.ui.procedure.commands import (
+    MAX_COMMAND_LINES,
+    format_exact_command,
+    list_user_commands,
+    render_gate_commands,
+    render_own_command,
+    render_user_command,
+)
 from etcdtui.ui.procedure.run_state import COMPLETED_STATES, DisplayedRun, DisplayedStep
 from etcdtui.ui.procedure.timing import (
     estimate_seconds_left,
@@ -37,7 +44,7 @@ CHOICE_KEYS = {
     UserChoice.WAIT: ("w", "Keep waiting"),
     UserChoice.SKIP: ("x", "Skip the step (asks for a reason)"),
     UserChoice.BREAK_LOCK: ("b", "Break the lock (asks for a reason)"),
-    UserChoice.STOP: ("s", "Stop here and keep the changes made so far"),
+    UserChoice.STOP: ("s", "Stop here and keep the changes made so far (asks first)"),
 }
 
 CHECKS_RUNNING_MESSAGE = "The checks are still running: nothing has been confirmed."
@@ -212,18 +219,21 @@ def _render_phrase(phrase: str) -> Line:
 
 
 def render_plan_command(run: DisplayedRun, width: int) -> list[Line]:
-    """Render the exact command that starting the plan confirms. Return nothing if it confirms none."""
+    """Render the whole command that starting the plan confirms. Return nothing if it confirms none."""
     step = run.step_to_confirm_with_plan
     if step is None or format_shell_command(step.argv) != format_exact_command(step):
         return []
-    return [(), *render_command_lines(ManualCommand(format_exact_command(step), step.host), width)]
+    command = format_exact_command(step) if is_abridged(step.argv) else format_typed_command(step.argv)
+    return [(), *render_own_command(command, step.host, width)]
 
 
 def _render_choices(run: DisplayedRun, step: Step, width: int) -> list[Line]:
     """Render the commands to run by hand, if any, then the possible answers with their keys."""
     lines: list[Line] = []
     if is_waiting_for_manual_step(run):
-        lines += [line for command in step.manual_commands for line in render_command_lines(command, width)]
+        lines += [
+            line for command in list_user_commands(step) for line in render_user_command(command, width)
+        ]
         record = run.records[step.key]
         if record.awaiting not in record.message:  # otherwise the banner already shows it
             if lines:
@@ -259,7 +269,7 @@ def _render_progress(run: DisplayedRun, step: Step, width: int) -> list[Line]:
         lines += wrap_line((("  ", Role.PLAIN), *progress), width, 2)
     lines += _render_wait_status(record, width)
     if step.argv and record.state is StepState.RUNNING and not record.is_prechecking:
-        command = (("  $ ", Role.KEY), (sanitize(format_shell_command(step.argv), 2000), Role.PLAIN))
+        command = (("  $ ", Role.KEY), (sanitize(format_typed_command(step.argv), 2000), Role.PLAIN))
         host = muted_line(f"  on {sanitize(step.host, 100)}") if step.host not in step.title else ()
         lines += truncate_lines(wrap_line((*command, *host), width, 4), MAX_COMMAND_LINES, width)
     elif len(lines) < PROGRESS_LINES:
@@ -278,5 +288,5 @@ def get_commands_to_copy(run: DisplayedRun, steps: tuple[Step, ...]) -> str:
     """Return the text for the clipboard: the alternative command, the manual commands, or the exact ones."""
     if not run.has_started and run.procedure.alternative_command is not None:
         return run.procedure.alternative_command.command
-    manual_commands = [manual.command for step in steps for manual in step.manual_commands]
+    manual_commands = [manual.command for step in steps for manual in list_user_commands(step)]
     return "\n".join(manual_commands or [format_exact_command(step) for step in steps if step.argv])

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
 from typing import ClassVar
 
@@ -48,6 +49,8 @@ from etcdtui.ui.widgets.size_warning import is_below_minimum_size, update_size_w
 
 NEW_PLAN_MESSAGE = "This plan has only just appeared. Read it, then press Enter."
 NEW_QUESTION_MESSAGE = "The checks have just finished. Read the results, then press Enter."
+MOVED_ON_MESSAGE = "The run was not stopped, because it had already moved on."
+STOP_HERE_CONSEQUENCE = "The remaining steps do not run. The changes made so far are kept."
 CHOICES_WITH_REASON = (UserChoice.SKIP, UserChoice.BREAK_LOCK)
 MAX_BAR_ROWS = 200  # in effect unlimited: the height of the terminal decides
 MIN_BANNER_ROWS = 6  # kept for a long message, however long the facts are
@@ -310,7 +313,7 @@ class ProcedureScreen(BasePage):
         if action == "choose":
             choice = UserChoice(str(parameters[0]))
             return choice in run.list_choices() or (choice is UserChoice.NO and run.upcoming_gate.optional)
-        # Not offered if "Stop here" is, because one key for stopping is enough
+        # Not offered if the step can be answered with a stop, because one key for stopping is enough
         if action == "cancel":
             return run.is_running and not run.cancelling and UserChoice.STOP not in run.list_choices()
         return True
@@ -350,24 +353,42 @@ class ProcedureScreen(BasePage):
         elif choice in CHOICES_WITH_REASON and self._reason_for is None:
             self._reason_for = choice
             self.show_run()
+        elif choice is UserChoice.STOP:
+            self._ask_to_stop_here()
         else:
             self._send_answer(choice)
+
+    def _ask_to_stop_here(self) -> None:
+        """Ask before answering with a stop, because the key may be one letter of a phrase typed too early."""
+        run, question = self.run, self.run.open_question
+
+        def stop_here() -> None:
+            if question is not None and run is self.run and run.open_question == question:
+                step_key, _ = question
+                self._reason_for, self._error_message = None, ""
+                self.app.controller.answer(UserAnswer(UserChoice.STOP, "", step_key))
+            elif run.is_running:
+                self._explain_ignored_key(MOVED_ON_MESSAGE)
+
+        self._confirm_stop(STOP_HERE_CONSEQUENCE, stop_here)
 
     def action_cancel(self) -> None:
         """Ask whether to stop the run, with the consequences for the current step."""
         run = self.run
         step = run.current_step
         run.withdraw_plan_confirmation()
-
-        def handle_choice(choice: str | None) -> None:
-            self._pause_started_at = run.clock()  # a question may have appeared behind the dialog
-            if choice == "cancel":
-                self.app.controller.cancel(run, step.key if step else "")
-
-        noun = self.run.procedure.noun
         consequence = "The changes made so far are kept."
         if step is not None and step.cancel_note:
             consequence = step.cancel_note
+        self._confirm_stop(consequence, lambda: self.app.controller.cancel(run, step.key if step else ""))
+
+    def _confirm_stop(self, consequence: str, stop: Callable[[], None]) -> None:
+        def handle_choice(choice: str | None) -> None:
+            self._pause_started_at = self.run.clock()  # a question may have appeared behind the dialog
+            if choice == "cancel":
+                stop()
+
+        noun = self.run.procedure.noun
         self.app.push_screen(
             QuestionScreen(
                 f"Stop the {noun}?",

@@ -21,7 +21,7 @@ from etcdtui.procedures.restore.steps.run_script import (
     make_copy_to_host_steps,
     make_restore_script_steps,
 )
-from etcdtui.procedures.restore.steps.stop_hosts import make_stop_other_hosts_steps
+from etcdtui.procedures.restore.steps.stop_hosts import make_stop_other_hosts_steps, make_stop_pod_step
 from etcdtui.remote.local import LocalRunner
 from tests.support.backups.snapshot_files import REAL_SNAPSHOTS
 from tests.support.clusters.views import make_healthy_view
@@ -111,6 +111,7 @@ class RestoreSandbox:
         steps = (
             *make_copy_to_host_steps(self.decision),
             *make_stop_other_hosts_steps(self.decision),
+            make_stop_pod_step(self.decision, self.decision.recovery, "etcd"),
             *make_restore_script_steps(self.decision),
         )
         return next(step for step in steps if step.key == key)

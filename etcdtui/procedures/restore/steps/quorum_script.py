@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
-
 from etcdtui.errors import NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
 from etcdtui.guidance.check_result import CheckResult
@@ -46,6 +44,7 @@ from etcdtui.procedures.restore.steps.script_changes import (
 )
 from etcdtui.procedures.restore.steps.usual_pod import make_usual_pod_step
 from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.remote.etcd_data import read_database_position
 from etcdtui.text import format_number
 
@@ -98,7 +97,7 @@ def _make_script_gate(decision: QuorumDecision, lost: str) -> Gate:
             ("Data", f"revision {format_number(decision.revision)}"),
             ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),
         ),
-        command=shlex.join((*recovery.layout.sudo, decision.script_path)),
+        command=format_typed_command((*recovery.layout.sudo, decision.script_path)),
         action="Restore",
     )
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 from collections.abc import Iterable
 
 from etcdtui.errors import NotFound
@@ -62,9 +61,9 @@ from etcdtui.procedures.restore.steps.script_changes import (
     make_script_change_reporter,
 )
 from etcdtui.procedures.restore.steps.stale_watches import describe_current_loss, describe_loss
-from etcdtui.procedures.restore.steps.stop_hosts import make_stop_pod_step
 from etcdtui.procedures.restore.steps.verify_backup import make_verify_backup_step
 from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.remote.etcd_data import read_database_position
 from etcdtui.remote.host_download import compute_digest_on_host
 from etcdtui.shell import load_script
@@ -115,7 +114,7 @@ def make_deliver_step(decision: RestoreDecision) -> Step:
 
 
 def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
-    """Return the steps that stop etcd on the recovery host and copy its data."""
+    """Return the steps that copy the data of the recovery host, once its etcd has stopped."""
     recovery, host = decision.recovery, decision.recovery.host
     data_directory = recovery.layout.resolve(recovery.layout.data)
     safety_copy_path = decision.safety_copy
@@ -130,7 +129,6 @@ def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         decision.file_left_in_data_dir,
     )
     return (
-        make_stop_pod_step(decision, recovery, "etcd"),
         make_save_resources_step(decision),
         Step(
             key="safe",
@@ -168,7 +166,7 @@ def list_script_checks(decision: RestoreTargets) -> tuple[Check, ...]:
 
 
 def make_restore_script_steps(decision: RestoreDecision, *after_copy: Step) -> tuple[Step, ...]:
-    """Return the steps that run once the other hosts have been stopped, with ``after_copy`` among them."""
+    """Return the steps that run once etcd has been stopped, with ``after_copy`` among them."""
     recovery, host = decision.recovery, decision.recovery.host
     return (
         *make_safety_copy_steps(decision),
@@ -226,7 +224,7 @@ def make_restore_gate(decision: RestoreDecision, lost: str, now: float | None = 
             *((("Unknown", f"the data on {unread} cannot be read, and may be newer"),) if unread else ()),
             ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),
         ),
-        command=shlex.join(build_restore_command(decision)),
+        command=format_typed_command(build_restore_command(decision)),
         action="Restore",
     )
 

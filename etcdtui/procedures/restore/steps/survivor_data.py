@@ -6,7 +6,6 @@ restored comes from the safety copy, which the script's prechecks compare with t
 
 from __future__ import annotations
 
-import shlex
 import shutil
 from dataclasses import asdict, replace
 from functools import partial
@@ -52,6 +51,7 @@ from etcdtui.procedures.restore.steps.run_script import (
 )
 from etcdtui.procedures.restore.steps.save_resources import save_resources
 from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.remote.host_download import compute_digest_on_host
 from etcdtui.text import format_number
 
@@ -75,7 +75,7 @@ def make_verify_survivor_step(decision: RestoreDecision) -> Step:
 
 
 def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
-    """Return the steps that run once the other hosts have been stopped."""
+    """Return the steps that run once etcd has been stopped."""
     verify_step = Step(
         key=VERIFY_STOPPED_STEP_KEY,
         title="Verify the stopped member's data",
@@ -106,7 +106,7 @@ def _make_gate(decision: RestoreDecision, lost: str, data: str, warning: str = "
             ("Data", data),
             ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),
         ),
-        command=shlex.join(build_restore_command(decision)),
+        command=format_typed_command(build_restore_command(decision)),
         action="Restore",
     )
 

@@ -55,7 +55,10 @@ def describe_undo_by_restore(decision: RestoreDecision, source: OldFile | None =
     origin = "the pre-restore backup on" if source.is_backup else "the old data of"
     warning = ""
     if not decision.old_data.had_quorum:
-        warning = "The old cluster was not known to have quorum. If its data was at fault, that returns."
+        warning = (
+            "The old cluster was not known to have quorum. "
+            "If damaged data made it fail, it can fail again in the same way."
+        )
     if unread := join_with_and(decision.old_data.unread_hosts):
         warning = f"{warning} The old data on {unread} cannot be read, and may be newer.".strip()
     result = f"new members with {origin} {source.host}, revision {format_number(source.revision)}"

@@ -44,6 +44,7 @@ from etcdtui.procedures.restore.earlier_runs import (
     require_undoable_restore,
 )
 from etcdtui.procedures.restore.foreign_pods import warn_about_foreign_pods
+from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
 from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_steps_for_decision
 from etcdtui.procedures.restore.steps.final_checks import describe_missing_nodes
@@ -282,9 +283,12 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         steps = make_move_back_steps(files)
         conditions = list_move_back_conditions(files, steps)
         outlook = files.outlook
+        summary = outlook.summary
         reason = "The restored etcd never started, so the old files are moved back. Nothing is deleted."
     else:
         outlook = describe_undo_by_restore(second_restore)
+        restarts = (*summarize_ovn_restart(second_restore), *summarize_client_restarts(second_restore))
+        summary = (*outlook.summary, *restarts)
         steps = _make_second_restore_steps(procedure_id, second_restore, outlook)
         conditions = tuple(iter_restore_conditions(second_restore, steps))
         reason = "The old data is restored like a backup, so that etcd's revision does not go backwards."
@@ -302,7 +306,7 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         decision,
         steps,
         (reason,),
-        summary=(*outlook.summary, *(summarize_ovn_restart(second_restore) if second_restore else ())),
+        summary=summary,
         conditions=conditions,
         incomplete=describe_missing_nodes(second_restore) if second_restore else "",
         warning=outlook.warning,

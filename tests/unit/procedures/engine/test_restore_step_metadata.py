@@ -38,6 +38,19 @@ def test_step_that_runs_something_declares_its_duration_and_changes(plan: Proced
 
 
 @pytest.mark.parametrize("plan", RESTORE_VARIANTS.values(), ids=RESTORE_VARIANTS)
+def test_phase_that_stops_etcd_includes_every_host_and_a_fresh_backup_is_named(plan: Procedure) -> None:
+    stops = [step for step in plan.steps if step.key.startswith("stop etcd ")]
+    (phase,) = {step.phase for step in stops}
+    assert phase in (
+        "Stop prod",
+        f"Stop etcd on {stops[0].host if len(stops) == 1 else f'{len(stops)} hosts'}",
+    )
+    for step in plan.steps:
+        if step.key == "fresh":
+            assert ("save the current state" in step.phase) == (step.action is not None)
+
+
+@pytest.mark.parametrize("plan", RESTORE_VARIANTS.values(), ids=RESTORE_VARIANTS)
 def test_plan_has_few_phases_and_short_plain_step_titles(plan: Procedure) -> None:
     assert len(group_into_phases(plan.steps)) <= 7 and all(step.phase for step in plan.steps)
     for step in plan.steps:

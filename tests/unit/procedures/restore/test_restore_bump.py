@@ -121,6 +121,7 @@ def test_plan_explains_why_no_bump_is_requested_for_an_old_or_unknown_etcd(
     assert run.argv == ("sudo", "-n", "/usr/local/bin/cluster-restore.sh", run.argv[-1])
     (reason,) = [candidate for candidate in restore_plan.reasons if "raise the revision" in candidate]
     assert expected in reason and ", restart the " in reason
+    assert ("Clients" in dict(restore_plan.summary)) == ("unknown" not in expected)
 
 
 def test_etcd_version_can_come_from_the_backup_manifest_alone() -> None:
