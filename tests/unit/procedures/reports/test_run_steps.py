@@ -68,7 +68,7 @@ def test_restore_is_listed_under_the_numbers_of_its_plan_and_so_are_its_raw_reco
     ]
     text = " ".join(" ".join(format_run_details(run)).split())
     assert "1 min 12 s done Restore etcd on masternode1 Restored." in text and "precheck" not in text
-    assert "4.6 precheck: yes: All stopped." in " ".join(format_raw_records(run, results)[0].split())
+    assert "4.5 precheck: yes: All stopped." in " ".join(format_raw_records(run, results)[0].split())
 
 
 def test_step_that_a_later_version_added_on_resume_is_listed_in_its_place(restore_plan):
