@@ -3,17 +3,19 @@
 from __future__ import annotations
 
 import hashlib
+from collections import deque
 from concurrent.futures import Future, ThreadPoolExecutor
 from typing import Final
 
 TRAILER_BYTES: Final = 32  # a snapshot ends with the SHA-256 of everything before
+MAX_PENDING_BLOCKS: Final = 4
 
 
 class RunningDigest:
     """The SHA-256 of a file of ``size`` bytes, computed while it is transferred.
 
-    ``digest`` already covers the first ``offset`` bytes. Hashing runs in its own thread, one block behind,
-    while the next block is received and written.
+    ``digest`` already covers the first ``offset`` bytes. Hashing runs in its own thread, a few blocks behind,
+    so that it does not have to wait while the next block is received and written.
     """
 
     def __init__(self, digest: hashlib._Hash, offset: int, size: int) -> None:
@@ -21,7 +23,7 @@ class RunningDigest:
         self._trailer_offset = size - TRAILER_BYTES
         self._body_digest, self._trailer = b"", b""
         self._executor = ThreadPoolExecutor(1, "sha256")
-        self._pending: Future[None] | None = None
+        self._pending: deque[Future[None]] = deque()
 
     def __enter__(self) -> RunningDigest:
         return self
@@ -30,12 +32,12 @@ class RunningDigest:
         self._executor.shutdown()
 
     def update(self, block: bytes) -> None:
-        self._wait_for_pending()
-        self._pending = self._executor.submit(self._hash_block, block)
+        self._pending.append(self._executor.submit(self._hash_block, block))
+        self._wait_for_pending(MAX_PENDING_BLOCKS)
 
-    def _wait_for_pending(self) -> None:
-        if self._pending is not None:
-            self._pending.result()
+    def _wait_for_pending(self, allowed_blocks: int = 0) -> None:
+        while len(self._pending) > allowed_blocks:
+            self._pending.popleft().result()
 
     def _hash_block(self, block: bytes) -> None:
         """Add a block to the digest. Where the trailer starts, also save the digest of everything before."""

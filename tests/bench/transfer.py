@@ -21,12 +21,15 @@ from pathlib import Path
 from time import perf_counter
 from typing import TypeVar
 
+from tests.bench.delay_proxy import run_delay_proxy
 from tests.bench.launch import compare_memory
 from tests.bench.report import Result, describe_load
 from tests.live.ssh_servers import SSHD, Sshd, get_user_name, stop_on_exit
 
 SNAPSHOT_BYTES = (1 << 30) + (5 << 20)  # bytes before the digest; paramiko would renew its keys twice
-MIN_SCP_RATIO, MIN_SFTP_RATIO, MAX_MEMORY_RATIO = 0.85, 2.5, 4.5
+MIN_SCP_RATIO, MIN_SFTP_RATIO, MAX_MEMORY_RATIO = 0.9, 2.5, 4.5
+MIN_HASHED_RATIO, MIN_DISTANT_RATIO = 0.8, 2.0  # of scp: if the host must hash too, and over a network
+ROUND_TRIP_SECONDS = 0.02
 T = TypeVar("T")
 SCRIPT_TIMEOUT = 90.0  # seconds; paramiko's get can hang if a key renewal coincides with the end
 GOAL = f"≥ {MIN_SCP_RATIO} × scp, ≥ {MIN_SFTP_RATIO} × sftp.get"
@@ -78,8 +81,13 @@ class _Downloaders:
     server: Sshd
     source: Path
     target_directory: Path
+    proxy_port: int = 0  # 0 to connect directly
     peaks: list[float] = field(default_factory=list)
     profile: str = ""
+
+    @property
+    def port(self) -> str:
+        return str(self.proxy_port or self.server.port)
 
     def time_fetch_without_digest(self) -> float:
         """A file without its own digest, which the host has to hash at the same time."""
@@ -93,7 +101,7 @@ class _Downloaders:
 
     def _scp(self, *, synced: bool) -> float:
         known = ("-o", f"UserKnownHostsFile={self.server.known}", "-o", "IdentitiesOnly=yes")
-        login = ("-F", "none", "-i", str(self.server.user_key), "-P", str(self.server.port))
+        login = ("-F", "none", "-i", str(self.server.user_key), "-P", self.port)
         target = self._prepare_target()
         start = perf_counter()
         args = ("scp", "-q", *login, *known, f"{get_user_name()}@127.0.0.1:{self.source}", str(target))
@@ -104,7 +112,7 @@ class _Downloaders:
         return perf_counter() - start
 
     def time_sftp_get(self) -> float:
-        args = (str(self.server.port), get_user_name(), str(self.server.user_key))
+        args = (self.port, get_user_name(), str(self.server.user_key))
         try:
             result = run_python(_SFTP_GET_SCRIPT, *args, str(self.source), str(self._prepare_target()))
         except subprocess.TimeoutExpired:
@@ -115,7 +123,7 @@ class _Downloaders:
         return self._fetch(self.source)
 
     def _fetch(self, source: Path, profile: str = "") -> float:
-        args = (str(self.server.port), get_user_name(), str(self.server.user_key), str(self.server.known))
+        args = (self.port, get_user_name(), str(self.server.user_key), str(self.server.known))
         target = self._prepare_target().with_name(source.name)
         output = run_python(
             _FETCH_SCRIPT, *args, str(source), str(target), str(source.stat().st_size), profile
@@ -151,6 +159,11 @@ def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
         source.with_suffix(".gz").hardlink_to(source)
         yield from _compare_in_memory(_Downloaders(server, source, Path(name) / "here"), 2 if quick else 5)
         yield from _compare_on_disk(_Downloaders(server, source, directory / "here"), 1 if quick else 3)
+        with run_delay_proxy(server.port, ROUND_TRIP_SECONDS / 2) as port:
+            known_hosts = server.known.read_text()
+            server.known.write_text(known_hosts.replace(f"]:{server.port} ", f"]:{port} "))
+            distant = _Downloaders(server, source, Path(name) / "here", port)
+            yield _compare_with_latency(distant, 1 if quick else 3)
 
 
 def _compare_in_memory(downloaders: _Downloaders, rounds: int) -> Iterator[Result]:
@@ -166,11 +179,10 @@ def _compare_in_memory(downloaders: _Downloaders, rounds: int) -> Iterator[Resul
     met = to_scp >= MIN_SCP_RATIO and to_get >= MIN_SFTP_RATIO
     raw = [
         format_rates("fetch", size, ours),
-        format_rates("fetch of a file that the host must hash too", size, unsealed),
         format_rates("scp", size, scp),
         format_rates("sftp.get", size, get) + f"; stuck: {get.count(float('inf'))}",
         f"at their best: {min(scp) / min(ours):.2f} × scp, {min(get) / min(ours):.2f} × sftp.get",
-        f"where the host must hash too: {_median_ratio(scp, unsealed):.2f} × scp; " + describe_load(),
+        describe_load(),
     ]
     if not met:
         raw += ["profile of the downloading thread:", *downloaders.profile_fetch()]
@@ -180,6 +192,14 @@ def _compare_in_memory(downloaders: _Downloaders, rounds: int) -> Iterator[Resul
         GOAL,
         met,
         raw,
+    )
+    ratio = _median_ratio(scp, unsealed)
+    yield Result(
+        "8 the same if the host must hash it too",
+        f"{ratio:.2f} × scp",
+        f"≥ {MIN_HASHED_RATIO}",
+        ratio >= MIN_HASHED_RATIO,
+        [format_rates("fetch", size, unsealed)],
     )
     small = downloaders.source.with_name("small.db")
     write_random_snapshot(small, size >> 4)
@@ -212,6 +232,20 @@ def _compare_on_disk(downloaders: _Downloaders, rounds: int) -> Iterator[Result]
             format_rates("scp alone", size, scp),
             describe_load(),
         ],
+    )
+
+
+def _compare_with_latency(downloaders: _Downloaders, rounds: int) -> Result:
+    """Compare downloads through a proxy that delays every byte. It uses the same cores too."""
+    size = downloaders.source.stat().st_size
+    scp, ours = run_alternately(rounds, downloaders.time_scp, downloaders.time_fetch)
+    ratio = _median_ratio(scp, ours)
+    return Result(
+        f"8 the same download with a round trip of {ROUND_TRIP_SECONDS * 1000:g} ms",
+        f"{ratio:.2f} × scp",
+        f"≥ {MIN_DISTANT_RATIO:g}",
+        ratio >= MIN_DISTANT_RATIO,
+        [format_rates("fetch", size, ours), format_rates("scp", size, scp), describe_load()],
     )
 
 

@@ -15,7 +15,7 @@ from etcdtui.remote.ssh import paramiko_internals
 from etcdtui.remote.ssh.connection import SshConnection
 
 READ_BYTES = 1024 * 1024
-"""How much to read at once. paramiko moves the rest of its buffer on every read, so small reads are slow."""
+"""About how much to read at once. Each block of a download is handed between threads, which takes time."""
 
 MAX_SEND_PACKET_BYTES = 32768
 MAX_RECEIVE_PACKET_BYTES = 65536

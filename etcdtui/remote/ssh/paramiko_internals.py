@@ -7,6 +7,7 @@ import socket
 import subprocess
 import threading
 import time
+from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
@@ -149,12 +150,48 @@ class StickyEvent(threading.Event):
         super().clear()
 
 
+class PacketQueue:
+    """The received output of a channel, for one reader that waits for ``wakeup``.
+
+    It takes the place of paramiko's buffer, which copies each byte three times, and moves all unread bytes
+    on every read.
+    """
+
+    def __init__(self, wakeup: threading.Event) -> None:
+        self._wakeup = wakeup
+        self._packets: deque[bytes] = deque()
+
+    def __len__(self) -> int:
+        return sum(map(len, self._packets.copy()))
+
+    def feed(self, data: bytes) -> None:
+        if data:
+            self._packets.append(data)
+            self._wakeup.set()
+
+    def close(self) -> None:
+        self._wakeup.set()
+
+    def read_ready(self) -> bool:
+        return bool(self._packets)
+
+    def read(self, size: int, timeout: float | None = None) -> bytes:
+        """Return whole packets until they have ``size`` bytes or none is left. Never waits."""
+        packets = []
+        while self._packets and size > 0:
+            packets.append(self._packets.popleft())
+            size -= len(packets[-1])
+        return b"".join(packets)
+
+
 def prepare_channel(channel: paramiko.Channel) -> StickyEvent:
-    """Fix the race conditions of a new channel, and return an event that is set by either output."""
-    # paramiko would clear a shared event when one output is empty, even if the other is not.
+    """Fix the race conditions of a new channel, and return an event that is set by either output.
+
+    Call this before the command is started. ``recv`` and ``recv_stderr`` no longer wait afterwards.
+    """
     wakeup = StickyEvent()
-    channel.in_buffer.set_event(wakeup)
-    channel.in_stderr_buffer.set_event(wakeup)
+    channel.in_buffer = PacketQueue(wakeup)  # type: ignore[assignment]
+    channel.in_stderr_buffer = PacketQueue(wakeup)  # type: ignore[assignment]
     # paramiko clears this event after it saw the channel open. If the connection ends in between,
     # it waits forever for an answer to the command.
     channel.event = StickyEvent()
