@@ -17,6 +17,7 @@ from etcdtui.cli.options import EXIT_INTERNAL_ERROR
 from etcdtui.cli.saved_files import load_saved_files
 from etcdtui.errors import ConfigError
 from etcdtui.guidance.current_hints import format_cli_command, use_hint_style
+from etcdtui.runtime import GIL_SWITCH_INTERVAL
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
@@ -105,6 +106,7 @@ def _run_app(cluster: Cluster, make_app: MakeApp, *, mouse: bool) -> EtcdTui:
 
     The app is loaded while the connections wait for the network.
     """
+    sys.setswitchinterval(GIL_SWITCH_INTERVAL)  # or the imports would inflate the first latencies
     try:
         cluster.start_before_screen()
         cluster.start_diagnosing()

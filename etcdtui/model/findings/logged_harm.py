@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterator, Sequence
 
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.measurements.log_review import LoggedHarm
+from etcdtui.model.cluster.measurements.log_review import EpisodeKind, LoggedHarm
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
@@ -16,7 +16,6 @@ from etcdtui.model.findings.finding import (
     list_failed_members,
     make_failed_member_key,
 )
-from etcdtui.model.logs.episodes import EpisodeKind
 from etcdtui.text import format_count, format_duration, join_with_and, sanitize
 
 RECENT_SECONDS = 24 * 3600.0  # Older harm is no warning about the present.

@@ -8,7 +8,6 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
-from enum import StrEnum
 from operator import attrgetter, itemgetter
 from typing import TypeVar
 
@@ -29,6 +28,7 @@ from etcdtui.model.cluster.measurements.harm import (
     rate_episodes,
 )
 from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS
+from etcdtui.model.cluster.measurements.log_review import EpisodeKind
 from etcdtui.model.cluster.measurements.profile import LogEventKind
 from etcdtui.model.logs import warning_codes
 from etcdtui.model.logs.entries import LogEntry
@@ -49,17 +49,6 @@ _SLOWNESS_NOUNS = {
 }
 
 T = TypeVar("T")
-
-
-class EpisodeKind(StrEnum):
-    """The values appear in JSON output."""
-
-    SLOWNESS = "slowness"
-    NO_LEADER = "no-leader"
-    ELECTIONS = "elections"
-    CRASHES = "crashes"
-    KILLS = "kills"  # runs that ended without a word, as after SIGKILL or a power failure
-    RESTART_LOOP = "restart-loop"
 
 
 _TITLES = {

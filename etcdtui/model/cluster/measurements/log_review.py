@@ -3,6 +3,18 @@
 from __future__ import annotations
 
 from dataclasses import dataclass
+from enum import StrEnum
+
+
+class EpisodeKind(StrEnum):
+    """The values appear in JSON output."""
+
+    SLOWNESS = "slowness"
+    NO_LEADER = "no-leader"
+    ELECTIONS = "elections"
+    CRASHES = "crashes"
+    KILLS = "kills"  # runs that ended without a word, as after SIGKILL or a power failure
+    RESTART_LOOP = "restart-loop"
 
 
 @dataclass(frozen=True, slots=True)
