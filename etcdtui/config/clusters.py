@@ -13,8 +13,8 @@ from etcdtui.config.kube_contexts import (
     find_released_name,
     find_server,
     list_former_names,
-    list_kubeconfig_files,
 )
+from etcdtui.config.kubeconfig import list_kubeconfig_files
 from etcdtui.config.stores import parse_backups_config, parse_stores
 from etcdtui.config.table import ConfigTable, parse_port, reject_nul_characters, suggest_choice
 from etcdtui.config.text_files import describe_paste_artifact, read_text

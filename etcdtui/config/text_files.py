@@ -51,7 +51,7 @@ def read_text(path: Path, limit: int = MAX_FILE_BYTES) -> str:
     return decode_text(read_bytes(path, limit))
 
 
-def decode_text(data: bytes) -> str:
+def decode_text(data: bytes, errors: str = "strict") -> str:
     r"""Decode by the byte-order mark, or as UTF-8; newlines become ``\n``. Raises UnicodeDecodeError."""
     encoding = "utf-8"
     for mark, marked_encoding in _BYTE_ORDER_MARKS:
@@ -59,7 +59,12 @@ def decode_text(data: bytes) -> str:
             data = data.removeprefix(mark)
             encoding = marked_encoding
             break
-    return data.decode(encoding).replace("\r\n", "\n").replace("\r", "\n")
+    return data.decode(encoding, errors).replace("\r\n", "\n").replace("\r", "\n")
+
+
+def decode_key_file(data: bytes) -> str:
+    """Decode a file of keys or certificates. A comment in another encoding does not invalidate them."""
+    return decode_text(data, "replace")
 
 
 def describe_paste_artifact(text: str) -> str:

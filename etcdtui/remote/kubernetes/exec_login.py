@@ -5,6 +5,8 @@ The Kubernetes library would give the program our keyboard and screen, and wait 
 
 from __future__ import annotations
 
+import base64
+import io
 import json
 import os
 import signal
@@ -13,13 +15,27 @@ import threading
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from pathlib import Path
 from typing import Any
 
+from yaml import YAMLError
+
+from etcdtui.config.go_yaml import parse_first_document, resolve_types
+from etcdtui.config.text_files import decode_text, read_bytes
 from etcdtui.errors import AuthFailed
 from etcdtui.guidance.current_hints import choose_wording
 from etcdtui.text import sanitize
 
 LOGIN_TIMEOUT = 20.0  # seconds
+_STDERR_TIMEOUT = 2.0
+_MAX_STDERR_BYTES = 65536
+_CLUSTER_INFO_KEYS = (
+    "server",
+    "tls-server-name",
+    "insecure-skip-tls-verify",
+    "proxy-url",
+    "disable-compression",
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,16 +76,12 @@ class LoginProgram:
             "kind": "ExecCredential",
             "spec": {"interactive": False},
         }
-        if exec_config.get("provideClusterInfo"):
-            cluster_info = dict(cluster)
-            info["spec"]["cluster"] = cluster_info
-            for extension in cluster.get("extensions") or ():
-                if extension["name"] == "client.authentication.k8s.io/exec":
-                    cluster_info["config"] = extension["extension"]
+        if resolve_types(exec_config.get("provideClusterInfo")):
+            info["spec"]["cluster"] = _make_cluster_info(cluster)
         name = sanitize(os.path.basename(argv[0]), 60)
-        out = self._run_process(
-            argv, name, {**environment, "KUBERNETES_EXEC_INFO": json.dumps(info)}, timeout
-        )
+        environment["KUBERNETES_EXEC_INFO"] = json.dumps(info)
+        install_hint = sanitize(" ".join(str(exec_config.get("installHint") or "").split()), 400)
+        out = self._run_process(argv, name, environment, install_hint, timeout)
         return _parse_credentials(out, name, version)
 
     def close(self) -> None:
@@ -80,7 +92,12 @@ class LoginProgram:
                 _kill_process_group(self._process)
 
     def _run_process(
-        self, argv: Sequence[str], name: str, environment: Mapping[str, str], timeout: float
+        self,
+        argv: Sequence[str],
+        name: str,
+        environment: Mapping[str, str],
+        install_hint: str,
+        timeout: float,
     ) -> bytes:
         """Run the login program and return its output. Raises AuthFailed if it fails or times out."""
         with self._lock:
@@ -101,10 +118,17 @@ class LoginProgram:
                 reason = exc.strerror if isinstance(exc, OSError) and exc.strerror else str(exc)
                 raise AuthFailed(
                     f"The login program {name} of the kubeconfig cannot be started: {reason}.",
-                    "Is it installed, and on the PATH?",
+                    f"Is it installed, and on the PATH? {install_hint}".rstrip(),
                 ) from exc
+        # Standard error is read apart, because an agent that the program has started may keep it open.
+        stderr_tail = bytearray()
+        stderr_reader = threading.Thread(
+            target=_read_tail, args=(process.stderr, stderr_tail), name="login program", daemon=True
+        )
+        process.stderr = None
+        stderr_reader.start()
         try:
-            out, err = process.communicate(timeout=timeout)
+            out, _ = process.communicate(timeout=timeout)
         except subprocess.TimeoutExpired as exc:
             raise AuthFailed(
                 f"The login program {name} did not finish within {timeout:g} s.", _format_login_hint()
@@ -114,17 +138,23 @@ class LoginProgram:
                 self._process = None
                 _kill_process_group(process)  # its leftover children are killed too
             process.wait()
-            for pipe in (process.stdout, process.stderr):
-                if pipe is not None:
-                    pipe.close()
+            if process.stdout is not None:
+                process.stdout.close()
         if process.returncode != 0:
-            stderr = sanitize(err.decode("utf-8", "replace").strip(), 300).rstrip(".")
+            stderr_reader.join(_STDERR_TIMEOUT)
+            stderr = sanitize(stderr_tail.decode("utf-8", "replace").strip(), 300).rstrip(".")
             raise AuthFailed(
                 f"The login program {name} failed with exit code {process.returncode}: "
                 f"{stderr or 'no error message'}.",
                 _format_login_hint(),
             )
         return out
+
+
+def _read_tail(stream: io.BufferedReader, tail: bytearray) -> None:
+    with stream:
+        while block := stream.read1():
+            tail[:] = (tail + block)[-_MAX_STDERR_BYTES:]
 
 
 def _kill_process_group(process: subprocess.Popen[bytes]) -> None:
@@ -141,21 +171,44 @@ def _parse_exec_config(exec_config: Mapping[str, Any]) -> tuple[list[str], str, 
         raise AuthFailed(
             "The login program of the kubeconfig requires a terminal (interactiveMode).", _format_login_hint()
         )
-    args = [str(arg) for arg in exec_config.get("args") or ()]
-    environment = {str(pair["name"]): str(pair["value"]) for pair in exec_config.get("env") or ()}
+    args = [str(arg or "") for arg in exec_config.get("args") or ()]
+    environment = {str(pair["name"]): str(pair.get("value") or "") for pair in exec_config.get("env") or ()}
     return [os.path.expanduser(command), *args], version, environment
+
+
+def _make_cluster_info(cluster: Mapping[str, Any]) -> dict[str, Any]:
+    """Return what kubectl tells a login program about the cluster. Raises OSError."""
+    info = {key: cluster[key] for key in _CLUSTER_INFO_KEYS if cluster.get(key)}
+    if data := cluster.get("certificate-authority-data"):
+        info["certificate-authority-data"] = "".join(data.split())
+    elif file := cluster.get("certificate-authority"):
+        info["certificate-authority-data"] = base64.b64encode(read_bytes(Path(file))).decode()
+    info["config"] = None
+    for extension in cluster.get("extensions") or ():
+        if extension.get("name") == "client.authentication.k8s.io/exec":
+            info["config"] = resolve_types(extension.get("extension"))
+    return info
+
+
+def _parse_output(output: bytes) -> Any:
+    """Parse JSON, or else YAML, which kubectl accepts too. Return None if it is neither."""
+    with suppress(ValueError, RecursionError):
+        return json.loads(output)
+    with suppress(ValueError, RecursionError, YAMLError):
+        return parse_first_document(decode_text(output))
+    return None
 
 
 def _parse_credentials(output: bytes, name: str, version: str) -> Credentials:
     """Parse the ExecCredential that the login program printed. Raises AuthFailed if it is unusable."""
     # The output contains secrets, so no message quotes it.
-    try:
-        response = json.loads(output)
-    except (ValueError, RecursionError) as exc:
+    response = _parse_output(output)
+    if not isinstance(response, dict):
         raise AuthFailed(
-            f"The login program {name} returned output that is not JSON.", _format_login_hint()
-        ) from exc
-    status = response.get("status") if isinstance(response, dict) else None
+            f"The login program {name} returned output that is not JSON or YAML with credentials.",
+            _format_login_hint(),
+        )
+    status = response.get("status")
     if not isinstance(status, dict):
         raise AuthFailed(f"The login program {name} returned no credentials.", _format_login_hint())
     if response.get("apiVersion") != version:

@@ -1,7 +1,7 @@
-"""Find and read the kubeconfig, and run its login program.
+"""Turn a context of the kubeconfig into the Kubernetes library's settings, and run its login program.
 
-The Kubernetes library merges the files and loads the credentials. Left to itself, it would choose a different
-current context than kubectl, ignore impersonation and proxy credentials, and wait forever for a login
+The library gets only the chosen cluster and user, and loads their credentials. Left to itself, it would read
+the files differently than kubectl, ignore impersonation and proxy credentials, and wait forever for a login
 program.
 """
 
@@ -10,19 +10,22 @@ from __future__ import annotations
 import base64
 import contextlib
 import os
-import re
 import threading
 from datetime import UTC, datetime
 from pathlib import Path
-from stat import S_ISFIFO
 from typing import Any
 from urllib.parse import quote, urlsplit
 
 from kubernetes import client, config
 from kubernetes.config import kube_config
-from yaml import MarkedYAMLError, YAMLError, safe_load
 
-from etcdtui.config.text_files import MAX_KUBECONFIG_BYTES, describe_paste_artifact, read_bytes
+from etcdtui.config.kubeconfig import (
+    CHECK_HINT,
+    Kubeconfig,
+    KubeconfigEntry,
+    list_kubeconfig_files,
+    read_kubeconfig,
+)
 from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError
 from etcdtui.local_files import LocalFileError
 from etcdtui.network.proxies import Proxy, find_api_proxy
@@ -40,8 +43,6 @@ _LOAD_LOCK = threading.Lock()
 _IMPERSONATION_HEADERS = {"as": "Impersonate-User", "as-uid": "Impersonate-Uid"}
 _IN_CLUSTER_SOURCE = "the service account of this pod"
 _POD_NAMESPACE_FILE = "/var/run/secrets/kubernetes.io/serviceaccount/namespace"
-# these take precedence over the login program
-_KEYS_OVERRIDING_EXEC = ("auth-provider", "token", "tokenFile")
 
 
 def check_kubeconfig(kubeconfig: str | None, context: str | None) -> None:
@@ -60,26 +61,24 @@ def load_settings(
         return _fill_in_settings(settings, kubeconfig, context, program)
     except EtcdTuiError:
         raise
-    except (config.ConfigException, YAMLError, OSError, KeyError, TypeError, ValueError) as exc:
-        path = kubeconfig or find_kubeconfigs()
-        # The parser raises these, with messages that say nothing about the file.
-        if isinstance(exc, KeyError | TypeError):
+    except (config.ConfigException, OSError, KeyError, TypeError, AttributeError, ValueError) as exc:
+        path = os.pathsep.join(_list_existing_files(kubeconfig))
+        # A value of the wrong type raises these, with messages that say nothing about the file.
+        if isinstance(exc, KeyError | TypeError | AttributeError):
             detail = "it does not have the structure of a kubeconfig"
         else:
             detail = describe_exception(exc)
         subject = f"The kubeconfig {path}" if path else "The kubeconfig"
-        raise ConfigError(
-            f"{subject} cannot be used: {detail}.", "Check the kubeconfig with: kubectl config view"
-        ) from exc
+        raise ConfigError(f"{subject} cannot be used: {detail}.", CHECK_HINT) from exc
 
 
 def _fill_in_settings(
     settings: Any, kubeconfig: str | None, context: str | None, program: LoginProgram | None
 ) -> str:
-    if kubeconfig and not os.path.exists(os.path.expanduser(kubeconfig)):
+    files = _list_existing_files(kubeconfig)
+    if kubeconfig and not files:
         raise ConfigError(f"There is no kubeconfig {kubeconfig}.", "Correct the path of the kubeconfig.")
-    paths = os.path.expanduser(kubeconfig) if kubeconfig else find_kubeconfigs()
-    if not paths:
+    if not files:
         try:
             config.load_incluster_config(client_configuration=settings)
         except config.ConfigException as exc:
@@ -90,45 +89,36 @@ def _fill_in_settings(
         settings.namespace = Path(_POD_NAMESPACE_FILE).read_text(encoding="utf-8").strip()
         _configure_proxy(settings, None)
         return _IN_CLUSTER_SOURCE
-    paths, current_context = _find_current_context(paths)
-    context_name = context or current_context
-    if not context_name:
-        raise ConfigError(
-            f"The kubeconfig {paths} has no current context.",
-            "Choose a context with oc config use-context NAME, or set context in the configuration.",
-        )
-    merged: Any = kube_config.KubeConfigMerger(paths).config
-    context_names = [str(item["name"]) for item in merged["contexts"].value]
-    if context_name not in context_names:
-        raise ConfigError(
-            f"The kubeconfig {paths} has no context {context_name!r}.",
-            f"Choose one of the kubeconfig's contexts: {sanitize(', '.join(context_names), 1000)}."
-            if context_names
-            else "Add a context to the kubeconfig by logging in: oc login",
-        )
-    active_context = merged["contexts"].get_with_name(context_name)["context"]
-    cluster = merged["clusters"].get_with_name(active_context["cluster"])["cluster"]
-    user_entry = merged["users"].get_with_name(active_context.safe_get("user"), safe=True)
-    user = user_entry["user"] if user_entry and user_entry.safe_get("user") else None
+    merged = read_kubeconfig(files)
+    if not merged.files:
+        raise ConfigError(f"The kubeconfig {os.pathsep.join(files)} is empty.", "Log in again: oc login")
+    paths = os.pathsep.join(merged.files)
+    active_context = _choose_context(merged, context, paths)
+    cluster = merged.clusters[str(active_context.get("cluster", ""))].values
+    user_entry = merged.users.get(str(active_context.get("user", "")), KubeconfigEntry("", {}))
+    user = user_entry.values
     kubectl_rules.normalize_entries(cluster, user)
     expires = None
     if program is not None:
-        expires = _run_login_program(cluster, user, program)
-    elif user is not None:
+        expires = _run_login_program(cluster, user_entry, program)
+    else:
         for key in ("exec", "auth-provider"):
-            user.value.pop(key, None)
+            user.pop(key, None)
     loader = kube_config.KubeConfigLoader(
-        merged,
-        active_context=context_name,
-        config_base_path=None,
+        {
+            "contexts": [{"name": "context", "context": {"cluster": "cluster", "user": "user"}}],
+            "clusters": [{"name": "cluster", "cluster": cluster}],
+            "users": [{"name": "user", "user": user}],
+        },
+        active_context="context",
         temp_file_path=_choose_certificate_directory(cluster, user),
     )
     with _LOAD_LOCK:
         loader.load_and_set(settings)
     _check_server_url(settings.host, paths)
-    _configure_proxy(settings, str(cluster.safe_get("proxy-url") or ""))
+    _configure_proxy(settings, str(cluster.get("proxy-url", "")))
     settings.impersonation = _make_impersonation_headers(user)
-    settings.namespace = str(active_context.safe_get("namespace") or "")
+    settings.namespace = str(active_context.get("namespace", ""))
     expires = expires or getattr(loader, "expiry", None)
 
     def check_not_expired(_: Any) -> None:
@@ -140,16 +130,39 @@ def _fill_in_settings(
     return paths
 
 
+def _choose_context(merged: Kubeconfig, context: str | None, paths: str) -> dict[str, Any]:
+    """Return the given or the current context, whose cluster is defined. Raises ConfigError."""
+    name = context or merged.current_context
+    if not name:
+        raise ConfigError(
+            f"The kubeconfig {paths} has no current context.",
+            "Choose a context with oc config use-context NAME, or set context in the configuration.",
+        )
+    if name not in merged.contexts:
+        raise ConfigError(
+            f"The kubeconfig {paths} has no context {name!r}.",
+            f"Choose one of the kubeconfig's contexts: {sanitize(', '.join(merged.contexts), 1000)}."
+            if merged.contexts
+            else "Add a context to the kubeconfig by logging in: oc login",
+        )
+    values = merged.contexts[name].values
+    cluster_name = str(values.get("cluster", ""))
+    if cluster_name not in merged.clusters:
+        raise ConfigError(
+            f"The kubeconfig {paths} has no cluster {cluster_name!r}, which its context {name!r} refers to.",
+            "Choose another context, or log in again: oc login",
+        )
+    return values
+
+
 def get_proxy(settings: Any) -> Proxy | None:
     """Return the proxy that leads to the API, if there is one."""
     return getattr(settings, "chosen_proxy", None)
 
 
-def _choose_certificate_directory(*entries: Any) -> str | None:
+def _choose_certificate_directory(*entries: dict[str, Any]) -> str | None:
     """Return where the library may write the certificates and keys in ``entries``, if there are any."""
-    has_data = any(
-        str(key).endswith("-data") for entry in entries if entry is not None for key in entry.value
-    )
+    has_data = any(key.endswith("-data") for entry in entries for key in entry)
     try:
         return choose_credentials_directory() if has_data else None
     except LocalFileError as error:
@@ -163,16 +176,13 @@ def get_impersonation_headers(settings: Any) -> list[tuple[str, str]]:
     return getattr(settings, "impersonation", [])
 
 
-def _make_impersonation_headers(user: Any) -> list[tuple[str, str]]:
+def _make_impersonation_headers(user: dict[str, Any]) -> list[tuple[str, str]]:
     """Build the Impersonate-* headers from the ``as`` and ``as-*`` keys of a kubeconfig's user."""
-    fields = user.value if user is not None and isinstance(user.value, dict) else {}
-    headers = [
-        (header, str(fields[key])) for key, header in _IMPERSONATION_HEADERS.items() if fields.get(key)
-    ]
-    headers += [("Impersonate-Group", str(group)) for group in fields.get("as-groups") or ()]
-    for name, values in (fields.get("as-user-extra") or {}).items():
-        headers += [(f"Impersonate-Extra-{quote(str(name), safe='')}", str(value)) for value in values]
-    if headers and not fields.get("as"):
+    headers = [(header, str(user[key])) for key, header in _IMPERSONATION_HEADERS.items() if user.get(key)]
+    headers += [("Impersonate-Group", str(group)) for group in user.get("as-groups") or ()]
+    for name, values in (user.get("as-user-extra") or {}).items():
+        headers += [(f"Impersonate-Extra-{quote(str(name), safe='')}", str(value)) for value in values or ()]
+    if headers and not user.get("as"):
         raise ConfigError(
             "The kubeconfig impersonates groups without naming a user.",
             'Add "as" to the user in the kubeconfig.',
@@ -199,20 +209,22 @@ def _configure_proxy(settings: Any, proxy_url: str | None) -> None:
     settings.no_proxy = ""  # the library would apply it to proxy-url too
 
 
-def _run_login_program(cluster: Any, user: Any, program: LoginProgram) -> datetime | None:
+def _run_login_program(
+    cluster: dict[str, Any], entry: KubeconfigEntry, program: LoginProgram
+) -> datetime | None:
     """Run the login program, put its credentials into the user's settings, and return their expiry."""
-    if user is None or "exec" not in user or any(key in user for key in _KEYS_OVERRIDING_EXEC):
+    user = entry.values
+    if "exec" not in user:
         return None
-    kubeconfig_dir = os.path.dirname(os.path.abspath(user.path)) if user.path else ""
-    credentials = program.run(user.value.pop("exec"), cluster.value, kubeconfig_dir)
+    credentials = program.run(user.pop("exec"), cluster, os.path.dirname(os.path.abspath(entry.file)))
     if credentials.token:
-        user.value["token"] = credentials.token
+        user["token"] = credentials.token
     if credentials.certificate:
         for key, text in (
             ("client-certificate-data", credentials.certificate),
             ("client-key-data", credentials.key),
         ):
-            user.value[key] = base64.b64encode(text.encode()).decode()
+            user[key] = base64.b64encode(text.encode()).decode()
     with contextlib.suppress(ValueError):
         return datetime.fromisoformat(credentials.expires)
     return None
@@ -221,8 +233,7 @@ def _run_login_program(cluster: Any, user: Any, program: LoginProgram) -> dateti
 def read_mtimes(kubeconfig: str | None) -> KubeconfigMtimes:
     """Return the mtime (ns) and size of each kubeconfig, or None for a missing file."""
     mtimes: list[tuple[int, int] | None] = []
-    paths = [os.path.expanduser(kubeconfig)] if kubeconfig else _list_candidate_paths()
-    for path in paths:
+    for path in list_kubeconfig_files(kubeconfig):
         try:
             stat = os.stat(path)
             mtimes.append((stat.st_mtime_ns, stat.st_size))
@@ -231,59 +242,8 @@ def read_mtimes(kubeconfig: str | None) -> KubeconfigMtimes:
     return tuple(mtimes)
 
 
-def _list_candidate_paths() -> list[str]:
-    """List the possible paths of the kubeconfig, whether or not they exist."""
-    paths = [path for path in os.environ.get("KUBECONFIG", "").split(os.pathsep) if path]
-    return [os.path.expanduser(path) for path in paths or ["~/.kube/config"]]
-
-
-def find_kubeconfigs() -> str:
-    """Return the paths of the existing kubeconfigs joined by ``:``, or an empty string."""
-    return os.pathsep.join(path for path in _list_candidate_paths() if os.path.exists(path))
-
-
-def _find_current_context(paths: str) -> tuple[str, str | None]:
-    """Return the paths of the non-empty files and the current context.
-
-    Like kubectl, take the context from the first file that has one. The library would take the last, and
-    reject an empty file. Reading each file here also catches a wrong encoding or a huge file before the
-    library sees it.
-    """
-    non_empty_paths: list[str] = []
-    context: str | None = None
-    for path in paths.split(os.pathsep):
-        if S_ISFIFO(os.stat(path).st_mode):
-            raise ConfigError(
-                f"The kubeconfig {path} is a pipe, but it has to be read more than once.",
-                "Write the kubeconfig to a file with mode 0600, and use that file.",
-            )
-        try:
-            text = read_bytes(Path(path), MAX_KUBECONFIG_BYTES).decode()
-            document = safe_load(text)
-        except UnicodeDecodeError as exc:
-            raise ConfigError(
-                f"The kubeconfig {path} is not saved as UTF-8.",
-                "Save the kubeconfig as UTF-8, which kubectl also requires.",
-            ) from exc
-        except MarkedYAMLError as exc:
-            line = f"line {exc.problem_mark.line + 1}: " if exc.problem_mark else ""
-            # A long string that the parser quotes may be a token.
-            problem = re.sub(r"'[^' ]{16,}'", "…", exc.problem or "it cannot be read")
-            artifact = describe_paste_artifact(text)
-            raise ConfigError(
-                f"The kubeconfig {path} is not valid YAML: {line}{sanitize(problem, 200)}.",
-                f"Correct the kubeconfig. {artifact}"
-                if artifact
-                else "Correct the kubeconfig, or replace it.",
-            ) from exc
-        if document is None:
-            continue
-        non_empty_paths.append(path)
-        if context is None and isinstance(document, dict) and document.get("current-context"):
-            context = str(document["current-context"])
-    if not non_empty_paths:
-        raise ConfigError(f"The kubeconfig {paths} is empty.", "Log in again: oc login")
-    return os.pathsep.join(non_empty_paths), context
+def _list_existing_files(kubeconfig: str | None) -> list[str]:
+    return list(filter(os.path.exists, list_kubeconfig_files(kubeconfig)))
 
 
 def _assume_utc(moment: datetime) -> datetime:

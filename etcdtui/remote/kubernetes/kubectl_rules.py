@@ -1,47 +1,75 @@
-"""Corrections to a kubeconfig, so that the Kubernetes library reads it as kubectl does."""
+"""Corrections to a kubeconfig, so that the Kubernetes library understands it as kubectl does."""
 
 from __future__ import annotations
 
-import os
+import base64
+import re
+import ssl
 from pathlib import Path
 from typing import Any
 
-from etcdtui.config.text_files import read_text
+from etcdtui.config.text_files import read_bytes, read_text
 
-_FILE_KEYS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
-_DATA_KEYS = ("certificate-authority-data", "client-certificate-data", "client-key-data")
+_PEM_PATTERN = re.compile(r"-----BEGIN CERTIFICATE-----[^-]+-----END CERTIFICATE-----")
 _TLS_KEYS = ("certificate-authority", "certificate-authority-data", "insecure-skip-tls-verify")
+_KEYS_OVERRIDING_EXEC = (
+    "auth-provider",
+    "token",
+    "username",
+    "client-certificate",
+    "client-certificate-data",
+)
 
 
-def normalize_entries(cluster: Any, user: Any) -> None:
-    """Change a kubeconfig's cluster and user in place, so that they mean what they do to kubectl.
+def normalize_entries(cluster: dict[str, Any], user: dict[str, Any]) -> None:
+    """Change a cluster and a user in place, so that they mean what they do to kubectl. Raises OSError."""
+    _resolve_token(user)
+    if user.keys() & _KEYS_OVERRIDING_EXEC:
+        user.pop("exec", None)
+    if "username" in user:
+        user.setdefault("password", "")
+    _repair_authorities(cluster)
+    if "server" in cluster:
+        cluster["server"] = _normalize_server_url(str(cluster["server"]).strip(), cluster)
 
-    ``user`` may be None. Raises OSError.
-    """
-    for node in (cluster, user):
-        if node is None or not isinstance(node.value, dict):
-            continue
-        values = node.value
-        for name in _DATA_KEYS:
-            if name in values and not values[name]:  # empty data does not override the file
-                del values[name]
-        # Paths are relative to the kubeconfig that contains this entry. The library would resolve them
-        # against the kubeconfig that contains the cluster.
-        for name in _FILE_KEYS:
-            if values.get(name) and node.path:
-                kubeconfig_dir = os.path.dirname(os.path.abspath(node.path))
-                values[name] = os.path.join(kubeconfig_dir, str(values[name]))
-    if user is not None and isinstance(user.value, dict):
-        _resolve_token(user.value)
-    if cluster.value.get("server"):
-        cluster.value["server"] = _normalize_server_url(str(cluster.value["server"]).strip(), cluster.value)
+
+def _repair_authorities(cluster: dict[str, Any]) -> None:
+    """Leave out blank lines and damaged certificates. kubectl skips them, and OpenSSL rejects the file."""
+    try:
+        if "certificate-authority-data" in cluster:
+            data = base64.b64decode(cluster["certificate-authority-data"])
+        else:
+            data = read_bytes(Path(cluster["certificate-authority"]))
+    except (KeyError, OSError, ValueError):  # the library reports a CA that it needs and cannot read
+        return
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+
+    def can_load(pem: str) -> bool:
+        try:
+            context.load_verify_locations(cadata=pem)
+        except (ssl.SSLError, ValueError):
+            return False
+        return True
+
+    text = data.decode("ascii", "ignore")
+    if can_load(text):
+        return
+    certificates = (
+        "\n".join(filter(str.strip, pem.splitlines())) + "\n" for pem in _PEM_PATTERN.findall(text)
+    )
+    if repaired := "".join(filter(can_load, certificates)):
+        cluster["certificate-authority-data"] = base64.b64encode(repaired.encode()).decode()
 
 
 def _resolve_token(user: dict[str, Any]) -> None:
-    """Let the token file take precedence over the token, and strip a trailing newline."""
+    """Let a readable token file take precedence over the token, and strip a trailing newline."""
     if file := user.pop("tokenFile", None):
-        user["token"] = read_text(Path(str(file)))
-    if user.get("token"):
+        try:
+            user["token"] = read_text(Path(file)).strip() or user.get("token", "")
+        except OSError:
+            if "token" not in user:
+                raise
+    if "token" in user:
         user["token"] = str(user["token"]).strip()
 
 

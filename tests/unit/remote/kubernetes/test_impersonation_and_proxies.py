@@ -6,7 +6,6 @@ import pytest
 
 from etcdtui.errors import ConfigError, Unreachable, WriteUnconfirmed
 from etcdtui.remote.kubernetes import websocket
-from etcdtui.remote.kubernetes.api_client import ApiClient
 from tests.support.http_servers import (
     HeaderRecorder,
     QuietHandler,
@@ -88,16 +87,3 @@ def test_unreachable_socks_proxy_is_named_in_the_error(tmp_path):
         client.get("/version")
     assert "proxy" in str(caught.value).lower()
     client.close()
-
-
-def test_kubeconfig_with_a_utf8_bom_is_accepted_and_utf16_is_refused(tmp_path):
-    path = tmp_path / "config"
-    load_client(tmp_path, "https://127.0.0.1:1").close()
-    text = path.read_text()
-    path.write_bytes(b"\xef\xbb\xbf\r\n" + text.encode())
-    client = ApiClient(str(path))
-    client.load()
-    assert client.server == "127.0.0.1:1"
-    path.write_bytes(text.encode("utf-16"))
-    with pytest.raises(ConfigError, match="not saved as UTF-8"):
-        ApiClient(str(path)).load()

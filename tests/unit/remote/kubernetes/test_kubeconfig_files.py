@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import base64
+import json
 import os
 import ssl
 import threading
@@ -10,8 +11,9 @@ import threading
 import pytest
 from kubernetes.config import kube_config
 
+from etcdtui.config import kubeconfig
 from etcdtui.errors import ConfigError, Unreachable
-from etcdtui.remote.kubernetes import kubeconfig_loader, websocket
+from etcdtui.remote.kubernetes import websocket
 from etcdtui.remote.kubernetes.api_client import ApiClient
 from tests.data.record import CertificateAuthority
 from tests.support.http_servers import HeaderRecorder, QuietHandler, serve, write_kubeconfig
@@ -31,9 +33,9 @@ def api_server(authority):
         yield server
 
 
-def get_sent_authorization(fake_api, kubeconfig=None):
+def get_sent_authorization(fake_api, path=None):
     """Return the Authorization header that the API receives, which must be the same for WebSockets."""
-    api = ApiClient(kubeconfig)
+    api = ApiClient(path)
     api.load()
     try:
         api.get("/version")
@@ -54,6 +56,7 @@ def get_sent_authorization(fake_api, kubeconfig=None):
         {"token": "secret\n"},
         {"tokenFile": "token"},  # relative, and with the trailing newline that echo writes
         {"tokenFile": "token", "token": "of yesterday"},
+        {"tokenFile": "missing", "token": "secret"},
     ],
 )
 def test_token_is_trimmed_and_a_token_file_takes_precedence(api_server, authority, tmp_path, user):
@@ -90,6 +93,56 @@ def test_relative_paths_resolve_against_each_kubeconfig_files_directory(
     assert get_sent_authorization(api_server) == "Bearer secret"
 
 
+@pytest.mark.parametrize("damage", ["blank lines", "cut-off certificate"])
+def test_ca_file_is_used_despite_damage_that_kubectl_skips(api_server, authority, tmp_path, damage):
+    pem = authority.ca.read_text()
+    (tmp_path / "ca").write_text(pem.replace("\n", "\n\n") if damage == "blank lines" else pem + pem[:200])
+    cluster = {"server": f"https://{api_server.address}", "certificate-authority": "ca"}
+    path = write_kubeconfig(tmp_path / "config", cluster, {"token": "secret"})
+    assert get_sent_authorization(api_server, path) == "Bearer secret"
+
+
+EXEC_VERSION = "client.authentication.k8s.io/v1"
+PRINT_CREDENTIALS = f"printf 'apiVersion: {EXEC_VERSION}\\nstatus: {{token: secret}}'"
+
+
+def make_exec_section(script, **fields):
+    return {"apiVersion": EXEC_VERSION, "command": "sh", "args": ["-c", script], **fields}
+
+
+def test_login_program_gets_what_kubectl_hands_to_it(api_server, authority, tmp_path):
+    settings = {"port": 8000, "browser": False, "audience": "007"}
+    cluster = {
+        "server": f"https://{api_server.address}",
+        "certificate-authority": str(authority.ca),
+        "extensions": [{"name": "client.authentication.k8s.io/exec", "extension": settings}],
+    }
+    script = f'printf %s "$EMPTY$KUBERNETES_EXEC_INFO" >{tmp_path}/info; {PRINT_CREDENTIALS}'
+    section = make_exec_section(script, provideClusterInfo=True, env=[{"name": "EMPTY", "value": None}])
+    path = write_kubeconfig(tmp_path / "config", cluster, {"token": "", "exec": section})
+    assert get_sent_authorization(api_server, path) == "Bearer secret"
+    assert json.loads((tmp_path / "info").read_text())["spec"]["cluster"] == {
+        "server": cluster["server"],
+        "certificate-authority-data": base64.b64encode(authority.ca.read_bytes()).decode(),
+        "config": settings,
+    }
+
+
+def test_login_does_not_wait_for_an_agent_that_keeps_standard_error_open(api_server, authority, tmp_path):
+    cluster = {"server": f"https://{api_server.address}", "certificate-authority": str(authority.ca)}
+    section = make_exec_section(f"sleep 600 >/dev/null & {PRINT_CREDENTIALS}")
+    path = write_kubeconfig(tmp_path / "config", cluster, {"exec": section})
+    assert get_sent_authorization(api_server, path) == "Bearer secret"
+
+
+def test_client_certificate_takes_precedence_over_the_login_program(authority, tmp_path):
+    certificate, key = map(str, authority.issue("client"))
+    user = {"client-certificate": certificate, "client-key": key, "exec": make_exec_section("exit 1")}
+    api = ApiClient(write_kubeconfig(tmp_path / "config", {"server": "https://api.invalid"}, user))
+    api.load()
+    assert api.settings.cert_file == certificate
+
+
 def test_missing_current_context_suggests_use_context(tmp_path):
     path = write_kubeconfig(
         tmp_path / "config", {"server": "https://127.0.0.1:1"}, {"token": "x"}, is_current=False
@@ -100,10 +153,10 @@ def test_missing_current_context_suggests_use_context(tmp_path):
 
 def test_oversized_kubeconfig_is_refused_before_parsing(tmp_path, monkeypatch):
     """Parsing a huge YAML file takes minutes and gigabytes."""
-    monkeypatch.setattr(kubeconfig_loader, "MAX_KUBECONFIG_BYTES", 1 << 20)
+    monkeypatch.setattr(kubeconfig, "MAX_KUBECONFIG_BYTES", 1 << 20)
     path = tmp_path / "config"
     path.write_bytes(b"#" * (1 << 20) + b"\n")
-    monkeypatch.setattr(kubeconfig_loader, "safe_load", None)
+    monkeypatch.setattr(kubeconfig, "_parse_document", None)
     with pytest.raises(ConfigError, match=f"{path} cannot be used: it is larger than 1 MiB"):
         ApiClient(str(path)).load()
 
