@@ -9,6 +9,10 @@ import math
 import secrets
 from collections.abc import Sequence
 
+LOGIN_SHELL_HINT = (
+    "Log in as a user with sudo (core on OpenShift) whose login shell is bash, sh, zsh, tcsh or fish."
+)
+
 # Detects GNU timeout(1), which kills a whole process group. The busybox version kills a single process.
 TIMEOUT_PROBE_COMMAND = ("timeout", "--foreground", "-k", "2", "5", "true")
 
@@ -34,8 +38,11 @@ START_MARKER, END_MARKER = f"--begin-{_TOKEN}--\n".encode(), f"--end-{_TOKEN}--"
 # Prints markers around a command's output. Login shells, sudo and the locale print messages with every
 # command. Those never explain a failure, and they fall outside the markers. LC_ALL=C is set because error
 # messages are recognised in English.
-_MARKER_SCRIPT = f"""LC_ALL=C; export LC_ALL; echo "$0"; echo "$0" >&2
-"$@"; s=$?; printf %s {END_MARKER.decode()}; printf %s {END_MARKER.decode()} >&2; exit $s"""
+# It is one line, because over SSH a command with a newline costs another start of sh.
+_MARKER_SCRIPT = (
+    'LC_ALL=C; export LC_ALL; echo "$0"; echo "$0" >&2; "$@"; s=$?; '
+    f"printf %s {END_MARKER.decode()}; printf %s {END_MARKER.decode()} >&2; exit $s"
+)
 
 _SUDO_FLAGS = frozenset(
     {"-n", "-E", "-H", "-k", "-S", "-b", "--non-interactive", "--preserve-env", "--set-home"}

@@ -7,6 +7,7 @@ import time
 from collections.abc import Callable
 
 from etcdtui.errors import TimedOut, Unreachable
+from etcdtui.remote.command_wrapping import LOGIN_SHELL_HINT
 from etcdtui.remote.runner import Runner, Stream
 
 RESTART_TIMEOUT = 4.0  # seconds to open a new stream after one has closed
@@ -112,7 +113,7 @@ class Ping:
             return error_class(f"The command that checks whether {self._runner.host} is up has exited.")
         return Unreachable(
             f"{self._runner.host} accepts this login but does not run commands: {error_line.rstrip('.')}.",
-            "Log in as a user with a shell and sudo (core on OpenShift).",
+            LOGIN_SHELL_HINT,
         )
 
     def _discard_stream(self, stream: Stream) -> None:

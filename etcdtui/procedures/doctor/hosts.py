@@ -22,6 +22,7 @@ from etcdtui.procedures.backup.host_selection import UnsuitableHost, compute_req
 from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic, assign_subject
 from etcdtui.procedures.restore.survey import find_node_name, run_report_script
 from etcdtui.remote import background_jobs
+from etcdtui.remote.command_wrapping import LOGIN_SHELL_HINT
 from etcdtui.remote.runner import Runner
 from etcdtui.remote.ssh.known_hosts import KnownHostsUnreadable
 from etcdtui.shell import load_script
@@ -148,7 +149,10 @@ def _check_sudo(ssh: Runner, layout: Layout) -> DoctorResult:
     if completed.ok:
         return DoctorResult(Topic.SUDO, DoctorCode.OK, "Commands can be run as root.")
     script_error = make_script_error(ssh.host, completed.status, completed.stderr_text())
-    remedy = script_error.hint or "Give the login user sudo there."
+    remedy = script_error.hint
+    if not remedy:
+        runs_without_sudo = ssh.run(("true",), timeout=COMMAND_TIMEOUT).ok
+        remedy = "Give the login user sudo there." if runs_without_sudo else LOGIN_SHELL_HINT
     return DoctorResult(Topic.SUDO, DoctorCode.SUDO_REFUSED, f"{completed.reason}.", remedy)
 
 

@@ -2,39 +2,24 @@
 
 from __future__ import annotations
 
-import base64
 import copy
-import io
 import os
-import re
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import paramiko
 from cryptography.exceptions import UnsupportedAlgorithm
-from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric import ec, ed25519, rsa
 from paramiko.agent import AgentKey
-from paramiko.message import Message
-from paramiko.pkey import PublicBlob, UnknownKeyType
+from paramiko.pkey import PublicBlob
 
 from etcdtui.remote.ssh.certificates import get_certified_key
 from etcdtui.remote.ssh.config import SshTarget
+from etcdtui.remote.ssh.key_files import find_public_key, load_private_key, read_public_blob
 from etcdtui.remote.ssh.paramiko_internals import SocketAgent
 from etcdtui.text import describe_exception
 
 # The agent may ask its user to confirm (ssh-add -c), so this allows time for a person to react.
 AGENT_TIMEOUT = 30.0
-_OPENSSH_KEY_MAGIC = b"openssh-key-v1\0"  # starts an OpenSSH private key, before its public part
-
-
-_PKCS8_HEADER = b"-----BEGIN PRIVATE KEY-----"
-_OPENSSH_KEY_PATTERN = re.compile(rb"-----BEGIN OPENSSH PRIVATE KEY-----(.+)-----END", re.DOTALL)
-_PARAMIKO_KEY_CLASSES: dict[type, type[paramiko.PKey]] = {
-    rsa.RSAPrivateKey: paramiko.RSAKey,
-    ec.EllipticCurvePrivateKey: paramiko.ECDSAKey,
-    ed25519.Ed25519PrivateKey: paramiko.Ed25519Key,
-}
 
 
 class AgentCertificate(AgentKey):
@@ -83,7 +68,7 @@ def build_key_ring(target: SshTarget, agent: SocketAgent | None) -> KeyRing:
     configured_in_agent: list[tuple[str, paramiko.PKey]] = []
     used_blobs: set[bytes] = set()
     for path in target.identities:
-        blob = _read_public_key(path)
+        blob = find_public_key(path)
         agent_key = next((key for key in agent_keys if blob and key.blob == blob), None)
         if agent_key is not None:
             configured_in_agent.append((f"{_abbreviate_home(path)} (agent)", agent_key))
@@ -97,16 +82,14 @@ def build_key_ring(target: SshTarget, agent: SocketAgent | None) -> KeyRing:
             )
             continue
         try:
-            key = _load_private_key(path)
-            key.public_blob = None  # the certificate beside it is tried separately
-            from_files.append((_abbreviate_home(path), key))
+            from_files.append((_abbreviate_home(path), load_private_key(path)))
         # TypeError is cryptography's error for an encrypted key
-        except (paramiko.PasswordRequiredException, TypeError):
+        except TypeError:
             ring.encrypted_files.append(_abbreviate_home(path))
         except UnsupportedAlgorithm:
             name = _abbreviate_home(path)
             ring.notes.append(f"{name} is for a security key, which needs the ssh-agent: run ssh-add {name}.")
-        except (OSError, ValueError, paramiko.SSHException, UnknownKeyType) as exc:
+        except (OSError, ValueError, paramiko.SSHException) as exc:
             ring.notes.append(f"The key {_abbreviate_home(path)} cannot be used: {describe_exception(exc)}.")
     named_agent_keys = [(key.comment, key) for key in agent_keys]
     certificates = _load_certificates(target, [*configured_in_agent, *from_files, *named_agent_keys], ring)
@@ -141,9 +124,9 @@ def _load_certificates(
         if not os.path.exists(path):
             continue
         try:
-            blob = PublicBlob.from_file(path)
+            blob = read_public_blob(path)
             certified_blob = get_certified_key(blob.key_type, blob.key_blob)
-        except (OSError, ValueError, IndexError) as exc:
+        except (OSError, ValueError) as exc:
             ring.notes.append(
                 f"The certificate {_abbreviate_home(path)} cannot be used: {describe_exception(exc)}."
             )
@@ -167,45 +150,6 @@ def _find_plain_key(keys: list[tuple[str, paramiko.PKey]], public_key: bytes) ->
         if key.asbytes() == public_key and "-cert-" not in key.get_name():
             return key
     return None
-
-
-def _load_private_key(path: str) -> paramiko.PKey:
-    """Load a private key file, including the PKCS #8 format of openssl that paramiko cannot read."""
-    data = Path(path).read_bytes()
-    if _PKCS8_HEADER not in data:
-        return paramiko.PKey.from_path(path)
-    loaded = serialization.load_pem_private_key(data, None)
-    key_classes = [
-        paramiko_class
-        for crypto_class, paramiko_class in _PARAMIKO_KEY_CLASSES.items()
-        if isinstance(loaded, crypto_class)
-    ]
-    if not key_classes:
-        raise ValueError("ssh does not support this key type")
-    openssh_pem = loaded.private_bytes(
-        serialization.Encoding.PEM, serialization.PrivateFormat.OpenSSH, serialization.NoEncryption()
-    )
-    return key_classes[0].from_private_key(io.StringIO(openssh_pem.decode()))
-
-
-def _read_public_key(path: str) -> bytes | None:
-    """Return the public key from the .pub file, or else from the private key file, even if encrypted."""
-    try:
-        fields = Path(path.removesuffix(".pub") + ".pub").read_text(encoding="utf-8").split()
-        return base64.b64decode(fields[1], validate=True)  # the fields are TYPE BASE64 COMMENT
-    except (OSError, ValueError, IndexError):
-        pass
-    try:
-        match = _OPENSSH_KEY_PATTERN.search(Path(path).read_bytes())
-        message = Message(base64.b64decode(match[1]) if match else b"")
-    except (OSError, ValueError):
-        return None
-    if message.get_bytes(len(_OPENSSH_KEY_MAGIC)) != _OPENSSH_KEY_MAGIC:
-        return None
-    for _ in ("cipher", "key derivation", "its options"):  # skip these three fields
-        message.get_binary()
-    key_count = message.get_int()
-    return message.get_binary() if key_count == 1 else None
 
 
 def _abbreviate_home(path: str) -> str:

@@ -18,7 +18,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from etcdtui.config.text_files import decode_text, read_bytes
+from etcdtui.config.text_files import decode_key_file, read_bytes
 from etcdtui.errors import ConfigError, HostKeyChanged, HostKeyUnknown
 from etcdtui.text import describe_exception, sanitize
 
@@ -188,11 +188,7 @@ def parse_known_hosts(data: bytes, file: str) -> KnownHosts:
     """Parse one file; ``file`` is its name in messages."""
     entries: list[KnownHostsEntry] = []
     notes: list[str] = []
-    try:
-        text = decode_text(data)
-    except UnicodeDecodeError:  # a comment in another encoding does not invalidate the keys
-        text = data.decode("utf-8", "replace")
-    for line_number, line in enumerate(text.split("\n"), 1):
+    for line_number, line in enumerate(decode_key_file(data).split("\n"), 1):
         fields = line.split()
         if not fields or fields[0].startswith("#"):
             continue

@@ -8,7 +8,7 @@ import subprocess
 from collections.abc import Sequence
 from pathlib import Path
 
-from etcdtui.config.text_files import decode_text, read_bytes
+from etcdtui.config.text_files import decode_key_file, read_bytes
 from etcdtui.errors import HostKeyChanged
 from etcdtui.remote.ssh.known_hosts import MAX_FILE_BYTES
 from etcdtui.text import describe_exception, sanitize
@@ -30,7 +30,7 @@ def check_revoked_host_keys(
         if data.startswith(KRL_MAGIC):
             revoked = _is_in_krl(file, presented)
         else:
-            revoked = _is_in_key_list(decode_text(data), keys)
+            revoked = _is_in_key_list(decode_key_file(data), keys)
     except (OSError, ValueError, subprocess.TimeoutExpired) as exc:
         raise HostKeyChanged(
             f"Cannot check whether the SSH host key of {host} is revoked: RevokedHostKeys {file} cannot be "
@@ -48,7 +48,7 @@ def check_revoked_host_keys(
 def _is_in_key_list(text: str, keys: Sequence[bytes]) -> bool:
     """Return whether any of ``keys`` is listed. Raises ValueError for an invalid line, even after a match."""
     revoked = False
-    for line_number, line in enumerate(text.splitlines(), 1):
+    for line_number, line in enumerate(text.split("\n"), 1):
         fields = line.split()
         if not fields or fields[0].startswith("#"):
             continue

@@ -10,7 +10,7 @@ import subprocess
 from collections.abc import Callable, Mapping
 from pathlib import Path
 
-from etcdtui.config.text_files import read_bytes, read_text
+from etcdtui.config.text_files import decode_text, read_bytes
 from etcdtui.errors import ConfigError
 from etcdtui.text import describe_exception, sanitize
 
@@ -57,7 +57,7 @@ def read_ssh_settings(
             f"ssh rejected its configuration for {name}: {stderr}.",
             _format_bom_hint(Path(file) if file else Path.home() / ".ssh" / "config") or "Correct that file.",
         )
-    return parse_settings(result.stdout.decode("utf-8", "replace"))
+    return parse_settings(os.fsdecode(result.stdout))  # paths may be in any encoding
 
 
 def _format_bom_hint(path: Path) -> str:
@@ -74,7 +74,7 @@ def _format_bom_hint(path: Path) -> str:
 def parse_settings(text: str) -> SshSettings:
     """Parse the output of ``ssh -G``."""
     settings: dict[str, tuple[str, ...]] = {}
-    for line in text.splitlines():
+    for line in text.split("\n"):
         key, _, value = line.strip().partition(" ")
         if value:
             keyword = key.lower()
@@ -130,7 +130,9 @@ def _read_with_paramiko(name: str, file: str | None) -> SshSettings:
                 raise ConfigError(f"There is no ssh_config {file}.")
             continue
         try:
-            values = paramiko.SSHConfig.from_text(read_text(expanded_path)).lookup(name)
+            values = paramiko.SSHConfig.from_text(decode_text(read_bytes(expanded_path), "replace")).lookup(
+                name
+            )
         except (paramiko.ConfigParseError, paramiko.CouldNotCanonicalize, OSError, ValueError) as exc:
             notes.append(f"{path} cannot be read: {describe_exception(exc)}.")
             continue

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import shlex
 import time
 from collections.abc import Callable, Sequence
 
@@ -19,6 +18,7 @@ from etcdtui.remote.runner import CommandResult
 from etcdtui.remote.ssh.command_channel import SessionRefused, SshCommand, SshStream, StaleConnection
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.connection import ConnectTimeouts, SshConnection, open_connection
+from etcdtui.remote.ssh.login_shell import format_command
 from etcdtui.remote.ssh.pool import ConnectionPool
 
 MAX_START_ATTEMPTS = 8
@@ -75,7 +75,7 @@ class SshRunner:
         def build_command() -> str:
             has_timeout = self._has_gnu_timeout is not False
             limited_argv = command_wrapping.wrap_with_timeout(argv, timeout, has_timeout)
-            return shlex.join(command_wrapping.wrap_with_markers(limited_argv))
+            return format_command(command_wrapping.wrap_with_markers(limited_argv))
 
         ssh_command, connection, deadline = self._start_command(build_command, deadline, RUN_WINDOW_BYTES)
         try:
@@ -85,7 +85,7 @@ class SshRunner:
             self._pool.release(connection)
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> SshStream:
-        command = shlex.join(command_wrapping.wrap_with_markers(argv))
+        command = format_command(command_wrapping.wrap_with_markers(argv))
         ssh_command, connection, _ = self._start_command(
             lambda: command, time.monotonic() + timeout, STREAM_WINDOW_BYTES, exclusive=bulk
         )
@@ -156,7 +156,7 @@ def _probe_gnu_timeout(connection: SshConnection, name: str, timeout: float) -> 
         ssh_command = SshCommand.start(
             connection,
             name,
-            shlex.join(command_wrapping.TIMEOUT_PROBE_COMMAND),
+            format_command(command_wrapping.TIMEOUT_PROBE_COMMAND),
             deadline=deadline,
             window=RUN_WINDOW_BYTES,
         )

@@ -90,6 +90,12 @@ def test_failed_login_gives_a_single_result_that_lists_the_blocked_checks(error,
     assert (result.code, result.blocked) == (code, (Topic.SUDO, Topic.SCRIPTS, Topic.JOBS, Topic.DISK_SPACE))
 
 
+@pytest.mark.parametrize(("without_sudo", "expected"), [(b"", "user sudo"), (b"parse error", "login shell")])
+def test_unexplained_failure_blames_sudo_only_if_commands_run_without_it(without_sudo, expected):
+    _, sudo = check_host(b"", b"parse error", without_sudo)
+    assert expected in sudo.remedy
+
+
 def test_sudo_password_prompt_blocks_the_checks_that_need_root():
     login, sudo = check_host(b"", b"sudo: a password is required")
     assert (login.code, sudo.code, sudo.blocked) == (
