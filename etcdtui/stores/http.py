@@ -12,7 +12,7 @@ import ssl
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
 from typing import Any
-from urllib.parse import urlsplit
+from urllib.parse import parse_qs, unquote, urljoin, urlsplit
 
 import urllib3
 import urllib3.exceptions
@@ -64,7 +64,7 @@ class _UploadSocket(ssl.SSLSocket):
 class StoreHttpClient:
     """A client for the server of the store ``name``.
 
-    ``url`` is any URL on that server, and ``login`` is a user and password.
+    ``url`` is the address of its repository, and ``login`` is a user and password.
     """
 
     def __init__(
@@ -78,6 +78,7 @@ class StoreHttpClient:
     ) -> None:
         parts = urlsplit(url)
         self._name, self._host = name, parts.hostname or ""
+        self._url = url
         self._headers = {"User-Agent": "etcdtui"}
         if login:
             basic_token = base64.b64encode(":".join(login).encode(errors="surrogateescape")).decode()
@@ -151,6 +152,8 @@ class StoreHttpClient:
                         error_body,
                         response.headers,
                         has_login="Authorization" in self._headers,
+                        repository_url=self._url,
+                        request_url=url,
                     )
                 yield response
             finally:
@@ -249,6 +252,8 @@ def make_status_error(
     headers: Mapping[str, str] | None = None,
     *,
     has_login: bool = True,
+    repository_url: str = "",
+    request_url: str = "",
 ) -> EtcdTuiError:
     """Return the error for an unsuccessful HTTP status."""
     detail = sanitize(reason, 120)
@@ -296,11 +301,46 @@ def make_status_error(
                 retryable=False,
             )
         case 301 | 302 | 303 | 307 | 308:
-            location = sanitize((headers or {}).get("Location", "elsewhere"), 200)
-            return ConfigError(message, f"It redirects to {location}. Configure that address instead.")
+            location = (headers or {}).get("Location", "")
+            return ConfigError(message, _suggest_redirect_remedy(repository_url, request_url, location))
         case _ if status >= 500:
             return StoreFault(message, f"The server has an internal problem. {_LOCAL_COPY_HINT}")
     return StoreFault(message, "Check the server's log.", retryable=False)
+
+
+def _suggest_redirect_remedy(repository_url: str, request_url: str, location: str) -> str:
+    """Name the repository's new address, if the redirect of one request shows it."""
+    try:
+        target = urlsplit(urljoin(request_url, location))
+    except ValueError:
+        location = ""
+    if not location:
+        return "It redirects without a valid address. Check the proxy in front of the store."
+    # The login and the query are left out, because they may contain secrets.
+    target_url = f"{target.scheme}://{target.netloc.rpartition('@')[2]}{target.path}"
+    new_url = ""
+    if parse_qs(target.query) == parse_qs(urlsplit(request_url).query):
+        new_url = _derive_new_address(repository_url, request_url.partition("?")[0], target_url)
+    if new_url:
+        return f"The repository has moved. Set the store's url to {sanitize(new_url, 300)}"
+    return (
+        f"It redirects to {sanitize(target_url, 200)}, which may be a login page. "
+        "Check the store's address, its login and the proxy in front of it."
+    )
+
+
+def _derive_new_address(repository_url: str, request_url: str, target_url: str) -> str:
+    """Apply to the repository's address the change that the redirect made to the start of the request's.
+
+    Return "" if the redirect changed something else.
+    """
+    repository, old, new = (url.rstrip("/").split("/") for url in (repository_url, request_url, target_url))
+    origin_length = 3  # the scheme, the empty part between the slashes, and the host
+    while min(len(old), len(new)) > origin_length and unquote(old[-1]) == unquote(new[-1]):
+        del old[-1], new[-1]
+    if old == new or repository[: len(old)] != old:
+        return ""
+    return "/".join(new + repository[len(old) :])
 
 
 def find_login(

@@ -9,6 +9,8 @@ from etcdtui.errors import AuthFailed, ConfigError, NotFound
 from etcdtui.network.proxies import Proxy
 from etcdtui.stores.base import StoreFull
 from etcdtui.stores.http import make_status_error, make_transport_error
+from etcdtui.stores.nexus import NexusStore
+from tests.support.http_servers import QuietHandler, serve
 
 
 def make_encrypted_upload_error(status, code, message):
@@ -46,3 +48,37 @@ def test_broken_transfer_is_not_blamed_on_sse(code):
 )
 def test_unexplained_refusal_of_an_encrypted_upload_names_sse(status, code):
     assert 'sse = "AES256"' in make_encrypted_upload_error(status, code, "").hint
+
+
+@pytest.mark.parametrize(
+    ("method", "location", "expected"),
+    [
+        ("stat", "https://new.invalid{path}", "url to https://new.invalid/repository/etcd$"),
+        ("list", "https://me:secret@new.invalid/nx{path}", "url to https://new.invalid/nx/repository/etcd$"),
+        ("stat", "/repository/other/prod/a/b", r"url to http://127.0.0.1:\d+/repository/other$"),
+        (
+            "stat",
+            "https://sso.invalid/login?state=secret",
+            "to https://sso.invalid/login, which may be a login",
+        ),
+        ("stat", "https://blobs.invalid{path}?signature=secret", "may be a login page"),
+        ("stat", "{path}", "may be a login page"),
+        ("stat", "http://[", "without a valid address"),
+    ],
+)
+def test_redirect_names_the_new_address_of_the_repository(method, location, expected):
+    class RedirectingHandler(QuietHandler):
+        def do_GET(self):
+            self.send_response(301)
+            self.send_header("Location", location.format(path=self.path))
+            self.send_header("Content-Length", "0")
+            self.end_headers()
+
+        def do_HEAD(self):
+            self.do_GET()
+
+    with serve(RedirectingHandler) as server:
+        store = NexusStore("nexus", f"http://{server.address}/repository/etcd/", prefix="prod", plain=True)
+        with pytest.raises(ConfigError, match=expected) as caught:
+            getattr(store, method)("a/b")
+    assert "secret" not in str(caught.value)
