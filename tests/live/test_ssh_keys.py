@@ -10,7 +10,7 @@ import pytest
 from etcdtui.config.clusters import ConfiguredHost, SshOptions
 from etcdtui.errors import AuthFailed, HostKeyChanged, HostKeyUnknown
 from etcdtui.remote.ssh.config import resolve_target
-from etcdtui.remote.ssh.keys import _load_private_key
+from etcdtui.remote.ssh.key_files import load_private_key
 from etcdtui.remote.ssh.ssh_config import read_ssh_settings
 from etcdtui.remote.ssh.ssh_runner import SshRunner
 from tests.live.security_key import SecurityKeyAgent, make_security_key_file
@@ -232,7 +232,7 @@ def test_private_key_in_openssl_format_logs_in(config, server, tmp_path, kind):
     options = {"ecdsa": ("ec", "-pkeyopt", "ec_paramgen_curve:P-256")}.get(kind, (kind,))
     subprocess.run(["openssl", "genpkey", "-quiet", "-algorithm", *options, "-out", str(key)], check=True)
     key.chmod(0o600)
-    public = _load_private_key(str(key))
+    public = load_private_key(str(key))
     with (server.directory / "authorized").open("a") as authorized:
         authorized.write(f"{public.get_name()} {public.get_base64()}\n")
     config.write(identity=key)
