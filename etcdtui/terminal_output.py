@@ -47,6 +47,7 @@ class ColouredText(str):
     """
 
     spans: tuple[tuple[str, Tone], ...]
+    text_column = 0  # where continuation lines start, if it is a row of a table
 
     def __new__(cls, *parts: str | tuple[str, Tone]) -> Self:
         spans: list[tuple[str, Tone]] = []
@@ -100,6 +101,8 @@ def wrap_for_terminal(line: str, stream: TextIO | None = None, *, column: int = 
     width = shutil.get_terminal_size().columns
     if len(line) <= width or not is_terminal(sys.stdout if stream is None else stream):
         return apply_colours(line, stream)
+    if isinstance(line, ColouredText):
+        column = column or line.text_column
     prefix = _LINE_PREFIX_PATTERN.match(line)
     text_column = column or (prefix.end() if prefix else 0)
     indent = " " * min(text_column, max(0, width - MIN_TEXT_WIDTH))

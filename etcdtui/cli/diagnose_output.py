@@ -11,7 +11,7 @@ from typing import Any
 from etcdtui.cli.next_steps import format_next_steps
 from etcdtui.cli.options import EXIT_UNKNOWN
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_node, list_members
-from etcdtui.cli.status_text import unread_to_json
+from etcdtui.cli.status_text import format_evidence, unread_to_json
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.assessment.headline import describe_origin
 from etcdtui.model.cluster.health import HealthLevel, MemberState
@@ -25,10 +25,14 @@ from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding, Severity
 from etcdtui.model.problems.problem import NodeProblem
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRows,
+    make_rows,
+)
 from etcdtui.monitoring.readiness import are_invariants_checked
-from etcdtui.procedures.reports.findings_json import step_to_json
+from etcdtui.procedures.reports.findings_json import evidence_to_json, step_to_json
 from etcdtui.terminal_output import ColouredText, Tone, print_wrapped, wrap_for_terminal
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.text import sanitize
 
 
 def list_diagnoses(view: ClusterView, name: str | None) -> list[DiagnosisReport]:
@@ -65,7 +69,8 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
                     "code": finding.code,
                     "sentence": finding.summary,
                     "cause": finding.cause,
-                    "evidence": finding.evidence,
+                    "evidence": finding.evidence_text,
+                    "evidence_rows": evidence_to_json(finding.evidence),
                 }
                 for finding in findings
             ],
@@ -76,18 +81,18 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
     else:
         lines = [line for diagnosis in diagnoses for line in _format_diagnosis(view, diagnosis)]
         for finding in findings:
-            lines.append((f"✗ {finding.summary}", Tone.BAD))
+            lines.append(_make_line(f"✗ {finding.summary}", Tone.BAD))
             if finding.cause:
-                lines.append((f"    {finding.evidence}", Tone.PLAIN))
+                lines += format_evidence(finding.evidence, indent=4)
         if view.origin is not None:
-            lines.insert(0, (describe_origin(view), Tone.MUTED))
-            lines += [(f"? {problem}", Tone.WARN) for problem in view.origin.problems]
+            lines.insert(0, _make_line(describe_origin(view), Tone.MUTED))
+            lines += [_make_line(f"? {problem}", Tone.WARN) for problem in view.origin.problems]
         if unread := describe_unread_sources(view):
-            lines.append((f"? Not read: {unread}.", Tone.WARN))
-        for line, tone in lines:
-            print(wrap_for_terminal(ColouredText((sanitize(line, 1000), tone))))
-        for line in format_next_steps(assessment.next_steps if findings or assessment.problems else ()):
+            lines.append(_make_line(f"? Not read: {unread}.", Tone.WARN))
+        for line in lines:
             print(wrap_for_terminal(line))
+        for step in format_next_steps(assessment.next_steps if findings or assessment.problems else ()):
+            print(wrap_for_terminal(step))
     is_fault_saved = view.is_saved_without_hosts and assessment.health.level is not HealthLevel.UNKNOWN
     return EXIT_PARTIAL if findings and (exit_code == EXIT_OK or is_fault_saved) else exit_code
 
@@ -156,18 +161,17 @@ def _mark_unsure_if_unmeasured(view: ClusterView, diagnosis: DiagnosisReport) ->
     profile = view.profile.find_member(diagnosis.member_id) if view.profile else None
     if profile is not None and profile.problem is not None:
         summary = f"{diagnosis.name} is responding, but its speed could not be measured"
-        reason = profile.problem.message
+        reasons = make_rows("Profile", profile.problem.message)
     elif cluster_checks or (diagnosis.unfinished_checks and diagnosis.confidence is not Confidence.CERTAIN):
         summary = f"{diagnosis.name} is responding, but was not fully checked"
-        reason = _describe_unfinished_checks(diagnosis)
+        reasons = _list_unfinished_checks(diagnosis)
     else:
         return diagnosis
-    return replace(diagnosis, summary=summary, confidence=Confidence.UNSURE, reasons=(reason,))
+    return replace(diagnosis, summary=summary, confidence=Confidence.UNSURE, reasons=reasons)
 
 
-def _describe_unfinished_checks(diagnosis: DiagnosisReport) -> str:
-
-    return f"checks that did not finish: {describe_checks(diagnosis.unfinished_checks)}"
+def _list_unfinished_checks(diagnosis: DiagnosisReport) -> EvidenceRows:
+    return make_rows("Not finished", describe_checks(diagnosis.unfinished_checks))
 
 
 def _describe_next_step(view: ClusterView, diagnosis: DiagnosisReport) -> str:
@@ -184,7 +188,8 @@ def _diagnosis_to_json(view: ClusterView, diagnosis: DiagnosisReport) -> dict[st
         "cause": diagnosis.cause,
         "certainty": diagnosis.confidence,
         "summary": diagnosis.headline,
-        "evidence": diagnosis.reasons,
+        "evidence": list(map(str, diagnosis.reasons)),
+        "evidence_rows": evidence_to_json(diagnosis.reasons),
         "culprits": [{"kind": culprit.kind, "name": culprit.name} for culprit in diagnosis.culprits],
         "rivals": diagnosis.alternative_causes,
         "next_step": _describe_next_step(view, diagnosis),
@@ -201,36 +206,33 @@ def _diagnosis_to_json(view: ClusterView, diagnosis: DiagnosisReport) -> dict[st
     }
 
 
-def _format_diagnosis(view: ClusterView, diagnosis: DiagnosisReport) -> Iterator[tuple[str, Tone]]:
-    """Yield each line of a diagnosis with its tone. The text is not sanitized yet."""
+def _make_line(text: str, tone: Tone) -> ColouredText:
+    return ColouredText((sanitize(text, 1000), tone))
 
+
+def _format_diagnosis(view: ClusterView, diagnosis: DiagnosisReport) -> Iterator[ColouredText]:
     if not diagnosis.has_problem:
         if diagnosis.confidence is Confidence.UNSURE:
-            yield f"? {diagnosis.headline}", Tone.WARN
-            yield f"    {diagnosis.reasons[0]}", Tone.PLAIN
+            yield _make_line(f"? {diagnosis.headline}", Tone.WARN)
+            yield from format_evidence(diagnosis.reasons[:1], indent=4)
         else:
-            yield f"● {diagnosis.headline}", Tone.GOOD
+            yield _make_line(f"● {diagnosis.headline}", Tone.GOOD)
         return
     tone = Tone.WARN if has_trait(diagnosis.cause, Trait.SLOW | Trait.ROUTINE) else Tone.BAD
     symbol = "…" if has_trait(diagnosis.cause, Trait.ROUTINE) else "✗"
-    yield f"{symbol} {diagnosis.headline} ({diagnosis.confidence})", tone
+    yield _make_line(f"{symbol} {diagnosis.headline} ({diagnosis.confidence})", tone)
     for problem in _list_node_problems(view, diagnosis):
         if problem.cause is not diagnosis.cause:
-            yield f"✗ {problem.summary}", Tone.BAD
+            yield _make_line(f"✗ {problem.summary}", Tone.BAD)
         elif problem.must_wait and diagnosis.advice is RecommendedAction.REPLACE:
-            yield "  → Replace the member after the steps below, if it is still down.", Tone.ACTION
-    yield from ((f"    {evidence}", Tone.PLAIN) for evidence in diagnosis.reasons)
-    if diagnosis.alternative_causes:
-        labels = [cause.label for cause in diagnosis.alternative_causes]
-        yield f"    not ruled out: {join_with_and(labels)}", Tone.PLAIN
-    if diagnosis.ruled_out:
-        yield f"    ruled out: {join_with_and(diagnosis.ruled_out)}", Tone.MUTED
-    if diagnosis.unfinished_checks:
-        yield f"    {_describe_unfinished_checks(diagnosis)}", Tone.WARN
+            yield _make_line(
+                "  → Replace the member after the steps below, if it is still down.", Tone.ACTION
+            )
+    yield from format_evidence(diagnosis.evidence + _list_unfinished_checks(diagnosis), indent=4)
     if diagnosis.host_observations:
-        yield "  Evidence from its host:", Tone.STRONG
+        yield _make_line("  Evidence from its host:", Tone.STRONG)
     for topic, line in format_observations(diagnosis.host_observations):
-        yield f"    {topic:<14}{line}", Tone.PLAIN
+        yield _make_line(f"    {topic:<14}{line}", Tone.PLAIN)
 
 
 def print_first_result(view: ClusterView, diagnoses: Sequence[DiagnosisReport]) -> None:

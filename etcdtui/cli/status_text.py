@@ -19,6 +19,10 @@ from etcdtui.model.cluster.unread_sources import UnreadSource, list_unread_sourc
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_cause
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRows,
+    lay_out_evidence,
+)
 from etcdtui.model.sources.origin import Origin
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import describe_unknown, get_seen
@@ -211,10 +215,18 @@ def _format_finding(finding: Finding) -> Iterator[str]:
     yield ColouredText((f"  {symbol} {text.sanitize(finding.summary)}", tone))
     if finding.next_step:
         yield ColouredText((f"      → {text.sanitize(finding.next_step, 2000)}", Tone.ACTION))
-    if finding.evidence:
-        yield f"      {text.sanitize(finding.evidence, 2000)}"
-    if finding.alert:
-        yield ColouredText((f"      Related alert: {finding.alert}", Tone.MUTED))
+    yield from format_evidence(finding.evidence_with_alert, indent=6)
+
+
+def format_evidence(rows: EvidenceRows, *, indent: int) -> Iterator[ColouredText]:
+    for cells in lay_out_evidence(rows):
+        line = ColouredText(
+            (" " * indent + cells.label, Tone.MUTED),
+            (cells.value, Tone.WARN if cells.is_over_limit else Tone.PLAIN),
+            (cells.limit, Tone.MUTED),
+        )
+        line.text_column = indent + len(cells.label)
+        yield line
 
 
 def _member_to_json(view: ClusterView, row: MemberHealth) -> dict[str, Any]:

@@ -18,6 +18,9 @@ from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.planning import PlanRequest
@@ -157,7 +160,7 @@ def _collapse_advice(
     ]
     if not advice:
         return findings
-    evidence = " ".join(finding.summary for finding in advice)
+    evidence = make_rows("Advice", *(finding.summary for finding in advice))
     summary = Finding(advice[0].code, advice[0].key, Severity.GOOD, message, evidence)
     other_findings = [finding for finding in findings if finding not in advice]
     return (*other_findings, summary)

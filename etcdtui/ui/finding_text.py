@@ -5,6 +5,10 @@ from __future__ import annotations
 from functools import lru_cache
 
 from etcdtui.model.findings.finding import Finding
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRows,
+    lay_out_evidence,
+)
 from etcdtui.text import sanitize
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
@@ -22,9 +26,8 @@ def make_finding_entry(finding: Finding) -> ListEntry:
 
 
 def render_full_finding(finding: Finding) -> list[Paragraph]:
-    """Render a finding with its evidence and related alert, followed by the next step."""
-    _, *next_step = make_finding_entry(finding).paragraphs
-    return [*render_finding_facts(finding), *next_step]
+    """Render a finding with its next step, followed by its evidence and related alert."""
+    return [*make_finding_entry(finding).paragraphs, *render_finding_evidence(finding)]
 
 
 def render_finding_facts(finding: Finding) -> list[Paragraph]:
@@ -33,13 +36,19 @@ def render_finding_facts(finding: Finding) -> list[Paragraph]:
 
 
 def render_finding_evidence(finding: Finding) -> list[Paragraph]:
-    paragraphs = []
-    if finding.evidence:
-        paragraphs.append(Paragraph((("  ", Role.PLAIN), (sanitize(finding.evidence, 2000), Role.MUTED)), 2))
-    return [*paragraphs, *render_related_alert(finding)]
+    return render_evidence(finding.evidence_with_alert)
 
 
-def render_related_alert(finding: Finding) -> list[Paragraph]:
-    """Render the name of OpenShift's alert for this finding, if it has one."""
-    line = (("  ", Role.PLAIN), (f"Related alert: {finding.alert}", Role.MUTED))
-    return [Paragraph(line, 2)] if finding.alert else []
+def render_evidence(rows: EvidenceRows) -> list[Paragraph]:
+    """Render the rows as a table, in which a value beyond its limit stands out."""
+    return [
+        Paragraph(
+            (
+                (f"  {cells.label}", Role.MUTED),
+                (cells.value, Role.WARN if cells.is_over_limit else Role.PLAIN),
+                (cells.limit, Role.MUTED),
+            ),
+            2 + len(cells.label),
+        )
+        for cells in lay_out_evidence(rows)
+    ]

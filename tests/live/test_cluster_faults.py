@@ -80,7 +80,7 @@ def test_stopped_member_is_down_with_connection_refused(monitor: LabMonitor) -> 
     assert problem is not None and problem.fault is Fault.REFUSED
     assert observed.health.quorum.fault_tolerance == 0
     assert "connection refused" in observed.get_finding("member").summary
-    assert "One more failure will lose quorum." in observed.get_finding("member").evidence
+    assert "One more failure will lose quorum." in observed.get_finding("member").evidence_text
     monitor.wait_for_row_updates(get_other_nodes(M3))
     code, status = monitor.run_status_command()
     assert (code, status["verdict"], status["can_lose"]) == (1, "DEGRADED", 0)
@@ -191,7 +191,7 @@ def test_wrong_certificate_is_reported_as_a_tls_error(monitor: LabMonitor) -> No
     )
     assert "fails the TLS handshake" in observed.health.summary
     assert "TLS handshake" in observed.get_finding("member").summary
-    assert "not signed" in observed.get_finding("member").evidence
+    assert "not signed" in observed.get_finding("member").evidence_text
     monitor.wait_for_row_updates(get_other_nodes(M2))
     assert monitor.observe().member(M2).state is MemberState.TLS_ERROR, "the state must persist"
     code, status = monitor.run_status_command()
@@ -221,7 +221,7 @@ def test_full_disk_is_a_finding_for_its_host(monitor: LabMonitor) -> None:
     observed = monitor.wait_until(
         lambda observed: any(f.key.startswith(f"disk-{M1}") for f in observed.findings)
     )
-    assert "free" in observed.get_finding(f"disk-{M1}").evidence
+    assert "free" in observed.get_finding(f"disk-{M1}").evidence_text
 
 
 @on_both_labs

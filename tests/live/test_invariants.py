@@ -67,7 +67,7 @@ def test_alarm_of_a_removed_member_is_a_write_outage(lab: Lab, monitor: LabMonit
     opener.open(url, b'{"action": "ACTIVATE", "memberID": "4660", "alarm": "CORRUPT"}', WAIT_TIMEOUT).close()
     try:
         observed = monitor.wait_until(lambda observed: bool(observed.health.write_outage))
-        assert "1234" in observed.get_finding("alarm-corrupt").evidence
+        assert "1234" in observed.get_finding("alarm-corrupt").evidence_text
         assert get_violated_invariants(monitor) == ["no-alarm"]
     finally:
         client.etcdctl(M1, "alarm disarm")

@@ -125,7 +125,7 @@ def test_lock_of_another_user_is_reported_and_blocks_procedures_until_it_is_rele
     monitor.cluster.refresh()
     observed = monitor.wait_until(lambda s: any(f.key.startswith("lock-") for f in s.findings))
     finding = observed.get_finding("lock-replace-of-john")
-    assert "john@desk" in finding.summary and f"The lock is on {NODE}." in finding.evidence
+    assert "john@desk" in finding.summary and f"Held on: {NODE}." in finding.evidence_text
     journal = Journal(tmp_path / "journal")
     finished, _ = run_procedure(
         make_locking_procedure(monitor, "jane-1"), journal, context=monitor.cluster, intervals=INTERVALS

@@ -139,7 +139,7 @@ def test_quorum_guard_blocks_a_forced_redeployment_after_a_restore(restored):
     assert "found 1 healthy member(s)" in operators.find_condition("RevisionControllerDegraded")["message"]
     assert "didn't show up" in operators.find_condition("MissingStaticPodControllerDegraded")["message"]
     finding = list_findings(etcdtui)[FindingCode.MEMBERS_MISSING]
-    assert finding.cause is Cause.GUARD_BLOCKS and f"{NODE_3} has no member" in finding.evidence
+    assert finding.cause is Cause.GUARD_BLOCKS and f"{NODE_3} has no member" in finding.evidence_text
 
 
 def test_quorum_guard_does_not_block_the_rollout_to_a_rebuilt_node(simulate):

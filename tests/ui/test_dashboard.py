@@ -19,6 +19,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import OperatorFacts, OperatorMemberReport
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.sources.problems import Fault, Problem
@@ -301,6 +302,23 @@ async def test_fault_that_was_out_of_sight_is_not_shown_as_cleared_when_it_retur
         await driver.show_view(replace(unmeasured, now=fakes.NOW + 1))
         await driver.show_view(replace(slow, now=fakes.NOW + 2))
         assert "07:00:01 ○ No longer reported" in driver.text and "Cleared" not in driver.text
+
+
+def test_event_names_the_cause_that_was_found_later_at_the_time_of_the_fault() -> None:
+    symptom = Finding(FindingCode.MEMBER_FAILED, "down", Severity.CRITICAL, "It is down.")
+    cause = replace(symptom, summary="Its disk is full.", cause=Cause.DISK_FULL)
+    changes = (FindingEvent(fakes.NOW + 1, True, symptom), FindingEvent(fakes.NOW + 2, True, cause))
+    view = fakes.make_healthy_view(now=fakes.NOW + 3)
+    events = list_recent_events(ScreenState(view, assess_cluster_health(view), finding_events=changes), 9)
+    assert [(e.at, e.text) for e in events if e.at > fakes.NOW] == [(fakes.NOW + 1, "Its disk is full.")]
+
+
+@pytest.mark.tier("ci")
+async def test_small_terminal_shows_the_last_failure_that_came_and_went() -> None:
+    async with drive_app(size=(80, 24)) as driver:
+        await driver.show_view(replace(fakes.make_member_down_view(), now=fakes.NOW + 1))
+        await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
+        assert "07:00:09 ✓ Cleared: masternode3" in driver.text
 
 
 def test_end_of_a_warning_is_an_event_even_if_it_first_eased_to_advice() -> None:

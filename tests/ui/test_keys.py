@@ -11,6 +11,9 @@ from etcdtui.errors import HostKeyUnknown, NotAllowed
 from etcdtui.model.backups.locations import LocationView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.member.maintenance import MaintenanceRequest
@@ -309,7 +312,14 @@ async def test_hidden_findings_pane_leaves_the_worst_finding_visible_and_is_stil
         assert not findings.size, "at 80x24 the backups replace the findings"
         assert not findings.display and "etcd is not running (connection refused)" in driver.text
         samples = [
-            Finding(FindingCode.LEARNER, f"{n}", Severity.ADVICE, f"finding {n}", "seen", "look")
+            Finding(
+                FindingCode.LEARNER,
+                f"{n}",
+                Severity.ADVICE,
+                f"finding {n}",
+                make_rows("Note", "seen"),
+                "look",
+            )
             for n in range(9)
         ]
         for count in (9, 2, 1, 0, 2):

@@ -11,6 +11,10 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.operators.degraded_conditions import get_meaning, list_degraded, quote_condition
 from etcdtui.model.cluster.platform import OperatorCondition
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    EvidenceRows,
+)
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import get_seen
 
@@ -19,12 +23,23 @@ _METRICS_MAX_AGE_SECONDS = 30.0
 
 
 def quote_conditions(conditions: Sequence[OperatorCondition]) -> str:
-    """Quote the conditions that block a rollout, or else the one that best explains a wait."""
+    return " ".join(f"The operator reports {quote_condition(c)}" for c in _select_conditions(conditions))
+
+
+def list_condition_rows(conditions: Sequence[OperatorCondition], operator: str = "etcd") -> EvidenceRows:
+    return tuple(make_condition_row(condition, operator) for condition in _select_conditions(conditions))
+
+
+def make_condition_row(condition: OperatorCondition, operator: str) -> EvidenceRow:
+    return EvidenceRow("Operator", f"{operator} reports {quote_condition(condition)}")
+
+
+def _select_conditions(conditions: Sequence[OperatorCondition]) -> list[OperatorCondition]:
+    """Return the conditions that block a rollout, or else the one that best explains a wait."""
     degraded = list_degraded(conditions)
     blocking = [condition for condition in degraded if get_meaning(condition).blocks_rollout]
     others = sorted(filter(_reports_pending_work, conditions), key=lambda c: c.changed_at or 0.0)
-    selected = blocking[:MAX_CONDITIONS_SHOWN] or degraded[:1] or others[-1:]
-    return " ".join(f"The operator reports {quote_condition(condition)}" for condition in selected)
+    return blocking[:MAX_CONDITIONS_SHOWN] or degraded[:1] or others[-1:]
 
 
 def _reports_pending_work(condition: OperatorCondition) -> bool:

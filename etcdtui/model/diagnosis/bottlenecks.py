@@ -34,6 +34,10 @@ from etcdtui.model.diagnosis.unexplained_slowness import (
     summarize_log,
 )
 from etcdtui.model.membership.members import Timing
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 
 MAX_DELAY_AMPLIFICATION = 4  # A request may wait for several slow steps of another member in a row.
 _CAUSES_EXPLAINED_BY_WRITES = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.COMPACTING, Cause.SLOW)
@@ -159,8 +163,8 @@ def _choose_diagnosis(member: ProfiledMember, candidates: Sequence[Diagnosis]) -
         return list(Confidence).index(diagnosis.confidence), is_secondary
 
     primary, *others = sorted(candidates, key=rank)
-    reasons = dict.fromkeys((*primary.reasons, *member.harm.describe(member.view.now)))
-    other_causes = (f"also: {other.summary}" for other in others)
+    reasons = dict.fromkeys((*primary.reasons, *member.harm.list_evidence(member.view.now)))
+    other_causes = make_rows("Also", *(other.summary for other in others))
     return replace(primary, reasons=(*reasons, *other_causes), log_entries=summarize_log(member))
 
 
@@ -191,14 +195,14 @@ def _mark_indirectly_slowed(
         elif may_be_waiting and (source := _find_awaited_member(member, culprits, members)):
             role = "leader" if source.row.role == "leader" else "member"
             summary = f"{member.name} is waiting for the slow {role} {source.name}"
-            reasons = member.harm.describe(member.view.now)
+            reasons = member.harm.list_evidence(member.view.now)
         else:
             continue
         cause = diagnoses[source.id]
         updated[member.id] = Diagnosis(
             Cause.WAITING_FOR_MEMBER,
             summary,
-            (cause.summary, *reasons),
+            (EvidenceRow("Cause", cause.summary), *reasons),
             Confidence.UNSURE if cause.confidence is Confidence.UNSURE else Confidence.LIKELY,
             f"Diagnose {source.name}. Change nothing on this member",
             culprits=(Culprit(CulpritKind.MEMBER, source.name),),

@@ -16,7 +16,7 @@ from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.operator_progress import (
     count_quiet_seconds,
     count_seconds_without_change,
-    quote_conditions,
+    list_condition_rows,
 )
 from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR_COMMAND
 from etcdtui.model.cluster.probe import ConnectionAttempt, Port
@@ -49,8 +49,13 @@ from etcdtui.model.diagnosis.routine_rules import (
 from etcdtui.model.diagnosis.surroundings.stray_process import diagnose_stray_process
 from etcdtui.model.diagnosis.uninspected_host_rules import diagnose_uninspected_host
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    EvidenceRows,
+    make_rows,
+)
 from etcdtui.model.sources.problems import Fault
-from etcdtui.text import format_count, format_duration, join_with_and
+from etcdtui.text import format_count, format_duration, format_number, join_with_and
 
 # openssl's error codes for invalid certificates
 _CAUSE_BY_VERIFY_CODE = {
@@ -101,7 +106,7 @@ def _diagnose_other_etcd_at_address(evidence: Evidence) -> Diagnosis | None:
     return Diagnosis(
         cause,
         summary,
-        (problem.message,),
+        make_rows("Response", problem.message),
         confidence,
         step,
         advice=RecommendedAction.REPAIR,
@@ -142,7 +147,7 @@ def _diagnose_former_member(evidence: Evidence) -> Diagnosis | None:
     return Diagnosis(
         Cause.FORMER_MEMBER,
         summary,
-        (main_reason, *describe_connection_errors(evidence)),
+        (EvidenceRow("Its host", main_reason), *describe_connection_errors(evidence)),
         confidence,
         step,
         command=None if has_quorum else "",  # the default command removes the member, which needs quorum
@@ -154,7 +159,10 @@ def _diagnose_surplus_member(evidence: Evidence) -> Diagnosis | None:
     """Detect a member that is left over from the installation, or was added and never started."""
     if evidence.is_responding or not is_surplus_member(evidence.view, evidence.row.member):
         return None
-    reasons = ("every control plane node already has another member", *describe_connection_errors(evidence))
+    reasons = (
+        EvidenceRow("Nodes", "every control plane node already has another member"),
+        *describe_connection_errors(evidence),
+    )
     return Diagnosis(
         Cause.FORMER_MEMBER, f"no control plane node needs {evidence.name}", reasons, Confidence.CERTAIN
     )
@@ -181,18 +189,21 @@ def _diagnose_changed_hostname(evidence: Evidence) -> Diagnosis | None:
     if not evidence.unexpected_hostname or evidence.row.is_current:
         return None
     address = evidence.row.host.address if evidence.row.host else "its address"
-    reasons = [f"the machine that responds over SSH at {address} is named {evidence.unexpected_hostname}"]
+    reasons = [EvidenceRow("Host name", f"{evidence.unexpected_hostname}, over SSH at {address}")]
     node_is_down = evidence.is_node_deleted or (evidence.node is not None and not evidence.node.ready)
     if node_is_down:
-        reasons.append(f"its node is {'deleted' if evidence.is_node_deleted else 'not Ready'}")
+        reasons.append(EvidenceRow("Node", "deleted" if evidence.is_node_deleted else "not Ready"))
     if evidence.all_attempts_failed:
         reasons.append(
-            f"no etcd responds there, checked from {format_source_hosts(evidence.client_attempts)}"
+            EvidenceRow(
+                "Connection",
+                f"no etcd responds there, checked from {format_source_hosts(evidence.client_attempts)}",
+            )
         )
     # The member's own machine would have its manifest, even if it had lost its name and its data.
     is_blank = evidence.probe.own_host is not None and evidence.probe.own_host.has_manifest is False
     if is_blank:
-        reasons.append("that machine has neither etcd's manifest nor its data")
+        reasons.append(EvidenceRow("Files", "that machine has neither etcd's manifest nor its data"))
     confidence = Confidence.CERTAIN if is_blank and node_is_down else Confidence.LIKELY
     summary = f"another machine has {evidence.name}'s address: {evidence.unexpected_hostname}"
     return Diagnosis(Cause.ADDRESS_REUSED, summary, tuple(reasons), confidence)
@@ -217,19 +228,26 @@ def _diagnose_invalid_certificate(evidence: Evidence) -> Diagnosis | None:
         if attempt.port is first_rejected.port and attempt.is_trusted
     ]
     reasons = [
-        f"at {first_rejected.target}, seen from {format_source_hosts(rejected)}: "
-        f"{first_rejected.verify_message}"
+        EvidenceRow(
+            "Certificate",
+            f"at {first_rejected.target}, seen from {format_source_hosts(rejected)}: "
+            f"{first_rejected.verify_message}",
+        )
     ]
     accepted_peer_attempts = [attempt for attempt in evidence.peer_attempts if attempt.is_trusted]
     kind = "serving" if first_rejected.port is Port.CLIENT else "peer"
     if first_rejected.port is Port.CLIENT and accepted_peer_attempts:
         reasons.append(
-            f"its peer port works from {format_source_hosts(accepted_peer_attempts)}, "
-            "so it is probably still voting"
+            EvidenceRow(
+                "Peer port",
+                f"works from {format_source_hosts(accepted_peer_attempts)}, so it is probably still voting",
+            )
         )
     if accepted:
         reasons.append(
-            f"it is accepted by {format_source_hosts(accepted)}; compare the hosts' clocks and CA bundles"
+            EvidenceRow(
+                "Accepted by", f"{format_source_hosts(accepted)}; compare the hosts' clocks and CA bundles"
+            )
         )
         confidence = Confidence.UNSURE
     elif len({attempt.host for attempt in rejected}) > 1:
@@ -287,10 +305,10 @@ def _diagnose_tls_failure(evidence: Evidence) -> Diagnosis | None:
     if not failed_handshakes or evidence.row.is_current:
         return None
     error = failed_handshakes[0].problem.message if failed_handshakes[0].problem else ""
-    reasons = [f"from {format_source_hosts(failed_handshakes)}: {error}"]
+    reasons = [EvidenceRow("Connection", f"from {format_source_hosts(failed_handshakes)}: {error}")]
     log_entry = evidence.find_signature("client-expired", "untrusted", "misnamed", "tls")
     if log_entry is not None:
-        reasons.append(f"its log: {log_entry.line}")
+        reasons.append(EvidenceRow("Log", log_entry.line))
     log_entries = (log_entry,) if log_entry is not None else ()
     return Diagnosis(
         Cause.TLS, f"TLS handshake with {evidence.name} fails", tuple(reasons), log_entries=log_entries
@@ -314,9 +332,9 @@ def _diagnose_missing_leader(evidence: Evidence) -> Diagnosis | None:
         states = join_with_and(
             [f"{row.member.label} {describe_member_state(row.state)}" for row in non_voting]
         )
-        reasons: tuple[str, ...] = (
-            f"{quorum.healthy} of {quorum.voters} members healthy, {quorum.needed} needed",
-            states,
+        reasons: EvidenceRows = (
+            EvidenceRow("Healthy", f"{quorum.healthy} of {quorum.voters} members, {quorum.needed} needed"),
+            *make_rows("Other members", states),
         )
         summary = f"etcd on {evidence.name} is up, but the cluster has no quorum"
         return Diagnosis(Cause.NO_QUORUM, summary, reasons, Confidence.CERTAIN)
@@ -326,9 +344,11 @@ def _diagnose_missing_leader(evidence: Evidence) -> Diagnosis | None:
         if attempt.problem is not None and attempt.problem.fault in NETWORK_FAULTS
     ]
     state = describe_member_state(evidence.row.state)
-    reasons = (f"the other members have a leader, but {evidence.name} {state}",)
+    reasons = make_rows("Leader", f"the other members have one, but {evidence.name} {state}")
     if failed_peer_attempts:
-        reasons += (f"its peer port cannot be reached from {format_source_hosts(failed_peer_attempts)}",)
+        reasons += make_rows(
+            "Peer port", f"cannot be reached from {format_source_hosts(failed_peer_attempts)}"
+        )
     summary = f"etcd on {evidence.name} is up, but cut off from the other members"
     return Diagnosis(Cause.CUT_OFF, summary, reasons)
 
@@ -338,7 +358,7 @@ def _diagnose_alarm(evidence: Evidence) -> Diagnosis | None:
     if evidence.row.state is not MemberState.ALARM or evidence.row.status is None:
         return None
     alarms = evidence.row.status.own_alarms
-    reasons = (f"alarm {join_with_and(alarms)}",)
+    reasons = make_rows("Alarm", join_with_and(alarms))
     if "CORRUPT" in alarms:
         if evidence.row.status.corrupt_members:
             summary = f"{evidence.name} holds different data than the other members"
@@ -356,10 +376,10 @@ def diagnose_stopped_kubelet(evidence: Evidence) -> Diagnosis | None:
         return None
     etcd_note = "; etcd is still up" if evidence.is_responding else ""
     summary = f"{evidence.name}'s kubelet {evidence.kubelet_problem}{etcd_note}"
-    risk = "nothing will restart etcd if it exits"
+    risk = EvidenceRow("Risk", "nothing will restart etcd if it exits")
     if evidence.probe.own_host_problem is None:
         return Diagnosis(Cause.KUBELET_STOPPED, summary, (risk,), Confidence.CERTAIN)
-    reasons = (evidence.probe.own_host_problem.message.rstrip("."), risk)
+    reasons = (EvidenceRow("Host", evidence.probe.own_host_problem.message.rstrip(".")), risk)
     return Diagnosis(Cause.KUBELET_STOPPED, summary, reasons, step=START_KUBELET_WITHOUT_API_STEP)
 
 
@@ -397,7 +417,7 @@ def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
         lag = format_count(evidence.row.lag, "entry", "entries")
     role = "a learner " if is_learner else ""
     summary = f"{evidence.name} is {role}catching up with the leader"
-    reasons = (f"{lag} behind the leader",)
+    reasons = (EvidenceRow("Behind leader", lag, format_number(MAX_LAG_ENTRIES), is_lagging),)
     count_seconds = count_seconds_without_change if is_lagging else count_quiet_seconds
     if count_seconds(evidence.view) < Cause.CATCHING_UP.info.wait_seconds:
         return Diagnosis(Cause.CATCHING_UP, summary, reasons)
@@ -414,7 +434,7 @@ def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
     return _diagnose_unpromoted_learner(evidence, reasons)
 
 
-def _diagnose_unpromoted_learner(evidence: Evidence, reasons: tuple[str, ...]) -> Diagnosis:
+def _diagnose_unpromoted_learner(evidence: Evidence, reasons: EvidenceRows) -> Diagnosis:
     """A failed voter is not removed beside a learner, and the operator promotes none beside that voter."""
     row, health = evidence.row, evidence.health
     summary = f"{evidence.name} is a learner that the operator does not promote"
@@ -429,11 +449,11 @@ def _diagnose_unpromoted_learner(evidence: Evidence, reasons: tuple[str, ...]) -
             command=f"etcdctl member promote {row.member.hex_id}",
             advice=RecommendedAction.REPAIR,
         )
-    quote = quote_conditions(evidence.view.platform.seen_etcd_operator.conditions)
+    conditions = list_condition_rows(evidence.view.platform.seen_etcd_operator.conditions)
     return Diagnosis(
         Cause.CATCHING_UP,
         summary,
-        (*reasons, quote) if quote else reasons,
+        (*reasons, *conditions),
         step="Once all other members are healthy, restart the etcd operator",
         command=RESTART_OPERATOR_COMMAND,
         advice=RecommendedAction.REPAIR,
@@ -445,7 +465,7 @@ def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:
     if not evidence.row.is_healthy or not evidence.row.is_current:
         return None
     successful = [attempt for attempt in evidence.client_attempts if attempt.problem is None]
-    response_reasons = (f"it responds to {format_source_hosts(successful)}",) if successful else ()
+    response_reasons = make_rows("Responds to", format_source_hosts(successful)) if successful else ()
     own_host = evidence.probe.own_host
     # A slow response has no clock reading, and an earlier reading is outdated.
     clock_unknown = own_host is not None and own_host.clock_offset is None
@@ -463,7 +483,7 @@ def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:
     healthy = Diagnosis(
         Cause.HEALTHY,
         f"{evidence.name} is healthy{caveat}",
-        (*response_reasons, "it has just completed a quorum read"),
+        (*response_reasons, EvidenceRow("Quorum read", "just completed")),
         Confidence.CERTAIN if is_fully_checked else Confidence.LIKELY,
     )
     return slow_rules.add_observed_period(evidence, healthy)

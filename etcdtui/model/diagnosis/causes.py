@@ -8,6 +8,9 @@ from enum import Enum, Flag, StrEnum, auto
 from etcdtui.guidance.hints import HintStyle, ReadKey
 from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS
 from etcdtui.model.cluster.probe import LogSignature
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRows,
+)
 
 
 class Confidence(StrEnum):
@@ -749,8 +752,8 @@ class Culprit:
 class Diagnosis:
     """The result of a diagnosis rule.
 
-    ``summary`` states the problem in one line, and ``reasons`` are the evidence for it. If set, ``step``,
-    ``command`` and ``advice`` override the cause's defaults.
+    ``summary`` states the problem in one line, and ``reasons`` are the evidence for it, the deciding row
+    first. If set, ``step``, ``command`` and ``advice`` override the cause's defaults.
 
     ``based_on_timeout`` means that the diagnosis relies on missing responses. A busy host looks the same, so
     it is not final until all timeouts have expired.
@@ -758,7 +761,7 @@ class Diagnosis:
 
     cause: Cause
     summary: str
-    reasons: tuple[str, ...] = ()
+    reasons: EvidenceRows = ()
     confidence: Confidence = Confidence.LIKELY
     step: str = ""
     command: str | None = None  # empty for no command

@@ -30,6 +30,10 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, CulpritKind, Diagnosis
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember
 from etcdtui.model.membership.members import DiskMetrics
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 from etcdtui.text import format_count, format_duration, format_number, format_size, join_with_and, sanitize
 
 FLOOD_WRITES_PER_SECOND = 100.0  # of one kind in one namespace
@@ -140,7 +144,7 @@ def _diagnose_large_reads(
     if described is None and not keeps_listing:
         return None
     activity, confidence = described or (load.BYTES_READ.describe(metrics), Confidence.LIKELY)
-    rate_reason = f"it sends {format_size(metrics.traffic.sent)}/s to its clients"
+    rate_reason = EvidenceRow("Sent", f"{format_size(metrics.traffic.sent)}/s to its clients")
     large_range = next(
         (slow for slow in member.profile.slow_ranges if slow.size >= LARGE_RESPONSE_BYTES), None
     )
@@ -151,9 +155,10 @@ def _diagnose_large_reads(
             return Diagnosis(Cause.LARGE_READS, summary, (rate_reason,), confidence, _COMPARE_CLIENTS_STEP)
         diagnosis = Diagnosis(Cause.LARGE_READS, summary, (rate_reason,), confidence)
         return _attribute_to_account(diagnosis, member.view, ("list",), resource=None)
-    log_reason = (
-        f"its log: {format_count(large_range.count, 'slow read')} of {large_range.resource}, "
-        f"up to {format_number(large_range.objects)} objects"
+    log_reason = EvidenceRow(
+        "Log",
+        f" {format_count(large_range.count, 'slow read')} of {large_range.resource}, "
+        f"up to {format_number(large_range.objects)} objects",
     )
     # An API server lists everything once when it starts, so a single large read means little.
     verb = "keeps listing"
@@ -181,8 +186,10 @@ def _diagnose_many_requests(member: ProfiledMember, metrics: DiskMetrics) -> Dia
     reasons = []
     if busiest := max(metrics.calls, key=lambda calls: calls.count, default=None):
         total = sum(calls.count for calls in metrics.calls)
-        reasons.append(f"{busiest.count} of {total} calls were {sanitize(busiest.method, 24)}")
-    reasons.append(f"etcd uses {metrics.traffic.cpu:.1f} cores")
+        reasons.append(
+            EvidenceRow("Calls", f"{busiest.count} of {total} were {sanitize(busiest.method, 24)}")
+        )
+    reasons.append(EvidenceRow("etcd's CPU", f"{metrics.traffic.cpu:.1f} cores"))
     summary = f"clients of {member.name} are {activity}"
     return Diagnosis(Cause.LARGE_READS, summary, tuple(reasons), confidence, _COMPARE_CLIENTS_STEP)
 
@@ -212,16 +219,17 @@ def _diagnose_writes(
                 f"a client writes {sample.resource} {writes_per_second:.0f} times a second, "
                 f"{format_size(bytes_per_second)}/s"
             )
-            reasons: tuple[str, ...] = (f"{sample.resource_writes} of {sample.count} consecutive writes",)
+            reasons = make_rows("Its share", f"{sample.resource_writes} of {sample.count} consecutive writes")
             if is_loop:
-                reasons += (
+                reasons += make_rows(
+                    "Busiest key",
                     f"{sample.key} is rewritten {sample.key_writes * scale:.0f} times a second, "
                     f"{format_number(sample.key_version)} times so far",
                 )
                 confidence = Confidence.CERTAIN
             diagnosis = Diagnosis(Cause.WRITE_LOAD, summary, reasons, confidence)
             return _attribute_to_account(diagnosis, member.view, _WRITE_VERBS, sample.resource)
-    reason = f"{member.name} receives the most, {format_size(metrics.traffic.received)}/s"
+    reason = EvidenceRow("Received", f"{format_size(metrics.traffic.received)}/s by {member.name}, the most")
     diagnosis = Diagnosis(Cause.WRITE_LOAD, f"clients are {activity}", (reason,), confidence)
     return _attribute_to_account(diagnosis, member.view, _WRITE_VERBS, resource=None)
 
@@ -287,23 +295,28 @@ def _attribute_to_account(
     ]
     if not matching or audit.is_outdated:
         reason, step = _explain_missing_account(view, audit, resource)
-        return replace(diagnosis, reasons=(*diagnosis.reasons, reason), step=step)
+        return replace(diagnosis, reasons=(*diagnosis.reasons, EvidenceRow("Account", reason)), step=step)
     # The audit sample is sorted by time spent, so the first match is the busiest account.
     total_seconds = sum(requests.seconds for requests in matching)
     if matching[0].count < MIN_REPEATED_REQUESTS or matching[0].seconds < total_seconds / 2:
         reason = "no account stands out in the audit logs"
         step = "Compare the accounts in the audit logs: several of them share these requests"
-        return replace(diagnosis, reasons=(*diagnosis.reasons, reason), step=step)
+        return replace(diagnosis, reasons=(*diagnosis.reasons, EvidenceRow("Account", reason)), step=step)
     top_requests = matching[0]
     if top_requests.seconds < MIN_ACCOUNT_BUSY_FRACTION * audit.span:
         reason = "the audit logs have too few such requests to explain it"
-        return replace(diagnosis, reasons=(*diagnosis.reasons, reason), step=_COMPARE_CLIENTS_STEP)
+        return replace(
+            diagnosis,
+            reasons=(*diagnosis.reasons, EvidenceRow("Account", reason)),
+            step=_COMPARE_CLIENTS_STEP,
+        )
     step = f"Find out why {top_requests.account} makes these requests, and scale it down if it is faulty"
     if _PLATFORM_ACCOUNT_PATTERN.match(top_requests.account):
         step = f"Find out what keeps {top_requests.account} busy, but leave it running"
-    audit_reason = (
-        f"audit logs: {top_requests.verb} {top_requests.resource}, "
-        f"{format_number(top_requests.count)} times in {format_duration(audit.span)}"
+    audit_reason = EvidenceRow(
+        "Audit logs",
+        f"{top_requests.verb} {top_requests.resource}, "
+        f"{format_number(top_requests.count)} times in {format_duration(audit.span)}",
     )
     return replace(
         diagnosis,

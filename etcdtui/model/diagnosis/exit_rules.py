@@ -17,6 +17,11 @@ from etcdtui.model.diagnosis.causes import (
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.reversible_causes import CheckOutcome, check_configuration, check_mount
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    EvidenceRows,
+    make_rows,
+)
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import format_count, format_duration, join_with_and
 
@@ -75,7 +80,11 @@ def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
     diagnosis = Diagnosis(
         cause,
         f"{subject}: {log_entry.description}",
-        (f"its log: {log_entry.line}", *_describe_exit(container), *describe_connection_errors(evidence)),
+        (
+            EvidenceRow("Log", log_entry.line),
+            *_describe_exit(container),
+            *describe_connection_errors(evidence),
+        ),
         Confidence.CERTAIN if log_entry.ended_run and is_latest_run else Confidence.LIKELY,
         _STEP_BY_SIGNATURE.get(log_entry.name, ""),
         log_entries=(log_entry,),
@@ -83,7 +92,9 @@ def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
         shows_corruption=cause is Cause.DATA_DAMAGED and "tocommit" not in log_entry.line,
     )
     if evidence.kubelet_problem:
-        outdated = f"its kubelet {evidence.kubelet_problem}, so etcd has not been started since"
+        outdated = EvidenceRow(
+            "Kubelet", f"it {evidence.kubelet_problem}, so etcd has not been started since"
+        )
         diagnosis = replace(diagnosis, reasons=(*diagnosis.reasons, outdated), confidence=Confidence.LIKELY)
     if cause is Cause.DATA_WIPED:
         return _compare_with_data_directory(evidence, diagnosis, subject, log_entry.line)
@@ -99,7 +110,10 @@ def _compare_with_data_directory(
         return replace(
             diagnosis,
             summary=f"{subject}: its data seems to have been moved",
-            reasons=(f"{evidence.host_evidence.moved_data} holds a recent database", *diagnosis.reasons),
+            reasons=(
+                EvidenceRow("Data", f"{evidence.host_evidence.moved_data} holds a recent database"),
+                *diagnosis.reasons,
+            ),
             confidence=Confidence.LIKELY,
             advice=RecommendedAction.REPAIR,
             step="Find out who moved it. If it is this member's latest data, move it back",
@@ -122,7 +136,7 @@ def _compare_with_data_directory(
         return Diagnosis(
             Cause.MISCONFIGURED,
             f"{subject}: it does not see its data",
-            (f"{data.path} holds a database and a write-ahead log", *diagnosis.reasons),
+            (EvidenceRow("Data", f"{data.path} holds a database and a write-ahead log"), *diagnosis.reasons),
             step="Check the data directory in etcd-pod.yaml. Do not replace the member",
             log_entries=diagnosis.log_entries,
         )
@@ -151,13 +165,16 @@ def diagnose_exited_process(evidence: Evidence) -> Diagnosis | None:
         return Diagnosis(
             Cause.PROCESS_EXITED,
             f"{stopped}; its kubelet {evidence.kubelet_problem}",
-            ("no etcd container is running", *connection_errors),
+            (EvidenceRow("Container", "none is running"), *connection_errors),
             Confidence.CERTAIN,
             "Start the kubelet, which starts etcd",
             START_KUBELET_COMMAND,
         )
     if container is None:
-        reasons = ("its static pod manifest exists, but there is no etcd container", *connection_errors)
+        reasons = (
+            EvidenceRow("Container", "none, although its static pod manifest exists"),
+            *connection_errors,
+        )
         return _diagnose_unexplained_stop(evidence, f"etcd on {evidence.name} is not running", reasons)
     exit_reasons = (*_describe_exit(container), *connection_errors)
     # The API's data may predate a repair, in which case it lacks the latest restart.
@@ -170,7 +187,7 @@ def diagnose_exited_process(evidence: Evidence) -> Diagnosis | None:
         return changed or _diagnose_forced_restarts(evidence, container, ())
     if container.was_killed and (signal := container.find_signature("ended")):
         symptom = f"etcd on {evidence.name} was stopped by a signal"
-        return _diagnose_unexplained_stop(evidence, symptom, (f"its log: {signal.line}", *exit_reasons))
+        return _diagnose_unexplained_stop(evidence, symptom, (EvidenceRow("Log", signal.line), *exit_reasons))
     if container.exit_code is not None and (in_backoff or not container.was_killed):
         return _diagnose_crash_loop(evidence, container)
     return _diagnose_unexplained_stop(evidence, stopped, exit_reasons)
@@ -202,7 +219,9 @@ def diagnose_repeated_exits(evidence: Evidence) -> Diagnosis | None:
         or _has_booted_since(evidence, previous.finished)
     ):
         return None
-    runs = f"it ran for {format_duration(previous_run)}, and was restarted {format_duration(uptime)} ago"
+    runs = EvidenceRow(
+        "Last run", f"{format_duration(previous_run)}, restarted {format_duration(uptime)} ago"
+    )
     if was_asked_to_stop or previous.failed_probe:
         # If it does not vote now, the other rules say why, and that may be why it is restarted.
         is_starting_again = previous.probe_kills >= _MIN_PROBE_KILLS and not evidence.is_responding
@@ -250,16 +269,16 @@ def _has_booted_since(evidence: Evidence, host_time: float) -> bool:
     return uptime is not None and uptime < host_now - host_time
 
 
-def _diagnose_forced_restarts(evidence: Evidence, exited: ContainerInfo, runs: tuple[str, ...]) -> Diagnosis:
+def _diagnose_forced_restarts(evidence: Evidence, exited: ContainerInfo, runs: EvidenceRows) -> Diagnosis:
     """Diagnose an etcd that is stopped from outside again and again. That says nothing against its data."""
     restarts = format_count((evidence.container or exited).attempt, "restart")
     symptom = f"etcd on {evidence.name} keeps being restarted ({restarts})"
-    reasons = (*runs, f"exit code {exited.exit_code}")
+    reasons = (*runs, EvidenceRow("Container", f"exit code {exited.exit_code}"))
     if not exited.failed_probe:
         return Diagnosis(
             Cause.CRASH_LOOP,
             f"{symptom}: cause unknown",
-            (*reasons, "it was stopped by a signal, and no failed probe was seen"),
+            (*reasons, EvidenceRow("Stopped by", "a signal, and no failed probe was seen")),
             Confidence.UNSURE,
             "Keep the member. Look in the kubelet's journal for what stops it",
             _READ_ETCD_JOURNAL_COMMAND,
@@ -268,7 +287,7 @@ def _diagnose_forced_restarts(evidence: Evidence, exited: ContainerInfo, runs: t
     return Diagnosis(
         Cause.CRASH_LOOP,
         f"{symptom}: its {exited.failed_probe} probe fails",
-        (f"the kubelet's journal: it stopped etcd {kills} after a failed probe", *reasons),
+        (EvidenceRow("Kubelet", f"it stopped etcd {kills} after a failed probe"), *reasons),
         Confidence.CERTAIN if exited.probe_kills >= _MIN_PROBE_KILLS else Confidence.LIKELY,
         "Keep the member. Check its disk and CPU, and read why the probe fails",
         _READ_ETCD_JOURNAL_COMMAND,
@@ -278,7 +297,7 @@ def _diagnose_forced_restarts(evidence: Evidence, exited: ContainerInfo, runs: t
 def _diagnose_crash_loop(evidence: Evidence, exited: ContainerInfo) -> Diagnosis:
     symptom = f"etcd on {evidence.name} keeps crashing{_format_exit_code(exited)}"
     reasons = (
-        f"its log: {exited.exit_message}",
+        EvidenceRow("Log", exited.exit_message),
         *_describe_exit(exited),
         *describe_connection_errors(evidence),
     )
@@ -294,22 +313,22 @@ def _diagnose_crash_loop(evidence: Evidence, exited: ContainerInfo) -> Diagnosis
     return _make_unexplained_crash(f"{symptom}: cause unknown", reasons)
 
 
-def _make_unexplained_crash(summary: str, reasons: tuple[str, ...]) -> Diagnosis:
+def _make_unexplained_crash(summary: str, reasons: EvidenceRows) -> Diagnosis:
     return Diagnosis(Cause.CRASH_LOOP, summary, reasons, Confidence.UNSURE, may_need_replacement=True)
 
 
 def _diagnose_crash(
-    evidence: Evidence, exited: ContainerInfo, crash: LogSignature, site: CrashSite, reasons: tuple[str, ...]
+    evidence: Evidence, exited: ContainerInfo, crash: LogSignature, site: CrashSite, reasons: EvidenceRows
 ) -> Diagnosis:
     """Diagnose a crash by where and when it happened, whether it recurs, and whether others have it too."""
     recurrence = _describe_recurrence(evidence, exited, site)
     others = _list_members_with_same_crash(evidence, exited, site)
     context = (
-        f"it died in {site.place}" if site.place else "",
-        recurrence,
-        f"etcd on {join_with_and(others)} died at the same place" if others else "",
+        *make_rows("Died in", site.place),
+        *make_rows("Recurrence", recurrence),
+        *make_rows("Same crash on", join_with_and(others)),
     )
-    reasons = (reasons[0], *filter(None, context), *reasons[1:])
+    reasons = (reasons[0], *context, *reasons[1:])
     verb = "keeps crashing" if recurrence else "crashed"
     symptom = f"etcd on {evidence.name} {verb} {site.phase}".rstrip()
     # A race can spoil a page in memory, but only the file can spoil it for the next process too.
@@ -385,7 +404,7 @@ def _has_lost_data(evidence: Evidence) -> bool:
     return evidence.has_data is False and evidence.row.member.started and not evidence.is_responding
 
 
-def _diagnose_unexplained_stop(evidence: Evidence, symptom: str, reasons: tuple[str, ...]) -> Diagnosis:
+def _diagnose_unexplained_stop(evidence: Evidence, symptom: str, reasons: EvidenceRows) -> Diagnosis:
     """Diagnose an etcd that is not running, although its kubelet is not known to be stopped."""
     if changed := _diagnose_changed_manifest(evidence, symptom, reasons):
         return changed
@@ -397,16 +416,14 @@ def _diagnose_unexplained_stop(evidence: Evidence, symptom: str, reasons: tuple[
     return Diagnosis(
         Cause.UNKNOWN,
         f"{symptom}: cause unknown",
-        (*reasons, f"its kubelet is {kubelet_state}, and should start etcd by itself"),
+        (*reasons, EvidenceRow("Kubelet", f"{kubelet_state}, and should start etcd by itself")),
         Confidence.UNSURE,
         "If etcd does not come back, read the kubelet's log",
         "sudo journalctl -u kubelet -n 100",
     )
 
 
-def _diagnose_changed_manifest(
-    evidence: Evidence, symptom: str, reasons: tuple[str, ...]
-) -> Diagnosis | None:
+def _diagnose_changed_manifest(evidence: Evidence, symptom: str, reasons: EvidenceRows) -> Diagnosis | None:
     """Diagnose a failing pod that is not the one that the operator installed."""
     if evidence.restore_pod:
         hints = evidence.view.hints
@@ -415,7 +432,10 @@ def _diagnose_changed_manifest(
             f"{symptom}; its host runs the restore pod",
             (
                 *reasons,
-                "etcd-pod.yaml is the manifest of a restore, which may have emptied the data directory",
+                EvidenceRow(
+                    "Manifest",
+                    "etcd-pod.yaml is that of a restore, which may have emptied the data directory",
+                ),
             ),
             step=f"Do not put the regular pod back. Read its log ({hints.format_key(ReadKey.LOGS)}), "
             f"and see {hints.format_help_command('restore')}",
@@ -424,18 +444,23 @@ def _diagnose_changed_manifest(
     if not finding:
         return None
     summary = f"{symptom}; its manifest was edited"
-    return Diagnosis(Cause.MISCONFIGURED, summary, (finding, *reasons), step=_COMPARE_MANIFEST_STEP)
+    return Diagnosis(
+        Cause.MISCONFIGURED,
+        summary,
+        (EvidenceRow("Manifest", finding), *reasons),
+        step=_COMPARE_MANIFEST_STEP,
+    )
 
 
-def _describe_exit(container: ContainerInfo) -> tuple[str, ...]:
+def _describe_exit(container: ContainerInfo) -> EvidenceRows:
     restarts = format_count(container.attempt, "restart")
     if container.exit_code is None:
-        return (f"its container is {container.state or 'in an unknown state'}, {restarts}",)
-    exit_reason = f"exit code {container.exit_code}, {restarts}"
+        return make_rows("Container", f"{container.state or 'in an unknown state'}, {restarts}")
+    exit_reason = EvidenceRow("Container", f"exit code {container.exit_code}, {restarts}")
     if container.exit_code == 137:
         return (
             exit_reason,
-            "it received SIGKILL: from another process, after a failed probe, or for lack of memory",
+            EvidenceRow("SIGKILL", "from another process, after a failed probe, or for lack of memory"),
         )
     return (exit_reason,)
 

@@ -11,6 +11,10 @@ from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS, HostFacts, Ti
 from etcdtui.model.cluster.probe import HostInspection
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 from etcdtui.text import format_duration, format_size, join_with_and, sanitize
 
 MAX_SKEW_SHOWN_IN_SECONDS = 600.0
@@ -46,16 +50,17 @@ def _diagnose_disk(name: str, forecast: DiskForecast | None) -> Diagnosis | None
     free_space = f"{format_size(disk.free)} of {format_size(disk.total)} free on {sanitize(disk.path)}"
     if disk.inodes_free == 0:
         free_space += ", no inodes left"
-    reasons = (free_space, "etcd stops when it cannot write its log")
+    space = EvidenceRow("Disk", free_space)
+    reasons = (space, EvidenceRow("Risk", "etcd stops when it cannot write its log"))
     if disk.is_full:
         return Diagnosis(Cause.DISK_FULL, f"{name}'s etcd disk is full", reasons, Confidence.CERTAIN)
     if forecast.seconds_until_full is None:
         summary = f"{name}'s etcd disk is almost full"
         return Diagnosis(Cause.DISK_ALMOST_FULL, summary, reasons, Confidence.CERTAIN)
     rate, period = format_size(int(forecast.growth.rate * 3600)), format_duration(forecast.growth.seconds)
-    growth = f"usage has grown by {rate} per hour over the last {period}"
+    growth = EvidenceRow("Growth", f"{rate} per hour over the last {period}")
     summary = f"{name}'s etcd disk will be full in {format_duration(forecast.seconds_until_full)}"
-    return Diagnosis(Cause.DISK_ALMOST_FULL, summary, (free_space, growth))
+    return Diagnosis(Cause.DISK_ALMOST_FULL, summary, (space, growth))
 
 
 def _diagnose_skew(
@@ -70,12 +75,14 @@ def _diagnose_skew(
     is_confirmed = clock.time_source and clock.time_source.reports_skew
     if not is_confirmed and others and all(facts.clock_agrees_with(offset, error) for facts in others):
         return None
-    margin = f", give or take {error:.1f} s" if error else ""
-    reasons = [f"{offset:+z.1f} s compared with this machine{margin}"]
-    if others:
-        reasons.append(
-            f"the other hosts: {join_with_and([f'{facts.clock_offset:+z.1f} s' for facts in others])}"
-        )
+    margin = f" ± {error:.1f}" if error else ""
+    reasons = [
+        EvidenceRow(
+            "Clock offset", f"{offset:+z.1f}{margin} s", f"{MAX_CLOCK_SKEW_SECONDS:g} s", is_over_limit=True
+        ),
+        *make_rows("Other hosts", join_with_and([f"{facts.clock_offset:+z.1f} s" for facts in others])),
+        EvidenceRow("Compared with", "this machine"),
+    ]
     confidence = Confidence.CERTAIN if others else Confidence.LIKELY
     summary = f"the clock on {name} is {format_skew(offset, error)}"
     return Diagnosis(Cause.CLOCK_SKEW, summary, tuple(reasons), confidence)
@@ -94,7 +101,7 @@ def _describe_drift(name: str, source: TimeSource) -> Diagnosis:
     elif source.server:
         reason = f"last measurement from {source.server} {format_duration(source.seconds_since_sync)} ago"
     summary = f"the clock on {name} is drifting: it has no time server"
-    return Diagnosis(Cause.NO_TIME_SERVER, summary, (reason,), Confidence.CERTAIN)
+    return Diagnosis(Cause.NO_TIME_SERVER, summary, make_rows("Time source", reason), Confidence.CERTAIN)
 
 
 def _diagnose_certificates(view: ClusterView, name: str, facts: HostFacts) -> Diagnosis | None:
@@ -109,7 +116,10 @@ def _diagnose_certificates(view: ClusterView, name: str, facts: HostFacts) -> Di
         f"{datetime.fromtimestamp(certificate.not_after, UTC):%Y-%m-%d %H:%M} UTC"
         for certificate in overdue
     )
-    reasons = (*dates, "the etcd operator should renew a certificate 7 months before it expires")
+    reasons = (
+        *make_rows("Certificate", *dates),
+        EvidenceRow("Note", "the etcd operator should renew a certificate 7 months before it expires"),
+    )
     summary = f"a certificate on {name} {expiry}"
     is_invalid = any(item.not_after < view.now and item.signer_secret == "etcd-signer" for item in overdue)
     cause = Cause.CERTIFICATE_EXPIRED if is_invalid else Cause.CERTIFICATE_EXPIRING  # metrics are not vital

@@ -17,6 +17,10 @@ from etcdtui.model.diagnosis.reversible_causes import (
     check_read_only,
     check_runtime,
 )
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 from etcdtui.text import format_count, format_duration
 
 RECENT_RESTART_SECONDS = 300.0  # For this long after etcd was killed, it does not count as healthy.
@@ -49,9 +53,9 @@ def diagnose_wrong_hostname(evidence: Evidence) -> Diagnosis | None:
     has_manifest = evidence.probe.own_host is not None and evidence.probe.own_host.has_manifest
     if not evidence.has_data and not (has_no_name and has_manifest):
         return None
-    reasons = [f"its host is named {hostname} instead of {evidence.row.member.name}"]
+    reasons = [EvidenceRow("Host name", f"{hostname} instead of {evidence.row.member.name}")]
     if evidence.has_data:
-        reasons.append("etcd's data is still on that host")
+        reasons.append(EvidenceRow("Data", "still on that host"))
     return Diagnosis(
         Cause.WRONG_HOSTNAME,
         f"{evidence.name}'s host has the wrong name: {hostname}",
@@ -71,7 +75,10 @@ def diagnose_changed_address(evidence: Evidence) -> Diagnosis | None:
         log_entry = container.find_signature("unlisted")
         if log_entry is None or "dataDir exists" not in log_entry.line:
             return None
-        reasons = (f"its etcd has data, but now starts as {container.peer_url}", f"its log: {log_entry.line}")
+        reasons = (
+            EvidenceRow("Peer URL", f"its etcd has data, but now starts as {container.peer_url}"),
+            EvidenceRow("Log", log_entry.line),
+        )
         return Diagnosis(Cause.ADDRESS_MISSING, summary, reasons, log_entries=(log_entry,))
     finding = check_address(evidence).finding
     if not finding or not evidence.has_data or evidence.is_responding:
@@ -80,7 +87,7 @@ def diagnose_changed_address(evidence: Evidence) -> Diagnosis | None:
     is_confirmed = evidence.find_signature("address") or _find_blocking_init_container(evidence)
     if not is_confirmed and not evidence.is_address_silent:
         return None
-    return Diagnosis(Cause.ADDRESS_MISSING, summary, (finding,), Confidence.CERTAIN)
+    return Diagnosis(Cause.ADDRESS_MISSING, summary, make_rows("Address", finding), Confidence.CERTAIN)
 
 
 def diagnose_unusable_filesystem(evidence: Evidence) -> Diagnosis | None:
@@ -95,7 +102,7 @@ def diagnose_unusable_filesystem(evidence: Evidence) -> Diagnosis | None:
             return Diagnosis(
                 Cause.NOT_MOUNTED,
                 summary,
-                (finding,),
+                make_rows("Mount", finding),
                 step=step,
                 command="findmnt -R {disk}",
                 may_need_replacement=True,
@@ -103,12 +110,14 @@ def diagnose_unusable_filesystem(evidence: Evidence) -> Diagnosis | None:
         # With data below the mount point, the disk may have been retired on purpose.
         confidence = Confidence.CERTAIN if evidence.has_data is False else Confidence.LIKELY
         summary = f"{evidence.name}'s etcd disk is not mounted"
-        return Diagnosis(Cause.NOT_MOUNTED, summary, (finding,), confidence, may_need_replacement=True)
+        return Diagnosis(
+            Cause.NOT_MOUNTED, summary, make_rows("Mount", finding), confidence, may_need_replacement=True
+        )
     if finding := check_read_only(evidence).finding:
         return Diagnosis(
             Cause.WRITE_DENIED,
             f"{evidence.name}'s etcd data is on a read-only filesystem",
-            (finding,),
+            make_rows("Mount", finding),
             Confidence.LIKELY if evidence.is_container_running else Confidence.CERTAIN,
             "Check its disk for errors, then mount it read-write",
             "findmnt -T {disk}; sudo journalctl -k -p err",
@@ -122,9 +131,9 @@ def diagnose_runtime_down(evidence: Evidence) -> Diagnosis | None:
     if not finding:
         return None
     is_stopped = host.runtime_state in ("failed", "inactive", "masked")
-    reasons = [finding]
+    reasons = [EvidenceRow("Runtime", finding)]
     if host.runtime_unit:
-        reasons.append(f"{host.runtime_unit}.service is {host.runtime_state}")
+        reasons.append(EvidenceRow("Runtime", f"{host.runtime_unit}.service is {host.runtime_state}"))
     state = "is down" if is_stopped else "is not responding"
     etcd_note = "; etcd is still up" if evidence.is_responding else ""
     return Diagnosis(
@@ -152,11 +161,13 @@ def diagnose_failing_kubelet(evidence: Evidence) -> Diagnosis | None:
         return None  # that stops the kubelet too
     state = "keeps failing" if own_host.kubelet == "restarting" else "is masked"
     etcd_state = "etcd is still up" if evidence.is_responding else "etcd is down"
-    errors = [f"the kubelet: {error.text}" for error in (evidence.host_evidence.kubelet_errors or ())[:2]]
+    errors = [
+        EvidenceRow("Kubelet log", error.text) for error in (evidence.host_evidence.kubelet_errors or ())[:2]
+    ]
     return Diagnosis(
         Cause.KUBELET_FAILING,
         f"{evidence.name}'s kubelet {state}; {etcd_state}",
-        (f"kubelet.service is {own_host.kubelet}", *errors),
+        (EvidenceRow("Kubelet", f"kubelet.service is {own_host.kubelet}"), *errors),
         Confidence.CERTAIN,
     )
 
@@ -167,7 +178,12 @@ def diagnose_memory_kill(evidence: Evidence) -> Diagnosis | None:
     container = evidence.container
     if not finding or killed is None or container is None:
         return None
-    reasons = (finding, f"exit code {killed.exit_code}, {format_count(container.attempt, 'restart')}")
+    reasons = (
+        EvidenceRow("Memory", finding),
+        EvidenceRow(
+            "Container", f"exit code {killed.exit_code}, {format_count(container.attempt, 'restart')}"
+        ),
+    )
     if not container.is_running:
         if evidence.is_responding or evidence.kubelet_problem:
             return None
@@ -193,18 +209,23 @@ def diagnose_blocked_pod(evidence: Evidence) -> Diagnosis | None:
         return Diagnosis(
             Cause.POD_BLOCKED,
             f"etcd on {evidence.name} cannot start: init container {init_container.name} {verb}",
-            (describe_container(init_container),),
+            make_rows("Container", describe_container(init_container)),
             Confidence.CERTAIN if init_container.has_failed else Confidence.LIKELY,
         )
     for container in evidence.host_evidence.containers or ():
         is_needed = container.is_init or container.name == "etcd"
         if is_needed and container.reason in _START_FAILURE_REASONS:
             summary = f"etcd on {evidence.name} cannot start: {container.reason}"
-            return Diagnosis(Cause.POD_BLOCKED, summary, (describe_container(container),), Confidence.CERTAIN)
+            return Diagnosis(
+                Cause.POD_BLOCKED,
+                summary,
+                make_rows("Container", describe_container(container)),
+                Confidence.CERTAIN,
+            )
     pod = evidence.row.pod
     if is_pod_status_current and pod is not None and pod.waiting in _START_FAILURE_REASONS:
         summary = f"etcd on {evidence.name} cannot start: {pod.waiting}"
-        return Diagnosis(Cause.POD_BLOCKED, summary, (f"the API reports that for its pod {pod.name}",))
+        return Diagnosis(Cause.POD_BLOCKED, summary, make_rows("Pod", f"{pod.name}: {pod.waiting}"))
     return None
 
 

@@ -16,6 +16,11 @@ from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberState
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.slow_rules import get_bottleneck
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    EvidenceRows,
+    make_rows,
+)
 
 _MTU_STEP = "Check that large packets pass between the hosts (MTU). Do not replace it"
 
@@ -57,7 +62,10 @@ def _diagnose_cut_off_with_open_ports(evidence: Evidence) -> Diagnosis | None:
     return Diagnosis(
         Cause.CUT_OFF,
         f"etcd on {evidence.name} is up, but cut off from the other members",
-        ("the other members have a leader", "the peer ports accept connections in both directions"),
+        (
+            EvidenceRow("Leader", "the other members have one"),
+            EvidenceRow("Peer ports", "open in both directions"),
+        ),
         step=_MTU_STEP,
         alternative_causes=(Cause.TLS, Cause.SLOW_DISK),
     )
@@ -108,7 +116,7 @@ def _diagnose_leftover_alarm(evidence: Evidence) -> Diagnosis | None:
     return Diagnosis(
         Cause.STALE_ALARM,
         f"{evidence.name} is rejecting writes because of a removed member's CORRUPT alarm",
-        tuple(f"the alarm names {member_id:x}, which is not in the member list" for member_id in removed_ids),
+        make_rows("Alarm names", *(f"{id_:x}, which is not in the member list" for id_ in removed_ids)),
         Confidence.CERTAIN,
         f"Compare the members ({hashes}). If they agree, disarm the alarm",
     )
@@ -118,7 +126,10 @@ def _diagnose_closed_peer_port(evidence: Evidence) -> Diagnosis | None:
     violation = evidence.health.find_violation(Invariant.PEERS_REACHABLE)
     if violation is None or evidence.row.member.id not in violation.member_ids or not evidence.row.is_healthy:
         return None
-    reasons = (*_format_reasons(violation), "it still votes, over the connections that do work")
+    reasons = (
+        *_format_reasons(violation),
+        EvidenceRow("Vote", "it still votes, over the connections that do work"),
+    )
     own_host = evidence.probe.own_host  # only it shows which URL the member listens on
     is_pod_only = own_host is not None and not own_host.has_host_access and not evidence.expected_peer_url
     if evidence.probe.own_host_problem is not None or is_pod_only:
@@ -157,5 +168,5 @@ def diagnose_stale_api_server(evidence: Evidence) -> Diagnosis | None:
     return Diagnosis(Cause.API_STALE, summary, _format_reasons(violation), Confidence.CERTAIN)
 
 
-def _format_reasons(violation: InvariantCheck) -> tuple[str, ...]:
-    return tuple(f"{detail[:1].lower()}{detail[1:]}" for detail in violation.details)
+def _format_reasons(violation: InvariantCheck) -> EvidenceRows:
+    return make_rows("Observed", *violation.details)

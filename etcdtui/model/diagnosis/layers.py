@@ -19,7 +19,7 @@ from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS
 from etcdtui.model.cluster.probe import FATAL_LOG_WEIGHT, ConnectionAttempt
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, METRICS_MAX_AGE_SECONDS
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.diagnosis.evidence import Evidence, format_source_hosts
+from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
 from etcdtui.model.diagnosis.slow_rules import get_bottleneck
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.readings import Reading
@@ -120,9 +120,16 @@ def _check_address(evidence: Evidence) -> _LayerResult:
         is_cut_off = len(unreachable) == len(evidence.client_attempts)
         sources = "any host" if is_cut_off else format_source_hosts(unreachable)
         return LayerStatus.BAD, f"not reachable from {sources}", _describe_attempts(unreachable)
-    reaching_count = len({attempt.host for attempt in evidence.client_attempts})
+    silent = [attempt for attempt in evidence.client_attempts if _is_unanswered(attempt)]
+    reaching_count = len({attempt.host for attempt in evidence.client_attempts if attempt not in silent})
+    if not reaching_count:  # a dead host and a firewall that drops packets look the same
+        return LayerStatus.BAD, f"no answer from {urls[0]}", _describe_attempts(silent)
     host_count = max(reaching_count, len(evidence.view.hosts))
     return LayerStatus.OK, f"{urls[0]}, reachable from {reaching_count}/{host_count} hosts", ()
+
+
+def _is_unanswered(attempt: ConnectionAttempt) -> bool:
+    return not attempt.connected and attempt.problem is not None and attempt.problem.fault in NETWORK_FAULTS
 
 
 def _check_tcp(evidence: Evidence) -> _LayerResult:
@@ -136,6 +143,8 @@ def _check_tcp(evidence: Evidence) -> _LayerResult:
         failed, lambda attempt: f"{attempt.port} {attempt.target}: {_describe_attempt_error(attempt)}"
     )
     summary = "ports closed" if len(failed) == len(attempts) else "one port closed"
+    if len(failed) == len(attempts) and all(map(_is_unanswered, failed)):
+        summary = "no connection"
     return LayerStatus.BAD, summary, details
 
 
@@ -299,9 +308,11 @@ def _check_disk(evidence: Evidence) -> _LayerResult:
         is_outdated = is_outdated or bool(disk_age)
         summary_parts.append(f"{format_size(disk.free)} of {format_size(disk.total)} free{disk_age}")
     details = []
-    if row.is_voting and (bottleneck := get_bottleneck(evidence)) and bottleneck.cause is Cause.SLOW_DISK:
+    bottleneck = get_bottleneck(evidence) if row.is_voting else None
+    is_suspected = bottleneck is not None and Cause.SLOW_DISK in bottleneck.alternative_causes
+    if bottleneck is not None and bottleneck.cause is Cause.SLOW_DISK:
         is_bad = True
-        details.append(bottleneck.reasons[0])
+        details.append(str(bottleneck.reasons[0]))
     if is_bad and metrics is not None:
         details.append(
             f"etcd recommends fsync below {FSYNC_RECOMMENDED_SECONDS * 1000:.0f} ms, "
@@ -323,7 +334,7 @@ def _check_disk(evidence: Evidence) -> _LayerResult:
     if not summary_parts and not details:
         return _make_unchecked_result(evidence, _explain_missing_host_data(evidence, "no data"))
     summary = "; ".join(summary_parts) if summary_parts else details[0]
-    if (is_outdated or has_slow_tail) and not is_bad:
+    if (is_outdated or has_slow_tail or is_suspected) and not is_bad:
         return LayerStatus.UNKNOWN, summary, details
     return LayerStatus.BAD if is_bad else LayerStatus.OK, summary, details
 

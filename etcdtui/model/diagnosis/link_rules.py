@@ -12,6 +12,11 @@ from etcdtui.model.cluster.measurements.slowness import is_cpu_starved
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, CulpritKind, Diagnosis
 from etcdtui.model.diagnosis.profiled_member import DEAD_LINK_SECONDS, ProfiledMember
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_latency_row,
+    make_rows,
+)
 from etcdtui.text import format_milliseconds, join_with_and
 
 # A link is slow at times if this many of its round trips are slow, and take this share of them.
@@ -53,11 +58,11 @@ def diagnose_slow_link(member: ProfiledMember, members: Sequence[ProfiledMember]
         return None
     peer_names = sorted(own_links)
     links = [own_links[peer_name] for peer_name in peer_names]
-    reasons = [
-        f"{link.slow_count} of {link.count} round trips to {peer_name} in the profile were slow, "
-        f"with a median of {format_milliseconds(link.seconds)} ms"
+    reasons = [make_latency_row("Round trip", max(link.seconds for link in links), RTT_RECOMMENDED_SECONDS)]
+    reasons += (
+        EvidenceRow("Slow trips", f"{link.slow_count} of {link.count} to {peer_name}")
         for peer_name, link in zip(peer_names, links, strict=True)
-    ]
+    )
     if not common_ends:
         scope, step = "between several members", "Check the network that the hosts share"
     elif len(peer_names) > 1:
@@ -65,11 +70,10 @@ def diagnose_slow_link(member: ProfiledMember, members: Sequence[ProfiledMember]
     else:
         scope, step = f"between {member.name} and {peer_names[0]}", "Check the network between the two hosts"
     if is_confirmed := any(link.is_confirmed for link in links):
-        reasons.append("TCP's acknowledgements are slow too, and they need only the peer's kernel")
+        reasons += make_rows("TCP", "acknowledgements are slow too, and they need only the peer's kernel")
     else:
-        reasons.append(
-            "both ends respond quickly on their own hosts, but the kernel did not confirm the delay"
-        )
+        reasons += make_rows("TCP", "the kernel did not confirm the delay")
+        reasons += make_rows("Both ends", "respond quickly on their own hosts")
     at_times = "" if any(link.is_steady for link in links) else " at times"
     return Diagnosis(
         Cause.SLOW_NETWORK,

@@ -15,7 +15,7 @@ from etcdtui.model.cluster.open_items import (
     is_guard_blocking,
     is_rollout_due,
 )
-from etcdtui.model.cluster.operator_progress import count_quiet_seconds, quote_conditions
+from etcdtui.model.cluster.operator_progress import count_quiet_seconds, list_condition_rows
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import (
@@ -36,6 +36,10 @@ from etcdtui.model.diagnosis.exchange_rules import (
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.unread_rules import (
     diagnose_unread,
+)
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRows,
+    make_rows,
 )
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, get_seen, list_unknown
@@ -102,7 +106,7 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         return Diagnosis(Cause.MACHINE_MISSING, "the operator ignores a node without a Machine")
     if obstacle := diagnose_missing_pod(view, health, node):
         return replace(obstacle, advice=RecommendedAction.REPLACE, step="Give it a new member", command="")
-    quote = quote_conditions(platform.seen_etcd_operator.conditions)
+    conditions = list_condition_rows(platform.seen_etcd_operator.conditions)
     is_overdue = count_quiet_seconds(view) > Cause.NOT_ADDED_YET.info.wait_seconds
     if is_overdue and not platform.may_operators_lag(view.now):
         diagnosis = _advise_plan(Cause.NO_MEMBER, "the operator is not adding one", "Give it a new member")
@@ -112,7 +116,7 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         )
     if error := describe_etcd_error(view, node):
         diagnosis = replace(diagnosis, summary=f"{diagnosis.summary}, and {error}")
-    return replace(diagnosis, reasons=(quote,) if quote else ())
+    return replace(diagnosis, reasons=conditions)
 
 
 def describe_etcd_error(view: ClusterView, node: ClusterNode) -> str:
@@ -219,10 +223,11 @@ def _diagnose_absent_node(view: ClusterView, node: ClusterNode, name: str) -> Di
     return Diagnosis(Cause.KUBELET_FAILING, summary, step=step, command="sudo systemctl restart kubelet")
 
 
-def _explain_planned_size(view: ClusterView) -> tuple[str, ...]:
+def _explain_planned_size(view: ClusterView) -> EvidenceRows:
     if view.required_voters <= (view.platform.seen_etcd_operator.replicas or USUAL_NODE_COUNT):
         return ()
-    return (
+    return make_rows(
+        "Planned size",
         f"an unfinished replacement on this machine aimed at {view.required_voters} voters, which etcdtui "
         "forgets after a day, or when you delete voters/ in its state directory",
     )

@@ -25,6 +25,10 @@ from etcdtui.model.diagnosis.unread_rules import (
     diagnose_unread,
 )
 from etcdtui.model.membership.members import parse_url_host
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 from etcdtui.model.sources.unknown import Unknown, list_unknown
 
 
@@ -45,7 +49,7 @@ def diagnose_wrong_peer_url(evidence: Evidence) -> Diagnosis | None:
     summary = f"the peer URL of {name} is listed as {member.peer_urls[0]} instead of {own_url}"
     reason = "its peers connect to the listed URL, and its etcd starts only if its own URL is listed"
     confidence = Confidence.CERTAIN if member.started else Confidence.LIKELY
-    return Diagnosis(Cause.WRONG_PEER_URL, summary, (reason,), confidence)
+    return Diagnosis(Cause.WRONG_PEER_URL, summary, make_rows("Note", reason), confidence)
 
 
 def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
@@ -62,8 +66,8 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
         return replace(failure, summary=summary, is_manual=True)  # a repair needs a member with a name
     summary = f"{evidence.name} was added, but never started"
     reasons = (
-        "the member list has no name for it",
-        "it does not vote" if member.learner else "it counts toward quorum",
+        EvidenceRow("Member list", "has no name for it"),
+        EvidenceRow("Vote", "it does not vote" if member.learner else "it counts toward quorum"),
     )
     error = describe_etcd_error(evidence.view, node) if node else ""
     diagnosis = Diagnosis(

@@ -9,6 +9,11 @@ from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, Recommend
 from etcdtui.model.diagnosis.host_evidence_text import HostObservation
 from etcdtui.model.diagnosis.layers import Layer, LayerStatus
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRows,
+    make_rows,
+)
+from etcdtui.text import join_with_and
 
 __all__ = ["Cause", "Confidence", "DiagnosisReport", "Layer", "LayerStatus", "RecommendedAction"]
 
@@ -31,7 +36,7 @@ class DiagnosisReport:
     step: str = ""
     command: str = ""
     host: str = ""
-    reasons: tuple[str, ...] = ()
+    reasons: EvidenceRows = ()
     is_complete: bool = True
     # The repair needs SSH, but the host is reachable only through the API.
     needs_ssh: bool = False
@@ -66,6 +71,16 @@ class DiagnosisReport:
         """The cause, the step and the command in one line."""
         command = f": {self.command}" if self.command else "."
         return f"{self.summary}. {self.step}{command}"
+
+    @property
+    def evidence(self) -> EvidenceRows:
+        """The reasons, and the other causes that were or were not ruled out."""
+        alternatives = [cause.label for cause in self.alternative_causes]
+        return (
+            *self.reasons,
+            *make_rows("Not ruled out", join_with_and(alternatives)),
+            *make_rows("Ruled out", join_with_and(self.ruled_out)),
+        )
 
     @property
     def has_problem(self) -> bool:

@@ -12,11 +12,18 @@ from dataclasses import replace
 from math import inf
 
 from etcdtui.model.cluster.measurements.expected_delays import MAX_EXPECTED_REPEATS, Activity, ActivityPeriod
-from etcdtui.model.cluster.measurements.harm import HIGH_COMPACTION_FRACTION, HarmLevel, describe_fsyncs
-from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS
+from etcdtui.model.cluster.measurements.harm import (
+    HIGH_COMPACTION_FRACTION,
+    HarmLevel,
+    make_fsync_row,
+    make_ping_row,
+)
+from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS, SLOW_FSYNC_SECONDS
 from etcdtui.model.cluster.measurements.profile import DeviceLoad, EtcdLoad, HostLoad, ProcessLoad
 from etcdtui.model.cluster.measurements.slowness import (
     ELEVATED_FSYNC_SECONDS,
+    RESPONSIVE_PROCESS_SECONDS,
+    get_diskless_latency,
     get_recent_metrics,
     has_slow_disk,
     is_cpu_starved,
@@ -30,7 +37,12 @@ from etcdtui.model.diagnosis.causes import (
     RecommendedAction,
 )
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember
-from etcdtui.text import format_count, format_duration, format_milliseconds, format_size
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_latency_row,
+    make_rows,
+)
+from etcdtui.text import format_duration, format_milliseconds, format_size
 
 # Seconds per second that all threads together wait for a CPU. A healthy etcd on a busy host waits a third of
 # this.
@@ -49,13 +61,19 @@ def list_host_causes(member: ProfiledMember) -> list[Diagnosis]:
     """Return the diagnosis of each rule that finds a cause, in the order of the rules."""
     causes = [diagnosis for rule in _RULES if member.is_profiled and (diagnosis := rule(member))]
     metrics = get_recent_metrics(member.view, member.row)
-    if not causes and metrics is not None and has_slow_disk(member.row, metrics):
+    # On a busy host, the profile may find only a shortage of CPU, which does not explain such fsyncs.
+    is_unexplained = not causes or (
+        member.fsync_timing.median >= SLOW_FSYNC_SECONDS
+        and all(c.cause is Cause.SHORT_OF_CPU and c.confidence is not Confidence.CERTAIN for c in causes)
+    )
+    if is_unexplained and metrics is not None and has_slow_disk(member.row, metrics):
         summary = f"slow disk on {member.name}: WAL fsync p99 {format_milliseconds(metrics.fsync_p99)} ms"
-        reason = (
-            f"the median fsync of the last {format_duration(metrics.window or 0.0)} took "
-            f"{format_milliseconds(metrics.fsync.median)} ms, but requests that need no disk are fast"
+        ping = get_diskless_latency(member.row) or 0.0
+        reasons = (
+            make_latency_row("Median fsync", metrics.fsync.median, SLOW_FSYNC_SECONDS),
+            make_latency_row("Ping (no disk)", ping, RESPONSIVE_PROCESS_SECONDS),
         )
-        return [Diagnosis(Cause.SLOW_DISK, summary, (reason,))]
+        return [Diagnosis(Cause.SLOW_DISK, summary, reasons), *causes]
     return causes
 
 
@@ -71,7 +89,7 @@ def diagnose_snapshot(member: ProfiledMember, sender: ProfiledMember) -> Diagnos
     if (harm.symptoms and not is_running) or (is_severe and sender is not member):
         return None
     summary = f"{sender.name} {'is' if is_running else 'was'} sending a snapshot for a backup"
-    diagnosis = Diagnosis(Cause.SENDING_SNAPSHOT, summary, harm.describe(member.view.now))
+    diagnosis = Diagnosis(Cause.SENDING_SNAPSHOT, summary, harm.list_evidence(member.view.now))
     if sender is not member:
         culprits = (Culprit(CulpritKind.MEMBER, sender.name),)
         return replace(diagnosis, summary=f"{member.name} slowed down while {summary}", culprits=culprits)
@@ -80,6 +98,10 @@ def diagnose_snapshot(member: ProfiledMember, sender: ProfiledMember) -> Diagnos
         summary = f"{sender.name} is sending one snapshot after another"
         return replace(diagnosis, cause=cause, summary=summary, step="Find the job that keeps taking backups")
     return None if is_severe else diagnosis
+
+
+def _make_share_row(label: str, fraction: float, limit: float) -> EvidenceRow:
+    return EvidenceRow(label, f"{fraction:.0%}", f"{limit:.0%}", fraction >= limit)
 
 
 def _list_own_periods(member: ProfiledMember, activity: Activity) -> list[ActivityPeriod]:
@@ -100,7 +122,7 @@ def _diagnose_maintenance(member: ProfiledMember) -> Diagnosis | None:
     if repeated := _diagnose_repeated_defragmentation(member):
         return repeated
     if traffic is not None and traffic.defragmenting:
-        reasons = ("its metrics report a defragmentation",)
+        reasons = make_rows("Metrics", "a defragmentation is running")
         return Diagnosis(
             Cause.DEFRAGMENTING, f"etcd on {member.name} is being defragmented", reasons, Confidence.CERTAIN
         )
@@ -112,7 +134,7 @@ def _diagnose_maintenance(member: ProfiledMember) -> Diagnosis | None:
         and not (member.has_slow_fsyncs or member.responds_slowly)
     ):
         locked_fraction = min(1, traffic.compacting)
-        reasons = (f"the compaction locks its database {locked_fraction:.0%} of the time",)
+        reasons = (_make_share_row("Time locked", locked_fraction, HIGH_COMPACTION_FRACTION),)
         return Diagnosis(Cause.COMPACTING, f"etcd on {member.name} is running a large compaction", reasons)
     return None
 
@@ -125,8 +147,8 @@ def _diagnose_repeated_defragmentation(member: ProfiledMember) -> Diagnosis | No
         return None
     window = format_duration(HISTORY_WINDOW_SECONDS)
     reasons = (
-        f"it was defragmented more than {MAX_EXPECTED_REPEATS} times in the last {window}",
-        f"{explained_count} of its {format_count(len(episodes), 'delay')} came during a defragmentation",
+        EvidenceRow("Defragmented", f"more than {MAX_EXPECTED_REPEATS} times in the last {window}"),
+        EvidenceRow("Delays", f"{explained_count} of {len(episodes)} came during a defragmentation"),
     )
     metrics = member.profile.metrics
     is_in_progress = metrics is not None and metrics.traffic.defragmenting
@@ -146,8 +168,10 @@ def _diagnose_memory_shortage(member: ProfiledMember) -> Diagnosis | None:
     if etcd is None or etcd.faults < HIGH_PAGE_FAULTS_PER_SECOND or host.memory_free > LOW_MEMORY_FRACTION:
         return None
     reasons = (
-        f"etcd reads {etcd.faults:.0f} pages per second back from disk",
-        f"{host.memory_free:.0%} of the memory is available",
+        EvidenceRow(
+            "Page faults", f"{etcd.faults:.0f}/s", f"{HIGH_PAGE_FAULTS_PER_SECOND:.0f}/s", is_over_limit=True
+        ),
+        _make_share_row("Memory in use", 1 - host.memory_free, 1 - LOW_MEMORY_FRACTION),
     )
     summary = f"{member.name}'s host is short of memory"
     diagnosis = Diagnosis(Cause.SHORT_OF_MEMORY, summary, reasons, Confidence.CERTAIN)
@@ -171,10 +195,9 @@ def _diagnose_cpu_shortage(member: ProfiledMember) -> Diagnosis | None:
     if not member.responds_slowly and not (is_throttled and member.harm.is_clear):
         return None
     delay = member.profile.response_delay
-    delay_reason = f"a request that needs no disk takes {format_milliseconds(delay)} ms"
-    delay_reasons = () if delay is None else (delay_reason,)
+    delay_reasons = () if delay is None else (make_ping_row(delay),)
     if etcd is not None and is_throttled:
-        reason = f"its cgroup hits its CPU limit in {etcd.throttled:.0%} of scheduler periods"
+        reason = _make_share_row("CPU throttled", etcd.throttled, HIGH_THROTTLED_FRACTION)
         return Diagnosis(
             Cause.SHORT_OF_CPU,
             f"{summary}: it has a CPU limit",
@@ -187,16 +210,17 @@ def _diagnose_cpu_shortage(member: ProfiledMember) -> Diagnosis | None:
     if host.steal >= HIGH_STEAL_FRACTION and has_responded:
         summary = f"{summary}: the hypervisor takes {host.steal:.0%}"
         step = "Reserve CPU for this virtual machine"
-        return Diagnosis(
-            Cause.SHORT_OF_CPU, summary, (f"steal time {host.steal:.0%}", *delay_reasons), step=step
-        )
+        steal = _make_share_row("Steal time", host.steal, HIGH_STEAL_FRACTION)
+        return Diagnosis(Cause.SHORT_OF_CPU, summary, (steal, *delay_reasons), step=step)
     # etcd's threads wait for a CPU a lot, and at least three times as long as they run.
-    if etcd is None or etcd.waiting < max(HIGH_CPU_WAIT_RATIO, 3 * etcd.running):
+    if etcd is None or etcd.waiting < (wait_limit := max(HIGH_CPU_WAIT_RATIO, 3 * etcd.running)):
         return None
-    wait_reason = (
-        f"each second, etcd's threads wait {etcd.waiting:.2f} s for a CPU and run for {etcd.running:.2f} s"
+    reasons = (
+        EvidenceRow("Wait for CPU", f"{etcd.waiting:.2f} s/s", f"{wait_limit:.2f} s/s", is_over_limit=True),
+        *delay_reasons,
+        EvidenceRow("etcd's CPU", f"{etcd.running:.2f} cores"),
+        EvidenceRow("Host idle", f"{host.idle:.0%}"),
     )
-    reasons = (wait_reason, *delay_reasons, f"the host is {host.idle:.0%} idle")
     diagnosis = Diagnosis(Cause.SHORT_OF_CPU, summary, reasons)
     minimum = max(HEAVY_PROCESS_CORES, MIN_PROCESS_SHARE * (host.busy_cores - etcd.running))
     # A process inherits all the CPU time of a child that ends, so it can seem to use more than the host did.
@@ -227,17 +251,15 @@ def _diagnose_slow_disk(member: ProfiledMember) -> Diagnosis | None:
     may_be_cpu_delay = fsyncs.mean < 4 * response_delay or is_cpu_starved(member.row) or may_be_pause
     if may_be_cpu_delay and not confirmed_by_kernel:
         return None
-    reasons = [
-        describe_fsyncs(fsyncs),
-        f"a request that needs no disk takes {format_milliseconds(response_delay)} ms",
-    ]
+    reasons = [make_fsync_row(fsyncs), make_ping_row(response_delay)]
     summary = f"slow disk on {member.name}: fsync takes {format_milliseconds(fsyncs.mean)} ms"
     if device is None:
         return Diagnosis(Cause.SLOW_DISK, summary, tuple(reasons))
-    reasons.append(
-        f"{device.name} reads {format_size(device.read)}/s, writes {format_size(device.written)}/s at "
-        f"{format_milliseconds(device.write_time)} ms per write, and is {device.busy:.0%} busy"
-    )
+    traffic = f"reads {format_size(device.read)}/s, writes {format_size(device.written)}/s"
+    reasons += [
+        make_latency_row("Device write", device.write_time, ELEVATED_FSYNC_SECONDS / 2),
+        EvidenceRow("Device load", f"{device.name} is {device.busy:.0%} busy, {traffic}"),
+    ]
     # If processes are not visible, all writes to the device are attributed to etcd.
     etcd_rate = etcd.written + etcd.read if etcd else device.written
     is_certain = confirmed_by_kernel and etcd_rate < DISK_SATURATION_BYTES_PER_SECOND

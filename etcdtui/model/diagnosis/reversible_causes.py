@@ -15,6 +15,9 @@ from enum import Enum, StrEnum, auto
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.membership.members import parse_url_host
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+)
 from etcdtui.text import format_duration, join_with_and
 
 # An older edit is not blamed, because the kubelet applies an edit at once.
@@ -245,9 +248,9 @@ def gate_irreversible_advice(evidence: Evidence, diagnosis: Diagnosis) -> Diagno
     if not found and not unchecked:
         return diagnosis
     open_causes = found or unchecked
-    reasons = [checks[cause].finding for cause in found]
+    reasons = [EvidenceRow("Its host", checks[cause].finding) for cause in found]
     if unchecked:
-        reasons.append(f"not checked on its host: {join_with_and(unchecked)}")
+        reasons.append(EvidenceRow("Not checked", join_with_and(unchecked)))
     subject = join_with_and(open_causes) if len(open_causes) <= 2 else "host"
     step = f"Check its {subject} first. Its data may be intact"
     command = "; ".join(_COMMAND_BY_CHECK[cause] for cause in open_causes if cause in _COMMAND_BY_CHECK)

@@ -17,6 +17,10 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.reversible_causes import check_memory
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, list_unknown
 from etcdtui.text import format_duration
@@ -40,11 +44,11 @@ def diagnose_shutdown(evidence: Evidence) -> Diagnosis | None:
     signal = next((entry for entry in container.signatures if entry.name == "ended"), None)
     manifest_age = evidence.host_evidence.manifest_age
     if signal is not None and host_now - (signal.at or 0.0) < SHUTDOWN_SECONDS:
-        reason = f"its log: {signal.line}"
+        reason = EvidenceRow("Log", signal.line)
     elif manifest_age is not None and manifest_age < min(
         2 * SHUTDOWN_SECONDS, evidence.container_uptime or 0
     ):
-        reason = f"its manifest was replaced {format_duration(manifest_age)} ago"
+        reason = EvidenceRow("Manifest", f"replaced {format_duration(manifest_age)} ago")
     else:
         return None
     return Diagnosis(Cause.STOPPING, f"etcd on {evidence.name} is stopping", (reason,))
@@ -66,13 +70,13 @@ def diagnose_pending_start(evidence: Evidence) -> Diagnosis | None:
     # Only without data does the start script give up on a listed member.
     lacked_data = exited.startup is StartupPhase.FETCHING_MEMBERS and exited.exit_code == 1
     if lacked_data and host.is_manifest_edited is False and age < Cause.STARTING.info.wait_seconds:
-        reason = "its data is back since its last start"
+        reason = EvidenceRow("Data", "back since its last start")
     elif is_latest and host.uptime is not None and host.uptime < min(age, BOOT_SECONDS):
-        reason = f"its host booted {format_duration(host.uptime)} ago"
+        reason = EvidenceRow("Host", f"booted {format_duration(host.uptime)} ago")
     elif is_latest and exited.was_killed and (host.manifest_age or BOOT_SECONDS) < 2 * SHUTDOWN_SECONDS:
         if _has_failed_within(evidence, host.manifest_age or 0.0):
             return None
-        reason = f"its manifest was replaced {format_duration(host.manifest_age)} ago"
+        reason = EvidenceRow("Manifest", f"replaced {format_duration(host.manifest_age)} ago")
     else:
         return None
     return Diagnosis(Cause.STARTING, f"etcd on {evidence.name} is about to be started", (reason,))
@@ -100,8 +104,8 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
         is_expected = is_expected and not _has_failed_within(evidence, seconds_of_work)
         if is_expected and not node.deleting and seconds_waited < Cause.NODE_UPDATE.info.wait_seconds:
             purpose = "an update" if node.update else "maintenance"
-            reason = "the machine-config operator is updating it" if node.update else "its node is cordoned"
-            return Diagnosis(Cause.NODE_UPDATE, f"{name} is down for {purpose}", (reason,))
+            reason = "the machine-config operator is updating it" if node.update else "cordoned"
+            return Diagnosis(Cause.NODE_UPDATE, f"{name} is down for {purpose}", make_rows("Node", reason))
     # The installer also waits for a member that has failed, so the new manifest must be recent.
     manifest_age = evidence.host_evidence.manifest_age
     seconds_of_work = seconds_away if manifest_age is None else manifest_age
@@ -110,7 +114,9 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
     is_installing = isinstance(operator, EtcdOperatorFacts) and operator.installing_node == node.name
     if is_installing and node.ready and apparent_cause in _RESTART_CAUSES:
         reason = "the etcd operator is installing a new revision, which restarts every member in turn"
-        return Diagnosis(Cause.ROLLOUT, f"etcd on {name} is restarting in a rollout", (reason,))
+        return Diagnosis(
+            Cause.ROLLOUT, f"etcd on {name} is restarting in a rollout", make_rows("Rollout", reason)
+        )
     return None
 
 

@@ -26,6 +26,10 @@ from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence
 from etcdtui.model.diagnosis.profiled_member import get_profiled_member
 from etcdtui.model.diagnosis.unexplained_slowness import describe_slowness, summarize_log
 from etcdtui.model.membership.members import DiskMetrics
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 from etcdtui.text import format_duration
 
 MIN_LOGGED_STALLS = 3  # Logged fsyncs of over a second. A process that was paused once logs only one.
@@ -99,7 +103,7 @@ def add_observed_period(evidence: Evidence, healthy: Diagnosis) -> Diagnosis:
     if longest_wait < LONG_WAIT_SECONDS:
         return replace(healthy, summary=f"{healthy.summary}; no stall was seen {period}")
     summary = f"{healthy.summary}; a request stalled for {longest_wait:.1f} s or more {period}"
-    reasons = (*healthy.reasons, *harm.describe(evidence.view.now))
+    reasons = (*healthy.reasons, *harm.list_evidence(evidence.view.now))
     return replace(healthy, summary=summary, reasons=reasons, confidence=Confidence.LIKELY)
 
 
@@ -109,7 +113,10 @@ def describe_stalled_cluster(evidence: Evidence) -> Diagnosis:
     return Diagnosis(
         Cause.NO_QUORUM,
         f"etcd on {evidence.name} is up, but its requests time out",
-        ("a majority follows the leader, so the members reach each other", *describe_slowness(member)),
+        (
+            EvidenceRow("Leader", "a majority follows it, so the members reach each other"),
+            *describe_slowness(member),
+        ),
         Confidence.UNSURE,
         FIND_OVERLOAD_STEP,
         alternative_causes=(
@@ -124,7 +131,10 @@ def describe_stalled_cluster(evidence: Evidence) -> Diagnosis:
 
 def _make_pausing_diagnosis(evidence: Evidence) -> Diagnosis:
     member = get_profiled_member(evidence.view, evidence.row)
-    reasons = ("its process was seen stopped (state T), although it responds", *describe_slowness(member))
+    reasons = (
+        EvidenceRow("Process", "seen stopped (state T), although it responds"),
+        *describe_slowness(member),
+    )
     summary = f"etcd on {evidence.name} keeps pausing"
     return Diagnosis(Cause.SLOW, summary, reasons, log_entries=summarize_log(member))
 
@@ -148,7 +158,7 @@ def _diagnose_logged_fsyncs(evidence: Evidence) -> Diagnosis | None:
     if is_fast or is_cpu_starved(evidence.row):
         return None
     summary = f"slow disk on {evidence.name}: fsyncs take over a second"
-    reasons = (f"its log, {entry.count} times: {entry.line}",)
+    reasons = make_rows("Log", f"{entry.count} times: {entry.line}")
     return Diagnosis(Cause.SLOW_DISK, summary, reasons, log_entries=(entry,))
 
 

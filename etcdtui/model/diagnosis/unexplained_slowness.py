@@ -6,7 +6,14 @@ from collections.abc import Iterator
 from statistics import median
 
 from etcdtui.model.cluster.measurements.delays import DelaySource, list_intervals, list_log_events
-from etcdtui.model.cluster.measurements.harm import NOTABLE_WAIT_SECONDS, STALL_SECONDS, describe_fsyncs
+from etcdtui.model.cluster.measurements.harm import (
+    NOTABLE_WAIT_SECONDS,
+    STALL_SECONDS,
+    make_fsync_row,
+    make_pause_row,
+    make_ping_row,
+    make_slowest_fsync_row,
+)
 from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS, RTT_RECOMMENDED_SECONDS
 from etcdtui.model.cluster.measurements.load import ALL_SHAPES
 from etcdtui.model.cluster.measurements.profile import LogEvent, LogEventKind
@@ -26,7 +33,13 @@ from etcdtui.model.diagnosis.causes import (
     list_causes,
 )
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
-from etcdtui.text import format_count, format_duration, format_milliseconds, join_with_and
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    EvidenceRows,
+    make_latency_row,
+    make_rows,
+)
+from etcdtui.text import format_count, format_duration, join_with_and
 
 MIN_SLOW_SAMPLES = 3  # fewer are chance
 _NOUN_BY_KIND = {
@@ -81,44 +94,42 @@ def diagnose_from_history(member: ProfiledMember) -> Diagnosis:
     )
 
 
-def describe_slowness(member: ProfiledMember) -> tuple[str, ...]:
+def describe_slowness(member: ProfiledMember) -> EvidenceRows:
     """Return all that is known about the member's delays, as reasons for a diagnosis."""
-    reasons = [*member.harm.describe(member.view.now), *list_local_signs(member), *_list_context(member)]
-    if log_entries := summarize_log(member):
-        reasons.append(f"its log has {join_with_and([entry.description for entry in log_entries])}")
+    reasons = [*member.harm.list_evidence(member.view.now), *list_local_signs(member), *_list_context(member)]
+    reasons += make_rows("Log", join_with_and([entry.description for entry in summarize_log(member)]))
     return tuple(dict.fromkeys(reasons))
 
 
-def list_local_signs(member: ProfiledMember) -> Iterator[str]:
+def list_local_signs(member: ProfiledMember) -> Iterator[EvidenceRow]:
     """Describe the delays that arose in the member itself, and not from waiting for the others."""
-    yield from (symptom.description for symptom in member.harm.symptoms if symptom.is_local)
+    yield from (symptom.measurement for symptom in member.harm.symptoms if symptom.is_local)
     if is_cpu_starved(member.row):
-        yield f"a request that needs no disk takes {format_milliseconds(get_diskless_latency(member.row))} ms"
+        yield make_ping_row(get_diskless_latency(member.row) or 0.0)
     if member.is_profiled and member.has_slow_fsyncs:
-        yield describe_fsyncs(member.fsync_timing)
+        yield make_fsync_row(member.fsync_timing)
     else:
         # The intervals of the profile and of the watcher overlap, so this is not a count.
         intervals = [metrics.fsync for _, metrics in list_intervals(member.view, member.row)]
         if sum(fsync.slow_count for fsync in intervals) >= MIN_SLOW_SAMPLES:
-            slowest = format_milliseconds(max(fsync.slowest for fsync in intervals))
-            yield f"some of its recent fsyncs took over {slowest} ms"
+            yield make_slowest_fsync_row(max(fsync.slowest for fsync in intervals))
     pause = max(member.profile.response_delays, default=0.0)
     if pause >= NOTABLE_WAIT_SECONDS:
-        yield f"a request that needs no disk took up to {format_milliseconds(pause)} ms"
+        yield make_pause_row(pause)
     local_reads = member.row.endpoint.serializable.samples if member.row.endpoint else ()
     slow_count = sum(seconds is not None and seconds > SLOW_READ_SECONDS for seconds in local_reads)
     if slow_count >= MIN_SLOW_SAMPLES:
-        yield f"{slow_count} of its last {len(local_reads)} local reads were slow"
+        yield EvidenceRow("Local reads", f"{slow_count} of the last {len(local_reads)} were slow")
     medians = [(link, median(link.round_trips)) for link in member.links if link.round_trips]
     incoming = min((seconds for link, seconds in medians if link.target == member.id), default=0.0)
     outgoing = max((seconds for link, seconds in medians if link.source == member.id), default=incoming)
     if incoming - outgoing > RTT_RECOMMENDED_SECONDS:
-        yield f"it answers its peers {format_milliseconds(incoming - outgoing)} ms slower than they answer it"
+        yield make_latency_row("Late to peers", incoming - outgoing, RTT_RECOMMENDED_SECONDS, prefix="by")
     kinds = {event.kind for event in _list_harmful_events(member)}
     if LogEventKind.LATE_HEARTBEAT in kinds:
-        yield "it sent heartbeats late"
+        yield EvidenceRow("Heartbeats", "sent late")
     if LogEventKind.SLOW_FSYNC in kinds:
-        yield "it logged fsyncs of over a second"
+        yield EvidenceRow("Logged fsyncs", "over a second")
 
 
 def summarize_log(member: ProfiledMember) -> tuple[LogSignature, ...]:
@@ -159,13 +170,13 @@ def _has_stalling_disk(member: ProfiledMember) -> bool:
     )
 
 
-def _list_context(member: ProfiledMember) -> Iterator[str]:
+def _list_context(member: ProfiledMember) -> Iterator[EvidenceRow]:
     """Describe what else may have a part in the slowness, without claiming that it does."""
     view, profile = member.view, member.profile
     members = list_profiled_members(view)
     names = {other.id: other.name for other in members}
     yield from (
-        f"{names[period.member_id]} has had one {period.activity} after another"
+        EvidenceRow("Repeated", f"{names[period.member_id]} has had one {period.activity} after another")
         for period in member.harm.activities
         if period.is_repeated
     )
@@ -175,21 +186,21 @@ def _list_context(member: ProfiledMember) -> Iterator[str]:
     )
     if elections:
         window = format_duration(HISTORY_WINDOW_SECONDS)
-        yield f"{format_count(elections, 'leader change')} in the last {window}"
+        yield EvidenceRow("Elections", f"{elections} in the last {window}")
     slow_fsyncs = {
         other.id: other.profile.lifetime.fsync.slow_count for other in members if other.profile.lifetime
     }
     own_count = slow_fsyncs.pop(member.id, 0)
     other_count = max(slow_fsyncs.values(), default=own_count)
     if own_count >= MIN_SLOW_SAMPLES * max(1, other_count):
-        yield f"it has had {own_count} slow fsyncs since it started, the others at most {other_count}"
+        yield EvidenceRow("Slow fsyncs", f"{own_count} since it started, the others at most {other_count}")
     if metrics := profile.metrics or get_recent_metrics(view, member.row):
         traffic = metrics.traffic
         heavy = [shape.describe(metrics) for shape in ALL_SHAPES if shape.is_heavy(metrics)]
         ordinary = f"sending {traffic.calls:.0f} requests and writing {traffic.writes:.0f} keys a second"
-        yield f"clients are {join_with_and(heavy) or ordinary}"
+        yield EvidenceRow("Clients", join_with_and(heavy) or ordinary)
     was_measured = profile.metrics is not None and profile.problem is None
     if was_measured and not member.responds_slowly and member.harm.sources == [DelaySource.READS]:
-        yield "etcd itself recorded no delay, so it may be on the way from this machine to the hosts"
+        yield EvidenceRow("Note", "etcd recorded no delay, so it may be between this machine and the hosts")
     if profile.problem is not None:
-        yield profile.problem.message.rstrip(".")
+        yield EvidenceRow("Profile", profile.problem.message.rstrip("."))

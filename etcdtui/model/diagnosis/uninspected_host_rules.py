@@ -13,6 +13,9 @@ from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import describe_container
 from etcdtui.model.diagnosis.routine_rules import may_be_between_pods
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+)
 from etcdtui.model.sources.problems import Fault
 
 
@@ -26,7 +29,7 @@ def diagnose_uninspected_host(evidence: Evidence) -> Diagnosis | None:
         or not evidence.all_attempts_failed
     ):
         return None
-    reasons = (problem.message.rstrip("."), *describe_connection_errors(evidence))
+    reasons = (EvidenceRow("Host", problem.message.rstrip(".")), *describe_connection_errors(evidence))
     refused = evidence.all_attempts_failed_with(Fault.REFUSED)
     if refused and evidence.kubelet_problem:
         summary = f"etcd on {evidence.name} stopped; its kubelet {evidence.kubelet_problem}"
@@ -47,10 +50,10 @@ def diagnose_uninspected_host(evidence: Evidence) -> Diagnosis | None:
         and not may_be_between_pods(evidence)
     ):
         summary = f"etcd on {evidence.name} has no pod: its static pod manifest is missing or invalid"
-        return Diagnosis(Cause.MANIFEST_MISSING, summary, ("its node is Ready", *reasons))
+        return Diagnosis(Cause.MANIFEST_MISSING, summary, (EvidenceRow("Node", "Ready"), *reasons))
     container = evidence.host_evidence.find_container("etcd")
     if refused and container is not None and container.has_failed and evidence.node and evidence.node.ready:
-        reasons = (describe_container(container), *reasons)
+        reasons = (EvidenceRow("Container", describe_container(container)), *reasons)
         if container.reason == "OOMKilled":
             summary = f"etcd on {evidence.name} was killed for lack of memory"
             return Diagnosis(Cause.OUT_OF_MEMORY, summary, reasons)

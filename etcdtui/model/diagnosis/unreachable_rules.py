@@ -14,11 +14,16 @@ from etcdtui.model.cluster.measurements.expected_delays import MAX_DEFRAGMENTATI
 from etcdtui.model.cluster.operator_progress import (
     count_pod_unready_seconds,
     count_quiet_seconds,
-    quote_conditions,
+    list_condition_rows,
 )
 from etcdtui.model.cluster.probe import ConnectionAttempt, MachineInfo, StartupPhase
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    EvidenceRows,
+    make_rows,
+)
 from etcdtui.model.sources.problems import Fault
 from etcdtui.text import format_duration, join_with_and
 
@@ -29,6 +34,7 @@ _PORTS_OPEN_SECONDS = 30.0  # By this time etcd has opened its ports, unless it 
 OVERLOADED_LOAD_PER_CPU = 3.0
 # After this long without a write, a defragmentation has failed or is hanging.
 REBOOT_GRACE_SECONDS = 300.0  # For this long, an unreachable machine may just be rebooting.
+_NODE_DELETED = EvidenceRow("Node", "the API has no such node")
 
 
 def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
@@ -53,14 +59,14 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
         return Diagnosis(
             Cause.MACHINE_GONE,
             f"{evidence.name}'s node has been deleted",
-            ("the API has no such node", *describe_connection_errors(evidence)),
+            (_NODE_DELETED, *describe_connection_errors(evidence)),
         )
     if evidence.client_attempts and not evidence.all_attempts_failed:
         return None
     if evidence.is_accessed_via_api:
-        access_reason = f"{evidence.host_name} is not reachable through the API"
+        access_reason = EvidenceRow("Host", f"{evidence.host_name} is not reachable through the API")
     else:
-        access_reason = f"SSH to {evidence.host_name} fails"
+        access_reason = EvidenceRow("Host", f"SSH to {evidence.host_name} fails")
     reasons = [access_reason, *describe_connection_errors(evidence)]
     if any(attempt.connected for attempt in evidence.client_attempts):
         # The kernel accepts connections, so the machine is running, but no process responds.
@@ -73,12 +79,11 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
             based_on_timeout=True,
         )
     if evidence.is_node_deleted:
-        reasons.append("the API has no such node")
-    if machine_info is not None and machine_info.name:
-        reasons.insert(0, _describe_machine(machine_info))
-    elif machine_info is not None:
-        # A missing Machine explains the lack of details, but is no evidence of the cause, so it comes last.
-        reasons.append(_describe_machine(machine_info))
+        reasons.append(_NODE_DELETED)
+    if machine_info is not None:
+        # A Machine stays Running while its host is dead, so it decides only if it is gone or stopped.
+        is_deciding = machine_info.name and (machine_info.is_gone or machine_info.is_stopped)
+        reasons.insert(0 if is_deciding else len(reasons), _describe_machine(machine_info))
     if machine_info is not None and machine_info.is_gone:
         summary = f"{evidence.name}'s machine is gone"
         return Diagnosis(Cause.MACHINE_GONE, summary, tuple(reasons), Confidence.CERTAIN)
@@ -86,12 +91,10 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
         summary = f"{evidence.name}'s host is unreachable and its node was deleted"
         return Diagnosis(Cause.MACHINE_GONE, summary, tuple(reasons))
     if node is not None and node.ready:
-        reasons.append(
-            "the API still reports the node as Ready, which it does for 40 s after the last heartbeat"
-        )
+        reasons.append(EvidenceRow("Node", "still Ready, as it is for 40 s after the last heartbeat"))
     elif node is not None:
         node_reason = f" ({node.reason})" if node.reason else ""
-        reasons.append(f"the node is not Ready{node_reason}")
+        reasons.insert(1, EvidenceRow("Node", f"not Ready{node_reason}"))
     is_stopped = machine_info is not None and machine_info.is_stopped
     confirmed_by_api = is_stopped or (node is not None and not node.ready)
     if confirmed_by_api and evidence.client_attempts:
@@ -147,9 +150,9 @@ def diagnose_changed_host_key(evidence: Evidence) -> Diagnosis | None:
     if evidence.is_responding or not evidence.host_key_changed or not evidence.all_attempts_failed:
         return None
     node_is_down = evidence.is_node_deleted or (evidence.node is not None and not evidence.node.ready)
-    reasons = ["its SSH host key differs from the known one"]
+    reasons = [EvidenceRow("SSH host key", "differs from the known one")]
     if node_is_down:
-        reasons.append("the API has no such node" if evidence.is_node_deleted else "its node is not Ready")
+        reasons.append(_NODE_DELETED if evidence.is_node_deleted else EvidenceRow("Node", "not Ready"))
     reasons += describe_connection_errors(evidence)
     return Diagnosis(
         Cause.ADDRESS_REUSED,
@@ -162,13 +165,15 @@ def diagnose_changed_host_key(evidence: Evidence) -> Diagnosis | None:
     )
 
 
-def _describe_machine(machine_info: MachineInfo) -> str:
+def _describe_machine(machine_info: MachineInfo) -> EvidenceRow:
     if not machine_info.name:
-        return "the Machine API has no machine for it"
+        return EvidenceRow("Machine", "the Machine API has no machine for it")
     status = ", ".join(
         part for part in (machine_info.phase, machine_info.state, machine_info.message) if part
     )
-    return f"its Machine {machine_info.name}: {status or 'no status'}"
+    is_up = not (machine_info.is_gone or machine_info.is_stopped) and machine_info.phase == "Running"
+    caveat = ", which does not show that the host is up" if is_up else ""
+    return EvidenceRow("Machine", f"{machine_info.name}: {status or 'no status'}{caveat}")
 
 
 def diagnose_waiting_to_join(evidence: Evidence) -> Diagnosis | None:
@@ -186,16 +191,16 @@ def diagnose_waiting_to_join(evidence: Evidence) -> Diagnosis | None:
     cause = Cause.NOT_ADDED_YET if log_entry.name == "unlisted" else Cause.STARTING
     summary = f"etcd on {evidence.name} is waiting to join: {log_entry.description}"
     diagnosis = Diagnosis(
-        cause, summary, (f"its log: {log_entry.line}",), Confidence.CERTAIN, log_entries=(log_entry,)
+        cause, summary, (EvidenceRow("Log", log_entry.line),), Confidence.CERTAIN, log_entries=(log_entry,)
     )
     view = evidence.view
     seconds_waited = min(count_quiet_seconds(view), count_pod_unready_seconds(view, evidence.row.member.name))
     if seconds_waited <= cause.info.wait_seconds:
         return diagnosis
-    quote = quote_conditions(view.platform.seen_etcd_operator.conditions)
+    conditions = list_condition_rows(view.platform.seen_etcd_operator.conditions)
     return replace(
         diagnosis,
-        reasons=(*diagnosis.reasons, quote) if quote else diagnosis.reasons,
+        reasons=(*diagnosis.reasons, *conditions),
         step="Read its log, and that of the etcd operator",
         advice=RecommendedAction.REPAIR,
     )
@@ -210,12 +215,15 @@ def diagnose_missing_manifest(evidence: Evidence) -> Diagnosis | None:
         or (evidence.is_container_running and evidence.is_responding)
     ):
         return None
-    missing_reason = f"{own_host.manifest_path} is missing"
+    missing_reason = EvidenceRow("Manifest", f"{own_host.manifest_path} is missing")
     if evidence.has_data is False:  # with its manifest back, etcd would only crash
         diagnosis = Diagnosis(
             Cause.DATA_WIPED,
             f"{evidence.name}'s host has neither etcd's manifest nor its data",
-            ("it was reinstalled, or a replacement or restore was started", missing_reason),
+            (
+                EvidenceRow("Host", "it was reinstalled, or a replacement or restore was started"),
+                missing_reason,
+            ),
         )
         if moved_data := evidence.host_evidence.moved_data:
             step = f"If {moved_data} is this member's latest data, move it back"
@@ -226,12 +234,16 @@ def diagnose_missing_manifest(evidence: Evidence) -> Diagnosis | None:
         return Diagnosis(
             Cause.MANIFEST_MISSING,
             f"etcd on {evidence.name} is stopping: its static pod manifest is missing",
-            (missing_reason, "its container is still running", *describe_connection_errors(evidence)),
+            (
+                missing_reason,
+                EvidenceRow("Container", "still running"),
+                *describe_connection_errors(evidence),
+            ),
         )
     return Diagnosis(
         Cause.MANIFEST_MISSING,
         f"etcd on {evidence.name} is stopped: its static pod manifest is missing",
-        (missing_reason, "no etcd container is running", *describe_connection_errors(evidence)),
+        (missing_reason, EvidenceRow("Container", "none is running"), *describe_connection_errors(evidence)),
         Confidence.CERTAIN,
     )
 
@@ -262,7 +274,7 @@ def diagnose_defragmentation(evidence: Evidence) -> Diagnosis | None:
         duration = format_duration(seconds)
     duration_note = f" ({duration} so far)" if duration else ""
     summary = f"etcd on {evidence.name} is being defragmented{duration_note}"
-    reasons = (f"it wrote to member/snap/db.tmp {format_duration(seconds_since_write)} ago",)
+    reasons = make_rows("Last write", f"{format_duration(seconds_since_write)} ago, to member/snap/db.tmp")
     if seconds > Cause.DEFRAGMENTING.info.wait_seconds:
         step = "Check its storage: this takes too long. Do not restart it"
         return Diagnosis(Cause.SLOW_DISK, summary, reasons, step=step)
@@ -283,11 +295,14 @@ def diagnose_frozen_process(evidence: Evidence) -> Diagnosis | None:
         return None
     if container.process_state == "D":
         # A frozen control group and a lack of memory put a process in the same state.
-        reasons = ("its process is blocked in the kernel (state D)", *describe_connection_errors(evidence))
+        reasons = (
+            EvidenceRow("Process", "blocked in the kernel (state D)"),
+            *describe_connection_errors(evidence),
+        )
         summary = f"etcd on {evidence.name} is hung, probably waiting for its disk"
         return Diagnosis(Cause.SLOW_DISK, summary, reasons, based_on_timeout=True)
     summary = f"etcd on {evidence.name} is suspended"
-    reasons = ("its process is stopped (state T)", *describe_connection_errors(evidence))
+    reasons = (EvidenceRow("Process", "stopped (state T)"), *describe_connection_errors(evidence))
     return Diagnosis(Cause.FROZEN, summary, reasons, Confidence.CERTAIN)
 
 
@@ -309,8 +324,10 @@ def diagnose_failed_join(evidence: Evidence) -> Diagnosis | None:
         Cause.CUT_OFF,
         f"etcd on {evidence.name} has started, but cannot join the other members",
         (
-            f"its log: {log_entry.line}",
-            "they have quorum; its data may be from a restore that they were not part of",
+            EvidenceRow("Log", log_entry.line),
+            EvidenceRow(
+                "Other members", "they have quorum; its data may be from a restore that they were not part of"
+            ),
         ),
         step="Check that it reaches the others on port 2380. A restart does not help",
         log_entries=(log_entry,),
@@ -328,9 +345,9 @@ def diagnose_starting_container(evidence: Evidence) -> Diagnosis | None:
     if any(attempt.health for attempt in evidence.client_attempts):
         return None
     uptime = evidence.probe.started_at + (evidence.clock_offset or 0.0) - container.started
-    reasons: tuple[str, ...] = (
-        f"its container was started {format_duration(uptime)} ago",
-        f"restarts: {container.attempt}",
+    reasons: EvidenceRows = (
+        EvidenceRow("Container", f"started {format_duration(uptime)} ago"),
+        EvidenceRow("Restarts", str(container.attempt)),
     )
     if container.startup is StartupPhase.FINISHED:
         # Without quorum, a started etcd waits for its peers.
@@ -343,7 +360,12 @@ def diagnose_starting_container(evidence: Evidence) -> Diagnosis | None:
         return Diagnosis(Cause.STARTING, f"etcd on {evidence.name} is starting", reasons)
     stuck_before = _was_previous_container_stuck(evidence)
     if uptime > STARTUP_PROBE_SECONDS or stuck_before:
-        reasons = (f"{container.startup}, for more than {format_duration(STARTUP_PROBE_SECONDS)}", *reasons)
+        reasons = (
+            EvidenceRow(
+                "Start", f"{container.startup}, for more than {format_duration(STARTUP_PROBE_SECONDS)}"
+            ),
+            *reasons,
+        )
         return _diagnose_stuck_start(evidence, container.startup, reasons, stuck_before)
     summary = f"etcd on {evidence.name} is starting: {container.startup}"
     # It may be waiting for something that never happens, such as a port that another process holds.
@@ -351,7 +373,7 @@ def diagnose_starting_container(evidence: Evidence) -> Diagnosis | None:
 
 
 def _diagnose_stuck_start(
-    evidence: Evidence, startup: StartupPhase, reasons: tuple[str, ...], stuck_before: bool
+    evidence: Evidence, startup: StartupPhase, reasons: EvidenceRows, stuck_before: bool
 ) -> Diagnosis:
     """Diagnose a container that has been starting for longer than the kubelet allows.
 
@@ -392,8 +414,8 @@ def diagnose_partial_reachability(evidence: Evidence) -> Diagnosis | None:
     if not successful or not failed:
         return None
     reasons = (
-        f"reachable from {format_source_hosts(successful)}",
-        f"from {format_source_hosts(failed)}: {failed[0].problem}",
+        EvidenceRow("Connection", f"from {format_source_hosts(failed)}: {failed[0].problem}"),
+        EvidenceRow("Reachable", f"from {format_source_hosts(successful)}"),
     )
     summary = f"{evidence.name} is not reachable from {format_source_hosts(failed)}"
     timed_out = any(
@@ -409,7 +431,7 @@ def diagnose_no_response(evidence: Evidence) -> Diagnosis | None:
     # The container state on its host would be better evidence than a refused connection.
     container_unknown = evidence.probe.own_host is None or not evidence.probe.own_host.runtime_responded
     if evidence.all_attempts_failed and evidence.all_attempts_failed_with(Fault.REFUSED):
-        reasons = ("its port refuses connections", *describe_connection_errors(evidence))
+        reasons = (EvidenceRow("Port", "refuses connections"), *describe_connection_errors(evidence))
         if evidence.is_container_running:
             summary = f"etcd on {evidence.name} is hung: running, but its port is closed"
             return Diagnosis(Cause.HUNG, summary, reasons)
@@ -429,7 +451,7 @@ def diagnose_no_response(evidence: Evidence) -> Diagnosis | None:
         )
     if evidence.is_container_running and evidence.all_attempts_failed:
         return _diagnose_unresponsive_process(
-            evidence, ("its container is running", *describe_connection_errors(evidence))
+            evidence, (EvidenceRow("Container", "running"), *describe_connection_errors(evidence))
         )
     if evidence.all_attempts_failed:
         summary = f"{evidence.name} is unreachable"
@@ -443,7 +465,7 @@ def diagnose_no_response(evidence: Evidence) -> Diagnosis | None:
     return None
 
 
-def _diagnose_unresponsive_process(evidence: Evidence, reasons: tuple[str, ...]) -> Diagnosis:
+def _diagnose_unresponsive_process(evidence: Evidence, reasons: EvidenceRows) -> Diagnosis:
     """Diagnose an etcd that is running but did not respond in time."""
     no_quorum = evidence.health.level is HealthLevel.NO_QUORUM
     own_host, peer_attempts = evidence.probe.own_host, evidence.peer_attempts
@@ -459,7 +481,7 @@ def _diagnose_unresponsive_process(evidence: Evidence, reasons: tuple[str, ...])
         return Diagnosis(Cause.NETWORK, summary, reasons, based_on_timeout=True)
     if own_host is not None and not own_host.has_host_access and not no_quorum:
         summary = f"etcd on {evidence.name} is not responding: suspended, hung or short of CPU"
-        api_reason = "the API does not show its process"
+        api_reason = EvidenceRow("Process", "the API does not show it")
         step = "Check its process, and restart it only if it is stuck"
         return Diagnosis(
             Cause.HUNG,
@@ -472,7 +494,9 @@ def _diagnose_unresponsive_process(evidence: Evidence, reasons: tuple[str, ...])
         )
     if load >= OVERLOADED_LOAD_PER_CPU:
         summary = f"{evidence.name}'s host is overloaded and etcd is not responding"
-        load_reason = f"{load:.0f} processes are waiting for each of its CPUs"
+        load_reason = EvidenceRow(
+            "Load per CPU", f"{load:.0f}", f"{OVERLOADED_LOAD_PER_CPU:.0f}", is_over_limit=True
+        )
         return Diagnosis(Cause.HOST_OVERLOADED, summary, (load_reason, *reasons), based_on_timeout=True)
     if no_quorum:
         summary = f"etcd on {evidence.name} is up but not responding: hung, or waiting for the others"
@@ -484,7 +508,7 @@ def _diagnose_unresponsive_process(evidence: Evidence, reasons: tuple[str, ...])
     return Diagnosis(Cause.HUNG, summary, reasons, based_on_timeout=True)
 
 
-def _diagnose_waiting_for_quorum(evidence: Evidence, reasons: tuple[str, ...]) -> Diagnosis | None:
+def _diagnose_waiting_for_quorum(evidence: Evidence, reasons: EvidenceRows) -> Diagnosis | None:
     """Detect an etcd that started without quorum, and will not respond until it has one.
 
     Return None if enough other members are running.
@@ -503,7 +527,7 @@ def _diagnose_waiting_for_quorum(evidence: Evidence, reasons: tuple[str, ...]) -
         ]
     )
     summary = f"etcd on {evidence.name} is up and waiting for the other members"
-    return Diagnosis(Cause.NO_QUORUM, summary, (member_states, *reasons))
+    return Diagnosis(Cause.NO_QUORUM, summary, (*make_rows("Other members", member_states), *reasons))
 
 
 def diagnose_failed_probe(evidence: Evidence) -> Diagnosis | None:
@@ -516,9 +540,11 @@ def diagnose_failed_probe(evidence: Evidence) -> Diagnosis | None:
         if evidence.row.state is MemberState.UNKNOWN:
             summary = f"the status of {evidence.name} is not in {label}"
         step = f"Run {evidence.view.hints.format_cli_command('diagnose')} on the live cluster"
-        known = ("its container was running",) if evidence.is_container_running else ()
+        known = make_rows("Container", "was running") if evidence.is_container_running else ()
         return Diagnosis(Cause.CANNOT_PROBE, summary, known, Confidence.UNSURE, step)
-    reasons = tuple(f"{host}: {problem.message}" for host, problem in evidence.probe.skipped_hosts[:3])
+    reasons = make_rows(
+        "Host", *(f"{host}: {problem.message}" for host, problem in evidence.probe.skipped_hosts[:3])
+    )
     return Diagnosis(
         Cause.CANNOT_PROBE,
         f"{evidence.name} could not be checked from any host",
@@ -529,10 +555,13 @@ def diagnose_failed_probe(evidence: Evidence) -> Diagnosis | None:
     )
 
 
-def describe_connection_errors(evidence: Evidence) -> tuple[str, ...]:
+def describe_connection_errors(evidence: Evidence) -> EvidenceRows:
     """Return the errors of all hosts that tried to connect, combining hosts with the same error."""
     by_error: dict[str, list[ConnectionAttempt]] = {}
     for attempt in evidence.client_attempts:
         if attempt.problem is not None:
             by_error.setdefault(attempt.problem.message, []).append(attempt)
-    return tuple(f"from {format_source_hosts(attempts)}: {message}" for message, attempts in by_error.items())
+    return tuple(
+        EvidenceRow("Connection", f"from {format_source_hosts(attempts)}: {message}")
+        for message, attempts in by_error.items()
+    )

@@ -34,6 +34,10 @@ from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.findings.firing_alerts import make_alert_findings
 from etcdtui.model.findings.slow_leader import offer_leadership_transfer
 from etcdtui.model.problems.ordering import list_problems
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 from etcdtui.text import join_with_and, sanitize
 
 RULES: tuple[Rule, ...] = (
@@ -57,7 +61,7 @@ RULES: tuple[Rule, ...] = (
     *backup_copies.RULES,
 )
 _SEVERITY_RANK = {severity: rank for rank, severity in enumerate(Severity)}
-_NOTE_END_LENGTH = 40  # characters that identify a quoted report
+
 
 log = logging.getLogger(__name__)
 
@@ -95,7 +99,7 @@ def _run_rule(rule: Rule, view: ClusterView, health: ClusterHealth) -> list[Find
                 f"defect-{name}",
                 Severity.WARNING,
                 f"Bug in etcdtui: the rule “{name}” failed.",
-                f"{type(exc).__name__}: {sanitize(str(exc))}",
+                make_rows("Error", f"{type(exc).__name__}: {sanitize(str(exc))}"),
                 "The other findings are valid. Do this check manually.",
             )
         ]
@@ -127,7 +131,7 @@ def _find_root_cause(finding: Finding, by_key: Mapping[str, Finding]) -> Finding
 
 def _attach_effects(finding: Finding, effects: Sequence[Finding]) -> Finding:
     """Return the finding with its effects added to the evidence, and with the worst of their severities."""
-    evidence = " ".join(filter(None, (finding.evidence, *_describe_effects(finding, effects))))
+    evidence = tuple(dict.fromkeys((*finding.evidence, *_list_effect_rows(effects))))
     severities = [finding.severity, *(effect.severity for effect in effects)]
     worst_severity = min(severities, key=lambda severity: _SEVERITY_RANK[severity])
     if finding.is_routine and worst_severity is not Severity.CRITICAL:
@@ -142,19 +146,18 @@ def _attach_effects(finding: Finding, effects: Sequence[Finding]) -> Finding:
     )
 
 
-def _describe_effects(cause: Finding, effects: Sequence[Finding]) -> Iterator[str]:
-    """Yield a sentence for each effect, and one for all degraded operators."""
-    operators = [effect for effect in effects if effect.code is FindingCode.OPERATOR_DEGRADED]
+def _list_effect_rows(effects: Sequence[Finding]) -> Iterator[EvidenceRow]:
+    """Yield what the effects report, a row for each of them, and one for all degraded operators."""
     for effect in effects:
-        if effect not in operators:
-            yield _describe_effect(effect)
-        # The cause may already quote the same report.
-        yield from (note for note in effect.effect_notes if note[-_NOTE_END_LENGTH:] not in cause.evidence)
-    if len(operators) == 1:
-        yield _describe_effect(operators[0])
-    elif operators:
+        yield from effect.effect_evidence
+    operators = [effect for effect in effects if effect.code is FindingCode.OPERATOR_DEGRADED]
+    is_grouped = len(operators) > 1
+    for effect in effects:
+        if not (is_grouped and effect in operators):
+            yield EvidenceRow("Effect", _describe_effect(effect))
+    if is_grouped:
         names = join_with_and(sorted(sanitize(effect.subject, 100) for effect in operators))
-        yield f"As a result, the operators {names} are degraded or not available."
+        yield EvidenceRow("Effect", f"The operators {names} are degraded or not available.")
 
 
 def _describe_effect(effect: Finding) -> str:

@@ -9,6 +9,9 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, capitalize_summary, format_default_step
 from etcdtui.model.diagnosis.surroundings.api_rules import API_DOWN_PAGE, ApiOutage, diagnose_api_outage
 from etcdtui.model.findings.finding import Finding
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.text import join_with_and
 
 
@@ -18,16 +21,15 @@ def explain_api_outage(view: ClusterView, finding: Finding) -> Finding:
     if outage is None:
         return finding
     diagnosis = outage.diagnosis
-    place = f" from {outage.hosts[0]}" if outage.hosts else ""
-    evidence = f"Evidence{place}: {'; '.join(reason.rstrip('.') for reason in diagnosis.reasons)}."
-    finding = replace(finding, evidence=f"{evidence} {finding.evidence}".rstrip())
+    evidence = (*diagnosis.reasons, *make_rows("Seen on", *outage.hosts[:1]), *finding.evidence)
+    finding = replace(finding, evidence=evidence)
     if diagnosis.cause is Cause.UNKNOWN:
         page = view.hints.format_help_command(API_DOWN_PAGE)
         return replace(finding, next_step=f"etcd has quorum, so do not restore. See {page}")
     action = _make_step(view, outage)
     is_seen_from_here = diagnosis.cause is Cause.API_UNREACHABLE
     if is_seen_from_here and view.api.problem is not None and view.api.problem.hint:
-        finding = replace(finding, evidence=f"{finding.evidence} {view.api.problem.hint}")
+        finding = replace(finding, evidence=evidence + make_rows("Hint", view.api.problem.hint))
     return replace(
         finding,
         summary=f"{capitalize_summary(diagnosis.summary, 'etcd')}.",

@@ -20,7 +20,16 @@ from etcdtui.model.cluster.unread_sources import SourceKind, has_late_source
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
-from etcdtui.model.findings.host_backups import advise_taking_backup, describe_no_backup_found
+from etcdtui.model.findings.host_backups import (
+    COMPARE_CLOCKS_NOTE,
+    advise_taking_backup,
+    describe_no_backup_found,
+)
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    EvidenceRows,
+    make_rows,
+)
 
 UPLOAD_GRACE_SECONDS = 900.0  # For this long after its verification, a backup may still be uploading.
 MAX_LISTED_BACKUPS = 3  # in one sentence
@@ -39,7 +48,7 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
             Severity.GOOD,
             "Last verified backup off the cluster: "
             f"{text.format_duration(_get_backup_age(view, latest_off_cluster))} old.",
-            _describe_backup_locations(latest_off_cluster),
+            make_rows("Backup", _describe_backup_locations(latest_off_cluster)),
         )
     elif has_late_source(view, SourceKind.HOST, SourceKind.LOCATION):
         return  # A location that has not been listed yet may have the missing backup.
@@ -47,16 +56,24 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
         yield _make_no_verified_backup_finding(view, health)
     elif _get_backup_age(view, latest) > view.max_backup_age:
         newest = view.known_backups[0]  # verified or not
-        newer_note = ""
-        if newest.stamp > latest.stamp:
-            newer_note = f" Not verified: {_describe_backup_locations(newest)}"
+        evidence = (
+            EvidenceRow(
+                "Age",
+                text.format_duration(_get_backup_age(view, latest)),
+                text.format_duration(view.max_backup_age),
+                is_over_limit=True,
+            ),
+            EvidenceRow("Backup", _describe_backup_locations(latest)),
+            *make_rows(
+                "Not verified", _describe_backup_locations(newest) if newest.stamp > latest.stamp else ""
+            ),
+        )
         yield Finding(
             FindingCode.BACKUP_OLD,
             "backup",
             Severity.WARNING,
             f"The last verified backup is {text.format_duration(_get_backup_age(view, latest))} old.",
-            f"The limit is {text.format_duration(view.max_backup_age)}. "
-            f"{_describe_backup_locations(latest)}{newer_note}",
+            evidence,
             advise_taking_backup(view, health),
         )
     else:
@@ -75,11 +92,7 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
             "backup",
             Severity.WARNING,
             summary,
-            " ".join(
-                _describe_backup_locations(backup)
-                for backup in (latest, latest_off_cluster)
-                if backup is not None
-            ),
+            make_rows("Backup", *map(_describe_backup_locations, filter(None, (latest, latest_off_cluster)))),
             view.hints.format_instruction(WriteKey.BACKUP, "take one and copy it off", view.read_only),
         )
 
@@ -90,7 +103,7 @@ def _make_no_verified_backup_finding(view: ClusterView, health: ClusterHealth) -
     unreachable += [
         listing.location.label for listing in _list_non_host_locations(view) if not listing.is_listed
     ]
-    unreachable_note = f"Could not reach {text.join_with_and(unreachable)}." if unreachable else ""
+
     future_backup = next(
         (backup for backup in view.known_backups if backup.is_verified and backup.age(view.now) is None), None
     )
@@ -98,20 +111,20 @@ def _make_no_verified_backup_finding(view: ClusterView, health: ClusterHealth) -
     if future_backup is not None:
         code = FindingCode.BACKUP_AGE_UNKNOWN
         summary = "The last verified backup is dated in the future; its age is unknown."
-        evidence = (
-            f"{_describe_backup_locations(future_backup)} Compare this machine's clock with "
-            "the hosts' clocks."
+        evidence: EvidenceRows = (
+            EvidenceRow("Backup", _describe_backup_locations(future_backup)),
+            COMPARE_CLOCKS_NOTE,
         )
     elif complete_backup is None:
         code = FindingCode.BACKUP_MISSING
         summary = describe_no_backup_found(view)
-        evidence = describe_searched_directories(view)
+        evidence = make_rows("Hosts", describe_searched_directories(view))
     else:
         code = FindingCode.BACKUP_UNVERIFIED
         is_forced = complete_backup.dirty and complete_backup.is_verified
         summary = "Only forced backups have been verified." if is_forced else "No backup has been verified."
-        evidence = f"Latest backup: {_describe_backup_locations(complete_backup)}"
-    evidence = f"{evidence} {unreachable_note}".strip()
+        evidence = make_rows("Latest backup", _describe_backup_locations(complete_backup))
+    evidence += make_rows("Not reached", text.join_with_and(unreachable))
     return Finding(code, "backup", Severity.WARNING, summary, evidence, advise_taking_backup(view, health))
 
 
@@ -122,16 +135,14 @@ def check_unavailable_locations(view: ClusterView, health: ClusterHealth) -> Ite
         if problem is None:
             continue
         listing_age = listing.copies.age(view.now)
-        age_note = ""
-        if listing_age is not None:
-            age_note = f"The listing shown is {text.format_duration(listing_age)} old."
+        age = "" if listing_age is None else f"{text.format_duration(listing_age)} old"
         retry_step = view.hints.choose_wording("Press r to try again.", "Run the command again.")
         yield Finding(
             FindingCode.LOCATION_UNLISTED,
             f"place-{text.sanitize(listing.location.label)}",
             Severity.WARNING,
             f"Backups {_format_location_phrase(listing.location)} cannot be listed.",
-            f"{text.sanitize(problem.message)} {age_note}".strip(),
+            make_rows("Error", problem.message) + make_rows("Listing shown", age),
             text.sanitize(problem.hint) or retry_step,
             text.sanitize(listing.location.label),
         )
@@ -155,8 +166,8 @@ def check_missing_uploads(view: ClusterView, health: ClusterHealth) -> Iterator[
             Severity.ADVICE if may_be_uploading else Severity.WARNING,
             f"Store “{text.sanitize(store)}” is missing "
             f"{text.format_count(len(backups), 'verified backup')}.",
-            f"{_join_truncated([backup.stamp for backup in backups])}. "
-            "The next backup will also be uploaded there.",
+            make_rows("Backups", _join_truncated([backup.stamp for backup in backups]))
+            + make_rows("Note", "The next backup will also be uploaded there."),
             view.hints.format_instruction(WriteKey.UPLOAD, "upload them", view.read_only),
             text.sanitize(store),
         )
@@ -179,16 +190,17 @@ def check_damaged_backups(view: ClusterView, health: ClusterHealth) -> Iterator[
                 Severity.ADVICE,
                 f"{text.format_count(len(incomplete), 'incomplete backup')} "
                 f"{_format_location_phrase(listing.location)}.",
-                f"{_join_truncated(descriptions)}. An interrupted upload or download can be repeated.",
+                make_rows("Backups", _join_truncated(descriptions))
+                + make_rows("Note", "An interrupted upload or download can be repeated."),
                 "Do not restore from it.",
                 label,
             )
         if mismatched:
-            mismatches = " ".join(
-                _describe_manifest_mismatch(copy) for copy in mismatched[:MAX_LISTED_BACKUPS]
+            mismatches = make_rows(
+                "Manifest", *map(_describe_manifest_mismatch, mismatched[:MAX_LISTED_BACKUPS])
             )
             if len(mismatched) > MAX_LISTED_BACKUPS:
-                mismatches += f" And {len(mismatched) - MAX_LISTED_BACKUPS} more."
+                mismatches += make_rows("Also", f"{len(mismatched) - MAX_LISTED_BACKUPS} more")
             manifests = "its manifest" if len(mismatched) == 1 else "their manifests"
             yield Finding(
                 FindingCode.MANIFEST_MISMATCH,
@@ -210,7 +222,7 @@ def check_damaged_backups(view: ClusterView, health: ClusterHealth) -> Iterator[
             "dirty",
             Severity.ADVICE,
             f"{text.format_count(len(dirty), 'backup')} may be inconsistent: taken during a rollout.",
-            f"{_join_truncated(described_backups)}.",
+            make_rows("Backups", _join_truncated(described_backups)),
             "Restore from another backup if you can.",
         )
 
@@ -282,7 +294,7 @@ def _get_backup_age(view: ClusterView, backup: Backup) -> float:
 
 def _describe_backup_locations(backup: Backup) -> str:
     locations = dict.fromkeys(_format_copy_location(copy.location) for copy in backup.copies)
-    return f"{backup.stamp}, {text.join_with_and(list(locations))}."
+    return f"{backup.stamp}, {text.join_with_and(list(locations))}"
 
 
 def _format_copy_location(location: Location) -> str:

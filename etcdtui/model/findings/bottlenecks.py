@@ -31,6 +31,10 @@ from etcdtui.model.findings.finding import (
     make_slow_member_key,
 )
 from etcdtui.model.findings.traffic import ELECTIONS_KEY
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 from etcdtui.text import join_with_and
 
 _CODE_BY_SYMPTOM = {
@@ -88,11 +92,10 @@ def _make_finding(member: ProfiledMember, diagnosis: Diagnosis, earlier: Sequenc
     is_unsure = diagnosis.confidence is Confidence.UNSURE
     is_shared = diagnosis.cause is find_shared_cause(member.view)
     summary = capitalize_summary(diagnosis.summary, member.name)
-    evidence = f"Evidence: {'; '.join(diagnosis.reasons)}."
+    alternatives = join_with_and([cause.label for cause in diagnosis.alternative_causes])
+    evidence = diagnosis.reasons + make_rows("Not ruled out", alternatives)
     if is_shared and not earlier:
-        summary, evidence = diagnosis.cause.info.shared_summary, f"{summary}. {evidence}"
-    if alternatives := [cause.label for cause in diagnosis.alternative_causes]:
-        evidence += f" Not ruled out: {join_with_and(alternatives)}."
+        summary, evidence = diagnosis.cause.info.shared_summary, (EvidenceRow("Worst", summary), *evidence)
     cause_keys = [make_failed_member_key(member.row.member)]
     cause_keys += [
         make_slow_member_key(other.row.member)

@@ -13,6 +13,11 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import Member
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRows,
+    format_evidence_inline,
+    make_rows,
+)
 from etcdtui.text import join_with_and
 
 if TYPE_CHECKING:
@@ -63,7 +68,7 @@ class Finding:
     key: str
     severity: Severity
     summary: str
-    evidence: str = ""
+    evidence: EvidenceRows = ()
     next_step: str = ""
     subject: str = ""
     host_key: str = ""
@@ -76,7 +81,15 @@ class Finding:
     effect_keys: tuple[str, ...] = ()
     is_routine: bool = False  # work in progress, whose expected effects are not warnings
     wait: Wait | None = None
-    effect_notes: tuple[str, ...] = ()  # sentences that its cause keeps besides the summary
+    effect_evidence: EvidenceRows = ()  # what its cause keeps besides the summary
+
+    @property
+    def evidence_text(self) -> str:
+        return format_evidence_inline(self.evidence)
+
+    @property
+    def evidence_with_alert(self) -> EvidenceRows:
+        return (*self.evidence, *make_rows("Related alert", self.alert or ""))
 
 
 Rule = Callable[[ClusterView, ClusterHealth], Iterator[Finding]]
@@ -120,7 +133,7 @@ def group_findings_by_cause(findings: Iterable[Finding]) -> list[Finding]:
     grouped = []
     for first, *others in groups.values():
         if names := join_with_and([other.subject for other in others]):
-            evidence = " ".join((first.evidence, *(other.summary for other in others)))
+            evidence = first.evidence + make_rows("Also", *(other.summary for other in others))
             first = replace(first, summary=f"{first.summary} Also on {names}.", evidence=evidence)
         grouped.append(first)
     return grouped

@@ -8,6 +8,9 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 # Keyed by Prometheus's alert name. Up to OpenShift 4.21, one alert covers both reads and writes.
@@ -33,7 +36,7 @@ def make_alert_findings(view: ClusterView, rule_findings: Sequence[Finding]) -> 
             f"alert-{name}",
             Severity.WARNING if alert.severity in ("critical", "warning") else Severity.ADVICE,
             f"{name} is firing{for_members} (started {format_duration(view.now - alert.since)} ago).",
-            f"Its severity in Prometheus: {sanitize(alert.severity, 20) or 'none'}.",
+            make_rows("Severity", f"{sanitize(alert.severity, 20) or 'none'}, in Prometheus"),
             f"{graphs_hint}What to do: etcdtui help {help_topic}",
             effect_of=tuple(finding.key for finding in rule_findings if finding.alert in known_alerts),
         )

@@ -13,6 +13,12 @@ from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
+
+COMPARE_CLOCKS_NOTE = EvidenceRow("Note", "Compare this machine's clock with the hosts' clocks.")
 
 
 def check_host_backups(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -26,8 +32,8 @@ def check_host_backups(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
                 f"half-{backup.host}-{backup.stamp}",
                 Severity.ADVICE,
                 f"{backup.host}: backup {backup.stamp} is incomplete.",
-                f"{backup.completeness.value}: "
-                f"{', '.join(text.sanitize(file.name) for file in backup.files)}",
+                make_rows("State", backup.completeness.value)
+                + make_rows("Files", *(file.name for file in backup.files)),
                 "Do not restore from it.",
                 backup.host,
             )
@@ -44,13 +50,14 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
     if not complete:
         has_forced_backup = any(backup.is_complete for backup in view.backups)
         unreachable = [host.name for host in view.hosts if host.facts.value is None]
-        unreachable_note = f"Could not reach {text.join_with_and(unreachable)}." if unreachable else ""
+
         yield Finding(
             FindingCode.BACKUP_MISSING,
             "backup",
             Severity.WARNING,
             "Only forced backups were found." if has_forced_backup else describe_no_backup_found(view),
-            f"{describe_searched_directories(view)} {unreachable_note}".strip(),
+            make_rows("Hosts", describe_searched_directories(view))
+            + make_rows("Not reached", text.join_with_and(unreachable)),
             advise_taking_backup(view, health),
         )
         return
@@ -65,8 +72,7 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
             "backup",
             Severity.WARNING,
             "The last backup is dated in the future; its age is unknown.",
-            f"{complete[0].stamp} on {complete[0].host}. "
-            "Compare this machine's clock with the hosts' clocks.",
+            (EvidenceRow("Backup", f"{complete[0].stamp} on {complete[0].host}"), COMPARE_CLOCKS_NOTE),
             advise_taking_backup(view, health),
         )
         return
@@ -79,7 +85,10 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
         code, severity = FindingCode.BACKUP_ON_CLUSTER, Severity.ADVICE
         summary = f"The last backup ({text.format_duration(age)} old) is on the cluster only."
         step = view.hints.format_instruction(WriteKey.BACKUP, "take one and copy it off", view.read_only)
-    evidence = f"{latest.stamp} on {latest.host}. A backup on a host is lost with that host."
+    evidence = (
+        EvidenceRow("Backup", f"{latest.stamp} on {latest.host}"),
+        EvidenceRow("Risk", "A backup on a host is lost with that host."),
+    )
     yield Finding(code, "backup", severity, summary, evidence, step)
 
 
@@ -114,8 +123,11 @@ def check_truncated_listings(view: ClusterView, health: ClusterHealth) -> Iterat
                 Severity.ADVICE,
                 f"{host.name}: too many backups, "
                 f"{text.format_count(facts.omitted_backup_files, 'file')} not shown.",
-                f"Subdirectories of {text.sanitize(facts.backup_directory)} are left out first, "
-                "then the oldest files.",
+                make_rows(
+                    "Note",
+                    f"Subdirectories of {text.sanitize(facts.backup_directory)} are left out first, "
+                    "then the oldest files.",
+                ),
                 "Copy old backups off the host and delete them there.",
                 host.name,
             )

@@ -36,6 +36,10 @@ from etcdtui.model.findings.finding import (
 from etcdtui.model.findings.members import HOST_DOWN_FAULTS
 from etcdtui.model.problems.held_steps import make_answer_wait
 from etcdtui.model.problems.ordering import find_problem
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault, Problem
 
 LASTING_TIMEOUT_SECONDS = 30.0  # two more readings have timed out by then
@@ -61,7 +65,7 @@ def check_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"login-{host.name}",
                 Severity.ADVICE,
                 login.describe(),
-                "Its files and disks have not been read yet.",
+                make_rows("Note", "Its files and disks have not been read yet."),
                 "ConnectTimeout in ssh_config sets how long etcdtui waits.",
                 host.name,
             )
@@ -73,8 +77,8 @@ def check_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"missing-{host.name}",
                 Severity.ADVICE,
                 f"{host.name}: etcd cannot be queried from this host.",
-                f"{'; '.join(text.sanitize(message) for message in host.missing_tools)}. "
-                "On a rebuilt host, this is normal until etcd is running there.",
+                make_rows("Error", *host.missing_tools)
+                + make_rows("Note", "On a rebuilt host, this is normal until etcd is running there."),
                 "No action needed as long as another host works.",
                 host.name,
             )
@@ -91,7 +95,7 @@ def _make_unreadable_finding(view: ClusterView, host: HostView, problem: Problem
         f"look-{host.name}",
         Severity.WARNING,
         f"{host.name}: files and disks cannot be read.",
-        problem.message,
+        make_rows("Error", problem.message),
         problem.hint,
         host.name,
     )
@@ -102,7 +106,8 @@ def _make_unreadable_finding(view: ClusterView, host: HostView, problem: Problem
     return replace(
         finding,
         summary=f"{host.name}: its files and disks were not read in time.",
-        evidence=f"{problem.message} The host may only be busy. If this repeats, look for a hung disk.",
+        evidence=finding.evidence
+        + make_rows("Note", "The host may only be busy. If this repeats, look for a hung disk."),
         next_step=wait.message,
         action=wait,
     )
@@ -125,7 +130,7 @@ def _make_exec_forbidden_finding(hosts: Sequence[HostView]) -> Finding:
         "exec",
         Severity.WARNING,
         "Cannot query etcd: this login may not run commands in its pods.",
-        problem.message,
+        make_rows("Error", problem.message),
         problem.hint,
         effect_of=("api",),
     )
@@ -150,7 +155,7 @@ def _check_no_host_reachable(view: ClusterView) -> Finding | None:
         NO_NETWORK_FINDING_KEY if is_network_down else NO_LOGIN_FINDING_KEY,
         Severity.WARNING,
         f"No host is reachable over SSH ({problems[0].fault}).",
-        " ".join(text.sanitize(problem.message) for problem in problems),
+        make_rows("Error", *(problem.message for problem in problems)),
         step,
     )
 
@@ -159,16 +164,16 @@ def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: Ho
     """Return the finding for a host that cannot be reached, or that is no longer part of the cluster."""
     problem = host.link.problem
     assert problem is not None
-    duration_note = ""
+    evidence = make_rows("Error", problem.message)
     if host.link.failing_since is not None:
-        duration_note = f" Unreachable for {text.format_duration(view.now - host.link.failing_since)}."
+        evidence += make_rows("Ongoing for", text.format_duration(view.now - host.link.failing_since))
     if is_host_outside_cluster(view, health, host):
         return Finding(
             FindingCode.HOST_NOT_IN_CLUSTER,
             f"left-{host.name}",
             Severity.ADVICE,
             f"{host.name} is not in the cluster.",
-            f"No member or node has this name. {problem.message}{duration_note}",
+            (EvidenceRow("Name", "No member or node has it."), *evidence),
             "If it is in your configuration, remove it from there.",
             host.name,
         )
@@ -186,7 +191,7 @@ def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: Ho
         f"host-{host.name}",
         Severity.CRITICAL if problem.fault in HOST_KEY_FAULTS else Severity.WARNING,
         f"{host.name}: not reachable {host.access_method.via_phrase} ({problem.fault}).",
-        problem.message + duration_note,
+        evidence,
         problem.hint or view.hints.choose_wording("Press Enter for details.", ""),
         host.name,
         problem.host_key,
@@ -221,7 +226,7 @@ def _report_host_conditions(
             f"{topic}-{host.name}",
             Severity.CRITICAL if is_critical else Severity.WARNING,
             f"{capitalize_summary(condition.summary, name)}.",
-            f"Evidence: {'; '.join(condition.reasons)}.",
+            condition.reasons,
             f"{condition.step or format_default_step(condition.cause, view.hints)}.",
             host.name,
             cause=condition.cause,
@@ -250,7 +255,7 @@ def _check_backup_disk(host: HostView, facts: HostFacts) -> Iterator[Finding]:
             Severity.WARNING,
             f"{host.name}: the backup disk has {text.format_size(disk.free)} of "
             f"{text.format_size(disk.total)} free.",
-            f"{text.sanitize(disk.path, 60)}.",
+            make_rows("Path", disk.path),
             "Free up space there: backups and defragmentation need it.",
             host.name,
         )
@@ -262,13 +267,14 @@ def _check_local_clock(view: ClusterView, facts: HostFacts) -> Iterator[Finding]
     if abs(offset) > MAX_CLOCK_SKEW_SECONDS and not is_host_off and is_local_clock_wrong(view, facts):
         step, doubt = "Set this machine's clock.", ""
         if not facts.has_host_access:
-            step, doubt = "", " Their time servers were not read, so it may be the hosts that are wrong."
+            step, doubt = "", "Their time servers were not read, so it may be the hosts that are wrong."
         yield Finding(  # identical for all hosts, so only one is kept
             FindingCode.LOCAL_CLOCK_OFF,
             "clock-here",
             Severity.WARNING,
             f"This machine's clock is {format_skew(-offset, facts.clock_error)}.",
-            f"All hosts agree on a different time.{doubt} Backup and certificate ages depend on this clock.",
+            make_rows("Hosts", "All agree on a different time.", doubt)
+            + make_rows("Risk", "Backup and certificate ages depend on this clock."),
             step,
         )
 
@@ -308,8 +314,8 @@ def check_signers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             f"signer-{name}",
             Severity.CRITICAL if critical else Severity.WARNING,
             f"The CA {name} {when}.",
-            f"From {datetime.fromtimestamp(expires_at, UTC):%Y-%m-%d} on, {impact}. "
-            "No certificate is valid for longer than its CA.",
+            make_rows("Risk", f"From {datetime.fromtimestamp(expires_at, UTC):%Y-%m-%d} on, {impact}.")
+            + make_rows("Note", "No certificate is valid for longer than its CA."),
             advise_signer_rotation(view.last_platform),
             alert=Alert.SIGNER_CRITICAL if critical else Alert.SIGNER_WARNING,
         )

@@ -27,6 +27,9 @@ from etcdtui.model.findings.finding import (
 )
 from etcdtui.model.problems.ordering import find_problem, list_problems
 from etcdtui.model.problems.violations import advise_on_violation
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 
 # The code, key and cause of the finding about each violated invariant.
 _VIOLATIONS = {
@@ -50,7 +53,8 @@ def check_violations(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
         if violation.invariant not in _VIOLATIONS:
             continue
         code, key, cause = _VIOLATIONS[violation.invariant]
-        evidence = " ".join(f"{line}." for line in (*violation.details, _EXPLANATIONS[violation.invariant]))
+        evidence = make_rows("Observed", *violation.details)
+        evidence += make_rows("Note", _EXPLANATIONS[violation.invariant])
         step = advise_on_violation(view, health, violation)
         finding = Finding(code, key, Severity.CRITICAL, f"{violation.summary}.", evidence, step, cause=cause)
         at_fault = [row.member for row in health.members if row.member.id in violation.member_ids]
@@ -93,8 +97,11 @@ def _make_nospace_finding(view: ClusterView, health: ClusterHealth) -> Finding:
         "alarm-nospace",
         Severity.CRITICAL,
         f"Alarm NOSPACE: the database {state} etcd is rejecting writes.",
-        "An alarm on one member blocks writes in the whole cluster. Check the database sizes after each "
-        "step, and write a test key at the end.",
+        make_rows(
+            "Note",
+            "An alarm on one member blocks writes in the whole cluster.",
+            "Check the database sizes after each step, and write a test key at the end.",
+        ),
         action.message if action else "",
         cause=Cause.QUOTA,
         action=action,
@@ -104,20 +111,20 @@ def _make_nospace_finding(view: ClusterView, health: ClusterHealth) -> Finding:
 def _make_corrupt_finding(view: ClusterView, health: ClusterHealth, violation: InvariantCheck) -> Finding:
     if removed_ids := list_removed_alarm_members(health.members):
         summary = "Alarm CORRUPT of a removed member: etcd is rejecting writes."
-        evidence = (
-            f"The alarm names {text.join_with_and([f'{member_id:x}' for member_id in removed_ids])}, "
-            "which is "
-            "not in the member list. An alarm stays until it is disarmed."
+        evidence = make_rows(
+            "Alarm names", *(f"{id_:x}, which is not in the member list" for id_ in removed_ids)
         )
+        evidence += make_rows("Note", "An alarm stays until it is disarmed.")
         step = advise_on_violation(view, health, violation)
     else:
         corrupt_ids = {
             member_id for row in health.members if row.status for member_id in row.status.corrupt_members
         }
         corrupt_names = [row.member.label for row in health.members if row.member.id in corrupt_ids]
-        affected = f"The alarm names {text.join_with_and(corrupt_names)}. " if corrupt_names else ""
+
         summary = "Alarm CORRUPT: members hold different data, and etcd is rejecting writes."
-        evidence = f"{affected}Take a snapshot of every member before you repair anything."
+        evidence = make_rows("Alarm names", text.join_with_and(corrupt_names))
+        evidence += make_rows("Note", "Take a snapshot of every member before you repair anything.")
         step = (
             f"{view.hints.format_key(ReadKey.HASHES)} shows which member differs. "
             f"Then: {view.hints.format_help_command('replace')}"

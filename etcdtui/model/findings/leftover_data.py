@@ -12,6 +12,9 @@ from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.text import join_with_and, sanitize
 
 # From this OpenShift version on, cluster-restore.sh moves such files away itself.
@@ -50,8 +53,10 @@ def check_leftover_data(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             f"leftovers-{host.name}",
             Severity.WARNING,
             f"{host.name}: old data in etcd's directory would break a restore.",
-            f"cluster-restore.sh stops etcd, then fails unless {sanitize(facts.data_directory)} is empty. It "
-            f"contains {join_with_and(listed_files)}.",
+            make_rows("Old data", join_with_and(listed_files))
+            + make_rows(
+                "Risk", f"cluster-restore.sh stops etcd, then fails unless {facts.data_directory} is empty."
+            ),
             step,
             host.name,
             action=action,

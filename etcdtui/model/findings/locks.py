@@ -14,6 +14,10 @@ from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity, Wait
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 
 
 def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -33,7 +37,7 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"lock-{host.name}-{host_lock.run}",
                 Severity.ADVICE,
                 f"{name} had a lock when it was last reached, {ago} ago.",
-                host_lock.description,
+                make_rows("Lock", host_lock.description),
                 f"Wait until {name} responds; the lock may be gone by then.",
                 host.name,
             )
@@ -59,8 +63,13 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             f"lock-{run}",
             Severity.WARNING if is_abandoned or lock.is_overdue else Severity.ADVICE,
             _summarize_lock(lock),
-            f"{lock.description} The lock is on {text.join_with_and(host_names)}. "
-            "While it is held, other procedures that change the cluster are refused.",
+            (
+                EvidenceRow("Lock", lock.description),
+                EvidenceRow("Held on", text.join_with_and(host_names)),
+                EvidenceRow(
+                    "Note", "While it is held, other procedures that change the cluster are refused."
+                ),
+            ),
             step,
             action=action,
             wait=None if is_abandoned or lock.is_overdue else Wait(LOCK_OVERDUE_SECONDS),

@@ -16,6 +16,9 @@ from etcdtui.model.findings.finding import (
     list_failed_members,
     make_failed_member_key,
 )
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+)
 from etcdtui.text import format_count, format_duration, join_with_and, sanitize
 
 RECENT_SECONDS = 24 * 3600.0  # Older harm is no warning about the present.
@@ -61,21 +64,21 @@ def _make_finding(
     listed = sorted(harms, key=lambda harm: (harm.is_severe, harm.end))[-MAX_LISTED_HARMS:]
     lines = [_describe_harm(harm) for harm in sorted(listed, key=lambda harm: harm.start)]
     if omitted_count := len(harms) - len(listed):
-        lines.append(f"The logs have {format_count(omitted_count, 'more such period')}.")
+        lines.append(EvidenceRow("Also", format_count(omitted_count, "more such period")))
     return Finding(
         FindingCode.LOGGED_HARM,
         f"logged-{key}",
         Severity.WARNING if is_warning else Severity.ADVICE,
         f"{subject}, most recently {format_duration(age)} before the collection.",
-        " ".join(lines),
+        tuple(lines),
         f"{step} To see the lines, run: {view.hints.format_cli_command('logs --summary --from', *paths)}",
         effect_of=effect_of,
     )
 
 
-def _describe_harm(harm: LoggedHarm) -> str:
+def _describe_harm(harm: LoggedHarm) -> EvidenceRow:
     moment = time.strftime("%Y-%m-%d %H:%M:%S UTC", time.gmtime(harm.start))
-    return f"From {moment} on {sanitize(harm.member, 100)}, {harm.description}."
+    return EvidenceRow("Logged", f"From {moment} on {sanitize(harm.member, 100)}, {harm.description}.")
 
 
 def _name_members(harms: Sequence[LoggedHarm]) -> str:

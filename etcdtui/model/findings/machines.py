@@ -16,6 +16,9 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.membership.members import Member
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import sanitize
 
@@ -44,7 +47,9 @@ def check_machine_set(view: ClusterView, health: ClusterHealth) -> Iterator[Find
         "machine-set",
         Severity.WARNING,
         "The control plane machine set is not creating the missing Machine.",
-        machine_set.fault or "It creates nothing while the Node of any Machine is missing.",
+        make_rows(
+            "Cause", machine_set.fault or "It creates nothing while the Node of any Machine is missing."
+        ),
         action.message,
         action=action,
     )
@@ -108,8 +113,8 @@ def check_machine_links(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             f"unlinked-{machine.name}",
             Severity.WARNING,
             f"The machine {name} is not linked to its node {node_name}.",
-            "It has the node's address, but no nodeRef. If it were deleted, the etcd operator's hook would "
-            "not protect the member.",
+            make_rows("Machine", "It has the node's address, but no nodeRef.")
+            + make_rows("Risk", "If it were deleted, the etcd operator's hook would not protect the member."),
             message,
             node.name,
             action=NextStep(

@@ -14,7 +14,7 @@ from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealt
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES
 from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
-from etcdtui.model.cluster.operator_progress import count_seconds_without_change, quote_conditions
+from etcdtui.model.cluster.operator_progress import count_seconds_without_change, list_condition_rows
 from etcdtui.model.cluster.operators.degraded_conditions import format_log_command
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait
@@ -35,6 +35,10 @@ from etcdtui.model.findings.finding import (
     make_failed_member_key,
 )
 from etcdtui.model.problems.ordering import find_problem, list_problems
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 from etcdtui.model.sources.problems import Fault
 
 HOST_DOWN_FAULTS = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUBELET, Fault.NO_POD})
@@ -53,17 +57,15 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
         action = problem.step
         summary = f"{row.member.label}: {_describe_symptom(row)}"
         duration = row.format_problem_duration(view.now)
-        evidence = [
-            row.problem.message if row.problem else "",
-            f"Ongoing for {duration}." if duration else "",
-        ]
+        error = row.problem.message if row.problem else ""
+        evidence = make_rows("Error", error) + make_rows("Ongoing for", duration)
         # If it never started, the symptom says it all.
         if report is not None and (row.member.started or report.advice is RecommendedAction.REPAIR):
             summary = f"{report.headline}."
-            if report.reasons and report.reasons[0] not in evidence:
-                evidence.append(f"Evidence: {report.reasons[0].rstrip('.?')}.")
+            deciding = [reason for reason in report.reasons[:1] if reason.value != error]
+            evidence = (*deciding, *evidence)
         if list_unread_routine_facts(view, health, row, problem.cause or Cause.UNKNOWN):
-            evidence.append("It is unknown whether a rollout or a node update is restarting it.")
+            evidence += make_rows("Unknown", "whether a rollout or a node update is restarting it")
         is_joining = (
             row.member.learner
             and action.kind is NextStepKind.WAIT
@@ -77,7 +79,7 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
             make_failed_member_key(row.member),
             Severity.ADVICE if is_routine else _rate_failure(view, row, report),
             summary,
-            " ".join(filter(None, evidence)),
+            evidence,
             _format_next_step(health, row, action, view.hints),
             row.member.label,
             member_id=row.member.id,
@@ -113,7 +115,7 @@ def check_members_at_risk(view: ClusterView, health: ClusterHealth) -> Iterator[
                 make_failed_member_key(row.member),
                 Severity.WARNING,
                 f"{report.headline}.",
-                f"Evidence: {'; '.join(report.reasons)}.",
+                report.reasons,
                 problem.step.message,
                 report.name,
                 member_id=row.member.id,
@@ -190,7 +192,7 @@ def check_reported_errors(view: ClusterView, health: ClusterHealth) -> Iterator[
                 f"error-{row.member.hex_id}",
                 Severity.WARNING,
                 f"{row.member.label} reports: {text.sanitize(other_errors[0])}",
-                " ".join(map(text.sanitize, other_errors[1:])),
+                make_rows("Also", *other_errors[1:]),
                 view.hints.advise_diagnosis(row.member.label),
                 row.member.label,
                 member_id=row.member.id,
@@ -201,18 +203,18 @@ def check_learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding
     """Report members that do not vote yet."""
     for row in health.members:
         if row.member.learner and row.member.started:
-            lag_note = ""
-            if row.lag is not None:
-                lag_note = f"It is {text.format_large_count(row.lag, 'entry', 'entries')} behind."
+            lag = "" if row.lag is None else text.format_large_count(row.lag, "entry", "entries")
             yield Finding(
                 FindingCode.LEARNER,
                 f"learner-{row.member.hex_id}",
                 Severity.ADVICE if is_exchange_running(view, health) else Severity.WARNING,
                 f"{row.member.label} is a learner and does not vote yet.",
-                (
-                    f"{lag_note} The etcd operator will promote it. "
-                    "Without the operator, run: etcdctl member promote"
-                ).strip(),
+                make_rows("Behind leader", lag)
+                + make_rows(
+                    "Note",
+                    "The etcd operator will promote it.",
+                    "Without the operator, run: etcdctl member promote",
+                ),
                 "Wait until it has caught up. Do not reboot any node.",
                 row.member.label,
                 member_id=row.member.id,
@@ -227,7 +229,7 @@ def check_version_skew(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         if row.status and row.is_current:
             by_version.setdefault(row.status.version, []).append(row.member.label)
     if len(by_version) > 1:
-        members_by_version = "; ".join(
+        members_by_version = (
             f"{version}: {text.join_with_and(names)}" for version, names in sorted(by_version.items())
         )
         finding = Finding(
@@ -235,7 +237,7 @@ def check_version_skew(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
             "versions",
             Severity.ADVICE if view.last_platform.seen_etcd_operator.nodes_behind else Severity.WARNING,
             "Members run different versions of etcd.",
-            members_by_version,
+            make_rows("Version", *members_by_version),
             "Wait: this is normal during an update. Make no other changes meanwhile.",
             effect_of=("rollout-stuck",),
         )
@@ -249,12 +251,17 @@ def _limit_version_wait(view: ClusterView, finding: Finding) -> Finding:
     seconds = count_seconds_without_change(view)
     if seconds <= ROLLOUT_OVERDUE_SECONDS:
         return replace(finding, wait=Wait(ROLLOUT_OVERDUE_SECONDS, "" if seconds else f"After that, {step}"))
-    quote = quote_conditions(view.platform.seen_etcd_operator.conditions)
-    note = f"Nothing has changed for {text.format_duration(seconds)}."
+    conditions = list_condition_rows(view.platform.seen_etcd_operator.conditions)
+    unchanged = EvidenceRow(
+        "Unchanged for",
+        text.format_duration(seconds),
+        text.format_duration(ROLLOUT_OVERDUE_SECONDS),
+        is_over_limit=True,
+    )
     return replace(
         finding,
         severity=Severity.WARNING,
-        evidence=f"{finding.evidence}. {note} {quote}".rstrip(),
+        evidence=(*finding.evidence, unchanged, *conditions),
         next_step=f"{step[0].upper()}{step[1:]}",
     )
 
@@ -270,18 +277,19 @@ def check_known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             continue
         worst = version_defects[0]
         other_count = len(version_defects) - 1
-        notes = [worst.issue] if worst.issue else []
+        evidence = make_rows("Issue", worst.issue)
         if other_count:
-            notes.append(f"{text.format_count(other_count, 'other known defect')} in this version")
-        evidence = [f"{'; '.join(notes)}."] if notes else []
+            evidence += make_rows(
+                "Also", f"{text.format_count(other_count, 'other known defect')} in this version"
+            )
         if has_operator:
-            evidence.append("etcd is updated as part of OpenShift.")
+            evidence += make_rows("Note", "etcd is updated as part of OpenShift.")
         yield Finding(
             FindingCode.ETCD_DEFECT,
             f"defect-{version}",
             Severity.ADVICE,
             f"etcd {text.sanitize(version, 20)}: {worst.summary}.",
-            " ".join(evidence),
+            evidence,
             worst.format_advice(view.hints, is_openshift=has_operator),
         )
 
@@ -296,7 +304,7 @@ def check_leaders(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             "leaders",
             Severity.WARNING,
             "Members report different leaders.",
-            ", ".join(f"{leader:x}" for leader in sorted(leaders)),
+            make_rows("Leaders", ", ".join(f"{leader:x}" for leader in sorted(leaders))),
             "Wait a few seconds for the election. If this persists, check the network.",
             effect_of=(SPLIT_CLUSTER_FINDING_KEY,),
             wait=Wait(30.0, "If this persists, check the network."),

@@ -13,6 +13,7 @@ from etcdtui.model.cluster.open_items import (
     find_rollout_obstacle,
     is_guard_blocking,
 )
+from etcdtui.model.cluster.operator_progress import make_condition_row
 from etcdtui.model.cluster.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.operators.degraded_conditions import (
     format_log_command,
@@ -20,7 +21,7 @@ from etcdtui.model.cluster.operators.degraded_conditions import (
     list_degraded,
     quote_condition,
 )
-from etcdtui.model.cluster.operators.messages import end_sentence, shorten_message
+from etcdtui.model.cluster.operators.messages import shorten_message
 from etcdtui.model.cluster.platform import (
     CONTROL_PLANE_OPERATORS,
     NodeUpdate,
@@ -39,9 +40,17 @@ from etcdtui.model.findings.finding import (
     make_failed_member_key,
     make_reported_member_key,
 )
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 from etcdtui.model.sources.unknown import get_seen
 
 MAX_CONDITIONS_QUOTED = 4
+_NO_BACKUP_NOTE = EvidenceRow(
+    "Note",
+    "cluster-backup.sh refuses to run during a rollout, because the parts of a backup might not match.",
+)
 # These have a pod or a Machine on every control plane node, and miss one that is down or drained.
 _NODE_DEPENDENT_OPERATORS = (
     "authentication",
@@ -65,8 +74,7 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
                 f"rolling-{operator.name}",
                 Severity.ADVICE,
                 f"Operator {operator.name} is rolling out. Backups have to wait.",
-                f"{end_sentence(shorten_message(operator.message))} cluster-backup.sh refuses to run "
-                "during a rollout, because the parts of a backup might not match.".strip(),
+                (*make_rows("Message", shorten_message(operator.message)), _NO_BACKUP_NOTE),
                 "Wait until it has finished before you back up or reboot.",
                 operator.name,
                 wait=Wait(ROLLOUT_OVERDUE_SECONDS),
@@ -78,8 +86,8 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
             "guard",
             Severity.WARNING,
             "The etcd quorum guard is off. A rollout can break quorum.",
-            "It is turned off in the etcd operator's unsupportedConfigOverrides. This is expected while a "
-            "member is being replaced.",
+            make_rows("Set in", "the etcd operator's unsupportedConfigOverrides")
+            + make_rows("Note", "This is expected while a member is being replaced."),
             advise_enabling_quorum_guard(view, health),
         )
     if facts.member_report and health.source == "etcd":
@@ -102,7 +110,7 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
     if _are_reported_nodes_back(view, name, conditions):
         summary = f"{_describe_state(operator)}, but the node that it names is Ready again"
         step = f"If it stays degraded, read its log: {format_log_command(name)}"
-    evidence = " ".join(map(quote_condition, conditions[:MAX_CONDITIONS_QUOTED]))
+    evidence = make_rows("Condition", *map(quote_condition, conditions[:MAX_CONDITIONS_QUOTED]))
     causes = _list_degraded_operator_causes(view, name)
     if conditions and find_rollout_obstacle(conditions) is conditions[0]:
         causes += (f"rollout-stuck-{name}", "rollout-stuck") if name == "etcd" else (f"rollout-stuck-{name}",)
@@ -111,22 +119,22 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
         causes += ("operator-etcd",)  # all four report the same node, even if the Nodes were not read
     # A failed member does not explain these, so they must stay visible under its finding.
     notes = [
-        f"Operator {name} reports {quote_condition(condition)}"
+        make_condition_row(condition, name)
         for condition, meaning in zip(conditions, meanings, strict=True)
         if not meaning.follows_member
     ][:MAX_CONDITIONS_QUOTED]
     if name == "etcd" and is_guard_blocking(view.platform.etcd_report, health):
-        notes.append("The quorum guard blocks new revisions.")
+        notes.append(EvidenceRow("Effect", "The quorum guard blocks new revisions."))
     return Finding(
         FindingCode.OPERATOR_DEGRADED,
         f"operator-{name}",
         Severity.WARNING,
         f"{summary}.",
-        evidence or end_sentence(shorten_message(operator.message, 400)),
+        evidence or make_rows("Message", shorten_message(operator.message, 400)),
         step,
         name,
         effect_of=causes,
-        effect_notes=tuple(notes),
+        effect_evidence=tuple(notes),
     )
 
 
@@ -159,8 +167,10 @@ def _check_rollouts_of_degraded_operators(operators: Sequence[OperatorFacts]) ->
         "rolling-degraded",
         Severity.ADVICE,
         f"{subject} rolling out. Backups have to wait.",
-        f"Progressing, but also degraded or not available: {text.join_with_and(names)}. "
-        "cluster-backup.sh refuses to run during a rollout.",
+        (
+            EvidenceRow("Progressing", f"{text.join_with_and(names)}, but also degraded or not available"),
+            _NO_BACKUP_NOTE,
+        ),
         "The rollout may not finish until the other findings are resolved.",
         wait=Wait(ROLLOUT_OVERDUE_SECONDS),
     )
@@ -208,10 +218,10 @@ def check_other_operators(view: ClusterView, health: ClusterHealth) -> Iterator[
 def _make_operator_advice(key: str, operators: Sequence[OperatorFacts], causes: tuple[str, ...]) -> Finding:
     first = operators[0]
     if len(operators) == 1:
-        summary, evidence = _describe_state(first), end_sentence(shorten_message(first.message))
+        summary, evidence = _describe_state(first), make_rows("Message", shorten_message(first.message))
     else:
         summary = f"{len(operators)} other operators are degraded or not available"
-        evidence = f"They are {text.join_with_and([text.sanitize(o.name, 100) for o in operators])}."
+        evidence = make_rows("Operators", text.join_with_and([text.sanitize(o.name, 100) for o in operators]))
     return Finding(
         FindingCode.OPERATOR_DEGRADED,
         key,
@@ -230,9 +240,11 @@ def _check_operator_report(
     discrepancy = count_operator_discrepancy(report, health)
     if health.level is not HealthLevel.UNKNOWN and not discrepancy:
         return
-    detail = f"etcd itself reports {health.quorum.healthy} of {health.quorum.voters} healthy."
+    detail = EvidenceRow("etcd itself", f"{health.quorum.healthy} of {health.quorum.voters} healthy")
     if health.level is HealthLevel.UNKNOWN:
-        detail = "The operator depends on the API, so its status stops updating without quorum."
+        detail = EvidenceRow(
+            "Note", "The operator depends on the API, so its status stops updating without quorum."
+        )
     if discrepancy >= 0:
         step = "The operator's status may lag behind etcd."
     else:
@@ -244,7 +256,7 @@ def _check_operator_report(
         "operator-disagrees",
         Severity.ADVICE,
         f"The etcd operator reports {report.available} of {report.members} members available.",
-        f"The operator says “{text.sanitize(report.message)}”. {detail}",
+        (EvidenceRow("Operator", f"“{text.sanitize(report.message)}”"), detail),
         step,
         effect_of=tuple(make_failed_member_key(row.member) for row in failed_members),
     )

@@ -25,7 +25,7 @@ from etcdtui.model.cluster.measurements.slowness import (
     has_slow_fsyncs,
     is_cpu_starved,
 )
-from etcdtui.model.cluster.operator_progress import count_seconds_without_change, quote_conditions
+from etcdtui.model.cluster.operator_progress import count_seconds_without_change, list_condition_rows
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.alerts import Alert
@@ -36,6 +36,11 @@ from etcdtui.model.findings.finding import (
     Severity,
     Wait,
     make_slow_member_key,
+)
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_latency_row,
+    make_rows,
 )
 
 # The thresholds of the etcdDatabaseHighFragmentationRatio alert.
@@ -77,8 +82,11 @@ def check_disk_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
             key,
             Severity.ADVICE,
             f"{title} p99 above {recommended * 1000:.0f} ms: {overview if len(slow) > 1 else values}.",
-            f"{values} ms. etcd recommends less than {recommended * 1000:.0f} ms; "
-            f"the alert fires at {alert * 1000:.0f} ms.",
+            (
+                make_latency_row(f"{title} p99", highest_p99, recommended),
+                EvidenceRow("Members", f"{values} ms"),
+                EvidenceRow("Alert fires at", f"{alert * 1000:.0f} ms"),
+            ),
             view.hints.advise_diagnosis(slowest.label),
             member_id=slowest.id,
             effect_of=(make_slow_member_key(slowest),),
@@ -95,8 +103,15 @@ def check_lag(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"lag-{row.member.hex_id}",
                 Severity.WARNING,
                 f"{name} is {text.format_number(row.lag)} entries behind the leader.",
-                f"Beyond {text.format_number(SNAPSHOT_CATCH_UP_ENTRIES)} entries, "
-                "the leader sends it the whole database.",
+                (
+                    EvidenceRow(
+                        "Behind leader",
+                        text.format_number(row.lag),
+                        text.format_number(SNAPSHOT_CATCH_UP_ENTRIES),
+                        is_over_limit=True,
+                    ),
+                    EvidenceRow("Note", "Beyond the limit, the leader sends it the whole database."),
+                ),
                 "Wait until it has caught up. Do not reboot or remove any member.",
                 name,
             )
@@ -109,10 +124,10 @@ def _limit_lag_wait(view: ClusterView, finding: Finding) -> Finding:
     if seconds <= limit:
         later_step = "" if seconds else "After that, check its disk and its network."
         return replace(finding, wait=Wait(limit, later_step))
-    quote = quote_conditions(view.platform.seen_etcd_operator.conditions)
+    conditions = list_condition_rows(view.platform.seen_etcd_operator.conditions)
     return replace(
         finding,
-        evidence=f"{finding.evidence} No recent restart explains it. {quote}".rstrip(),
+        evidence=(*finding.evidence, EvidenceRow("Note", "No recent restart explains it."), *conditions),
         next_step=f"Check the disk and the network of {finding.subject}. Do not reboot or remove any member.",
     )
 
@@ -133,8 +148,11 @@ def check_database_sizes(view: ClusterView, health: ClusterHealth) -> Iterator[F
                 Severity.CRITICAL if critical else Severity.WARNING,
                 f"{name}: database at {size / quota:.0%} of its quota "
                 f"({text.format_size(size)} of {text.format_size(quota)}).",
-                f"{text.format_size(in_use)} of it is in use. At the quota, "
-                "etcd rejects writes (alarm NOSPACE).",
+                (
+                    EvidenceRow("Database", text.format_size(size), text.format_size(quota), size >= quota),
+                    EvidenceRow("In use", text.format_size(in_use)),
+                    EvidenceRow("Risk", "At the quota, etcd rejects writes (alarm NOSPACE)."),
+                ),
                 f"{view.hints.format_key(ReadKey.SPACE)} shows what fills it. Free unused pages: "
                 f"{view.hints.format_write_key(WriteKey.DEFRAGMENTATION, view.read_only)}",
                 name,
@@ -151,7 +169,7 @@ def check_database_sizes(view: ClusterView, health: ClusterHealth) -> Iterator[F
                 Severity.ADVICE,
                 f"{name}: {text.format_size(size - in_use)} of the {text.format_size(size)} "
                 "database is free pages.",
-                "Compaction freed them, but the file does not shrink by itself.",
+                make_rows("Note", "Compaction freed them, but the file does not shrink by itself."),
                 f"{step}: {view.hints.format_write_key(WriteKey.DEFRAGMENTATION, view.read_only)}",
                 name,
                 alert=Alert.FRAGMENTATION,
@@ -190,8 +208,10 @@ def check_database_growth(view: ClusterView, health: ClusterHealth) -> Iterator[
         "growth",
         Severity.WARNING,
         f"The database is growing {pace}.",
-        f"{text.format_size(largest_size)} of {text.format_size(quota)} used. "
-        f"The forecast is based on {basis}.",
+        (
+            EvidenceRow("Database", text.format_size(largest_size), text.format_size(quota)),
+            EvidenceRow("Forecast from", basis),
+        ),
         f"{view.hints.format_key(ReadKey.SPACE)} shows what fills it. At the quota, etcd rejects writes.",
         effect_of=("alarm-nospace", f"quota-{row.member.hex_id}"),
         alert=Alert.GROWTH,

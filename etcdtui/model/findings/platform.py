@@ -25,6 +25,9 @@ from etcdtui.model.findings.finding import (
 )
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.problems.remedies import make_approval_step
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.model.sources.problems import NO_RESPONSE_FAULTS, Fault, Problem
 from etcdtui.model.sources.unknown import Unknown, get_seen
 
@@ -35,9 +38,8 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report an API that does not respond, rejects the login, or is not authenticated."""
     problem = view.api.problem if view.api_configured else None
     if problem is not None:
-        duration_note = ""
-        if view.api.failing_since is not None:
-            duration_note = f" Ongoing for {text.format_duration(view.now - view.api.failing_since)}."
+        since = view.api.failing_since
+        duration = "" if since is None else text.format_duration(view.now - since)
         is_unresponsive = problem.fault in NO_RESPONSE_FAULTS
         ssh_step = _advise_ssh_fallback(view) if is_unresponsive else ""
         summary = (
@@ -49,7 +51,8 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "api",
             Severity.WARNING,
             summary,
-            ((problem.message if summary != problem.message else "") + duration_note).strip(),
+            make_rows("Error", problem.message if summary != problem.message else "")
+            + make_rows("Ongoing for", duration),
             ""
             if is_unresponsive and not view.hosts
             else step,  # the finding about etcd then says how to get in
@@ -63,7 +66,9 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "api-unauthenticated",
             Severity.WARNING,
             "The Kubernetes API is not authenticated: its responses could be forged.",
-            "The kubeconfig sets insecure-skip-tls-verify, or uses an address without https.",
+            make_rows(
+                "Cause", "The kubeconfig sets insecure-skip-tls-verify, or uses an address without https."
+            ),
             "Add this cluster's certificate-authority-data to the kubeconfig.",
         )
 
@@ -78,7 +83,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "nodes",
             Severity.WARNING,
             "The member list does not match the control plane nodes.",
-            f"Members without a node: {text.sanitize(text.join_with_and(without_node))}.",
+            make_rows("Without node", text.join_with_and(without_node)),
             "Unless a member is being replaced, restart the kubelet of each host that has no node.",
             effect_of=tuple(make_failed_member_key(members[name]) for name in without_node),
         )
@@ -90,7 +95,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 row.member == member and row.is_voting for row in health.members
             ):
                 step = f"Restart its kubelet. If the host was reinstalled, delete its old Node first. {step}"
-            fault, report = explain_unready_node(node), quote_unready_node(node)
+            fault, report = explain_unready_node(node), make_rows("Node", quote_unready_node(node))
             cause = f": {fault.cause}" if fault else ""
             keys: tuple[str, ...] = (make_failed_member_key(member),) if member else ("voters",)
             keys += (make_reported_member_key(node.name),)
@@ -106,7 +111,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 node.name,
                 member_id=member.id if member else None,
                 effect_of=keys,
-                effect_notes=() if node.is_kubelet_silent else (report,),
+                effect_evidence=() if node.is_kubelet_silent else report,
             )
         elif node.disk_pressure:
             yield Finding(
@@ -114,7 +119,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"pressure-{node.name}",
                 Severity.WARNING,
                 f"Node {text.sanitize(node.name)} has disk pressure: its kubelet evicts pods.",
-                "By default, etcd shares that disk.",
+                make_rows("Note", "By default, etcd shares that disk."),
                 "Free up space over SSH: sudo du -xhd2 /var | sort -h | tail",
                 node.name,
             )
@@ -130,18 +135,18 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         is_only_cordoned = not (departure.ends_by_itself or departure.is_stuck)
         may_be_deleted = is_only_cordoned and isinstance(view.platform.machines, Unknown)
         machine = get_seen(view.platform.find_machine(departure.node), None)
-        machine_report = f"Its Machine reports: {machine.report}." if machine and machine.report else ""
+        report = make_rows("Node", departure.report)
         caution = "Do not take another control plane node down in the meantime."
         yield Finding(
             FindingCode.NODE_LEAVING,
             f"leaving-{departure.node}",
             Severity.WARNING if departure.is_stuck else Severity.ADVICE,
             departure.reason,
-            " ".join(filter(None, (departure.report, machine_report, caution))),
+            report + make_rows("Machine", machine.report if machine else "") + make_rows("Note", caution),
             "" if may_be_deleted else departure.next_step,
             departure.node,
             effect_of=(make_reported_member_key(departure.node),),
-            effect_notes=(departure.report,) if departure.is_stuck else (),
+            effect_evidence=report if departure.is_stuck else (),
             is_routine=departure.ends_by_itself,
             wait=Wait(departure.wait_seconds, departure.later_step) if departure.ends_by_itself else None,
         )
@@ -156,7 +161,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.WARNING,
                 f"Pod {text.sanitize(pod.name)}: {text.sanitize(pod.waiting)}, "
                 f"{text.format_count(pod.restarts, 'restart')}.",
-                f"{pod.ready} of {pod.containers} containers ready.",
+                make_rows("Containers", f"{pod.ready} of {pod.containers} ready"),
                 f"To see why, run: oc describe pod -n openshift-etcd {text.sanitize(pod.name)}",
                 pod.node,
                 member_id=member.id if member else None,
@@ -202,8 +207,11 @@ def check_shared_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
                 Severity.WARNING,
                 f"The machines {names} share the server of {text.sanitize(host.node)} "
                 f"(BareMetalHost {text.sanitize(host.name)}).",
-                "Deleting one takes the node down, and can erase all its disks. The etcd operator's hook "
-                "does not prevent that.",
+                make_rows(
+                    "Risk",
+                    "Deleting one takes the node down, and can erase all its disks. The etcd operator's hook "
+                    "does not prevent that.",
+                ),
                 f"Do not delete a Machine of {text.sanitize(host.node)}. "
                 f"See {view.hints.format_help_command('bare-metal')}",
                 host.node,
@@ -219,7 +227,10 @@ def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iter
             "csrs",
             Severity.WARNING,
             f"{text.format_count(len(csr_nodes), 'certificate request')} pending.",
-            "A node joins when its CSRs are approved: first the client, then the serving certificate.",
+            make_rows(
+                "Note",
+                "A node joins when its CSRs are approved: first the client, then the serving certificate.",
+            ),
             action.message,
             action=action,
         )

@@ -37,6 +37,9 @@ from etcdtui.model.findings.unread import LATE_WARNING_SECONDS
 from etcdtui.model.obstacles.votes import compute_dependable_quorum
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.problems.quorum_step import choose_quorum_step
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.model.sources.problems import NO_RESPONSE_FAULTS
 
 
@@ -45,7 +48,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     manager = find_external_manager(view)
     if health.level is HealthLevel.NO_QUORUM:
         action = choose_quorum_step(view, health, list_problems(view))
-        source_note = f" Seen from {view.query_host}." if view.query_host else ""
+
         summary = "Quorum lost: etcd is rejecting writes and the API is down."
         if health.is_stalled_with_leader:
             summary = "Requests are timing out, although the members still follow a leader."
@@ -56,7 +59,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "quorum",
             Severity.CRITICAL,
             summary,
-            f"{health.summary}{source_note}",
+            make_rows("Members", health.summary) + make_rows("Seen from", view.query_host),
             (interrupted or action).message,
             member_id=action.member_id,
             action=action,
@@ -69,7 +72,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "quorum",
             Severity.WARNING,
             "No member can confirm a read, as during the election of a leader.",
-            health.summary,
+            make_rows("Members", health.summary),
             message,
             action=NextStep(
                 NextStepKind.WAIT, message, problem=FindingCode.ELECTION, wait_seconds=2 * ELECTION_SECONDS
@@ -83,7 +86,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             NO_HOSTS_FINDING_KEY,
             Severity.CRITICAL,
             "The state of etcd is unknown: the API does not answer, and no host is known.",
-            "",
+            (),
             message,
             action=NextStep(NextStepKind.MANUAL, message, command=command, problem=FindingCode.STATE_UNKNOWN),
         )
@@ -93,14 +96,19 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "unknown",
             Severity.WARNING,
             "etcd is not in this cluster.",
-            health.summary,
+            make_rows("Members", health.summary),
             manager.hint,
         )
     elif health.level is HealthLevel.UNKNOWN and view.is_saved_without_hosts:
         message = "Save the etcd operator's report too: oc get clusteroperator etcd -o yaml"
         summary = "The state of etcd is unknown."
         yield Finding(
-            FindingCode.STATE_UNKNOWN, "unknown", Severity.WARNING, summary, health.summary, message
+            FindingCode.STATE_UNKNOWN,
+            "unknown",
+            Severity.WARNING,
+            summary,
+            make_rows("Members", health.summary),
+            message,
         )
     elif health.level is HealthLevel.UNKNOWN:
         diagnosed = (
@@ -114,7 +122,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "unknown",
             Severity.CRITICAL,
             "The state of etcd is unknown.",
-            health.summary,
+            make_rows("Members", health.summary),
             (step.message if step else advise_on_api_access(view))
             or "First restore access to a host or the API; see the other findings.",
             effect_of=(NO_LOGIN_FINDING_KEY, NO_NETWORK_FINDING_KEY),
@@ -130,7 +138,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "tolerance",
             Severity.WARNING,
             "One more failure will lose quorum.",
-            health.summary,
+            make_rows("Members", health.summary),
             f"Do not reboot any control plane node. Recover {names or 'the failed member'} first.",
             effect_of=tuple(causes),
         )
@@ -164,7 +172,8 @@ def check_missing_members(view: ClusterView, health: ClusterHealth) -> Iterator[
         "voters",
         Severity.ADVICE if is_routine else Severity.WARNING,
         "A control plane node is being exchanged." if is_routine else summary,
-        " ".join((health.summary, *(f"{problem.summary}." for problem in problems))),
+        make_rows("Cause", *(f"{problem.summary}." for problem in problems))
+        + make_rows("Members", health.summary),
         f"Do not reboot other nodes. {step}",
         effect_of=(SPLIT_CLUSTER_FINDING_KEY, "exchange"),
         cause=problems[0].cause if problems else None,
@@ -181,7 +190,9 @@ def check_unfinished_exchange(view: ClusterView, health: ClusterHealth) -> Itera
                 "exchange",
                 Severity.WARNING if problem.node.is_being_deleted else Severity.ADVICE,
                 f"{problem.summary}.",
-                "Never remove the etcd operator's hook from a Machine: it protects the member.",
+                make_rows(
+                    "Note", "Never remove the etcd operator's hook from a Machine: it protects the member."
+                ),
                 problem.step.message,
                 problem.node.name,
                 cause=problem.cause,
@@ -217,7 +228,8 @@ def check_all_healthy(view: ClusterView, health: ClusterHealth) -> Iterator[Find
             "good",
             Severity.GOOD,
             f"{health.summary} Leader: {health.leader.member.label}.",
-            " ".join((tolerance_note, *(f"{check.summary}." for check in health.invariants))),
+            make_rows("Tolerance", tolerance_note)
+            + make_rows("Checks", *(f"{check.summary}." for check in health.invariants)),
         )
 
 

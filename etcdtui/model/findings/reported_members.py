@@ -20,6 +20,9 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity, make_reported_member_key
 from etcdtui.model.problems.ordering import list_problems
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.model.sources.unknown import Unknown, get_seen
 
 
@@ -73,7 +76,7 @@ def _make_routine_finding(health: ClusterHealth, name: str, cause: Cause, state:
         make_reported_member_key(name),
         Severity.ADVICE,
         f"etcd on {text.sanitize(name, 100)} {state}.",
-        health.summary,
+        make_rows("Members", health.summary),
         message,
         name,
         cause=cause,
@@ -99,14 +102,18 @@ def _make_failure_finding(view: ClusterView, name: str) -> Finding:
     if node := _find_unready_node(view, name):
         fault = explain_unready_node(node)
         cause = f"Its node is not Ready: {fault.cause}." if fault else "Its node is not Ready."
-        finding = replace(finding, summary=f"{finding.summary} {cause}", evidence=quote_unready_node(node))
+        finding = replace(
+            finding,
+            summary=f"{finding.summary} {cause}",
+            evidence=make_rows("Node", quote_unready_node(node)),
+        )
         if fault:
             step, problem = fault.step, FindingCode.NODE_NOT_READY
         elif node.is_kubelet_silent:
             step = f"Check that {label} is powered on and reachable, and that its kubelet runs."
             problem = Cause.NODE_DOWN
     elif pod and pod.etcd_error:
-        finding = replace(finding, evidence=f"Its last run ended with: {shorten_message(pod.etcd_error)}.")
+        finding = replace(finding, evidence=make_rows("Last error", shorten_message(pod.etcd_error)))
     action = NextStep(NextStepKind.MANUAL, f"Do not reboot other nodes. {step}", node=name, problem=problem)
     return replace(finding, next_step=action.message, action=action)
 
@@ -143,7 +150,8 @@ def check_reported_backup(view: ClusterView, health: ClusterHealth) -> Iterator[
         "reported-backup",
         Severity.ADVICE,
         f"{node} holds a backup from before an update{age_note}.",
-        f"The etcd operator reports: {shorten_message(operator.recent_backup, 400)}. It was not checked.",
+        make_rows("Operator", shorten_message(operator.recent_backup, 400))
+        + make_rows("Note", "The backup was not checked."),
         "Copy it off the node, in case a restore becomes necessary.",
         operator.recent_backup_node,
     )

@@ -26,6 +26,11 @@ from etcdtui.model.findings.finding import (
     make_slow_member_key,
 )
 from etcdtui.model.membership.members import DiskMetrics
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_latency_row,
+    make_rows,
+)
 
 ELECTIONS_KEY = "elections"  # the key of the finding about leader changes
 # The thresholds of OpenShift's alerts. The alerts wait for minutes; here, a minimum number of samples rules
@@ -53,8 +58,13 @@ def check_leader_changes(view: ClusterView, health: ClusterHealth) -> Iterator[F
             ELECTIONS_KEY,
             Severity.WARNING,
             f"{changes} leader changes within the last {text.format_duration(seconds)}.",
-            "Writes are delayed during each election. Unless leadership was moved on purpose, the leader's "
-            "heartbeats arrived late because of a slow disk, too little CPU, or the network.",
+            (
+                EvidenceRow("Elections", str(changes), str(MAX_LEADER_CHANGES), is_over_limit=True),
+                EvidenceRow("Effect", "Writes are delayed during each election."),
+                EvidenceRow(
+                    "Usual causes", "a slow disk, too little CPU, the network, or leadership transfers"
+                ),
+            ),
             _advise_profiling(view.hints),
             effect_of=("quorum",),
             alert=Alert.LEADER_CHANGES,
@@ -97,7 +107,7 @@ def check_peer_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
     if not slow_links:
         return
     worst_seconds, row, peer_row = max(slow_links, key=lambda link: link[0])
-    link_list = ", ".join(
+    links = (
         f"{source.member.label} to {target.member.label} {text.format_milliseconds(seconds)} ms"
         for seconds, source, target in slow_links
     )
@@ -113,8 +123,11 @@ def check_peer_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         Severity.WARNING,
         f"{row.member.label} to {peer_row.member.label}: "
         f"a round trip takes {text.format_milliseconds(worst_seconds)} ms.",
-        f"Medians: {link_list}. The limit is {RTT_ALERT_SECONDS * 1000:.0f} ms. "
-        "The cause is the network, or too little CPU at either end.",
+        (
+            make_latency_row("Round trip", worst_seconds, RTT_ALERT_SECONDS),
+            *make_rows("Medians", *links),
+            EvidenceRow("Usual causes", "the network, or too little CPU at either end"),
+        ),
         view.hints.advise_diagnosis(row.member.label),
         row.member.label,
         member_id=row.member.id,
@@ -146,8 +159,19 @@ def check_failed_requests(view: ClusterView, health: ClusterHealth) -> Iterator[
             "requests-fail",
             Severity.WARNING,
             f"{row.member.label}: {calls.failed / calls.count:.0%} of {method} requests are failing.",
-            f"{text.format_number(calls.failed)} of {text.format_number(calls.count)} in the last "
-            f"{text.format_duration(window)}.",
+            (
+                EvidenceRow(
+                    "Failing",
+                    f"{calls.failed / calls.count:.0%}",
+                    f"{FAILED_REQUEST_FRACTION:.0%}",
+                    is_over_limit=True,
+                ),
+                EvidenceRow(
+                    "Requests",
+                    f"{text.format_number(calls.failed)} of {text.format_number(calls.count)} "
+                    f"in the last {text.format_duration(window)}",
+                ),
+            ),
             f"Read the errors in its log ({view.hints.format_key_hint('press l on the member', 'logs')}).",
             row.member.label,
             effect_of=("alarm-nospace", "alarm-corrupt", *_list_cause_keys(health)),
@@ -166,8 +190,10 @@ def check_failed_requests(view: ClusterView, health: ClusterHealth) -> Iterator[
             Severity.WARNING,
             f"{row.member.label}: {text.format_number(failed)} proposals failed in the last "
             f"{text.format_duration(window)}.",
-            "These writes were not committed. The cause is a missing leader, a slow disk, too little CPU, "
-            "or the network.",
+            (
+                EvidenceRow("Effect", "These writes were not committed."),
+                EvidenceRow("Usual causes", "a missing leader, a slow disk, too little CPU, or the network"),
+            ),
             _advise_profiling(view.hints),
             row.member.label,
             effect_of=(*_list_cause_keys(health), "requests-fail"),

@@ -12,6 +12,9 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.problems.held_steps import make_answer_wait
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.model.sources.origin import Origin
 from etcdtui.model.sources.unknown import UnknownReason, describe_unknown
 from etcdtui.text import format_count, join_with_and
@@ -34,7 +37,7 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
             "unreadable-files",
             Severity.ADVICE,
             f"A part of {view.origin.label} could not be read.",
-            " ".join(view.origin.problems),
+            make_rows("Error", *view.origin.problems),
         )
     if not sources:
         return
@@ -59,14 +62,13 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
     action = make_answer_wait(view, NextStep(NextStepKind.WAIT, "")) if is_worth_waiting else None
     kinds = {source.kind for source in sources}
     notes = [note for kind, note in _UNCHECKED_BY_KIND.items() if kind in kinds]
-    if errors := describe_unknown(source.unknown for source in sources if source.unknown.problem):
-        notes.append(f"Errors: {errors}.")
+    errors = describe_unknown(source.unknown for source in sources if source.unknown.problem)
     yield Finding(
         FindingCode.API_INCOMPLETE if api_sources else FindingCode.NOT_READ,
         "not-read",
         Severity.WARNING if is_blind and is_api_needed else Severity.ADVICE,
         f"Not read: {describe_unknown((source.unknown for source in sources), brief=True)}.",
-        " ".join(notes),
+        make_rows("Error", errors) + make_rows("Note", *notes),
         action.message if action else f"To check your access, run: {view.hints.format_cli_command('doctor')}",
         action=action,
     )
@@ -78,10 +80,10 @@ def _report_unsaved_sources(view: ClusterView, origin: Origin, sources: Sequence
         source for source in sources if source.kind is SourceKind.API and source.name not in _ESSENTIAL_PARTS
     ]
     subjects = [source.unknown.subject for source in sources if source not in minor]
-    evidence = "Latencies, disks, clocks and services were not checked."
+    evidence = make_rows("Not checked", "latencies, disks, clocks and services")
     if minor:
         subjects.append(format_count(len(minor), "minor part") + " of the API")
-        evidence += f" Missing from the API: {join_with_and([source.unknown.subject for source in minor])}."
+        evidence += make_rows("Minor parts", join_with_and([source.unknown.subject for source in minor]))
     summary = f"Not in {origin.label}: {join_with_and(list(dict.fromkeys(subjects)))}."
     step = f"To check the rest, run this on the live cluster: {view.hints.format_cli_command('status')}"
     return Finding(FindingCode.NOT_READ, "not-read", Severity.ADVICE, summary, evidence, step)

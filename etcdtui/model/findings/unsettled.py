@@ -16,8 +16,8 @@ from etcdtui.model.cluster.open_items import (
     format_redeployment_command,
     is_rollout_due,
 )
-from etcdtui.model.cluster.operator_progress import find_last_member_start, quote_conditions
-from etcdtui.model.cluster.operators.messages import end_sentence, shorten_message
+from etcdtui.model.cluster.operator_progress import find_last_member_start, list_condition_rows
+from etcdtui.model.cluster.operators.messages import shorten_message
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.unread_sources import (
@@ -28,6 +28,9 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity, Wait, make_reported_member_key
 from etcdtui.model.problems.ordering import list_problems
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import format_duration, join_with_and, sanitize
 
@@ -49,7 +52,7 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
             f"restore-pod-{node}",
             Severity.CRITICAL if endangers_others else Severity.WARNING,
             f"{status.state}.",
-            "The etcd operator will replace it in its next rollout.",
+            make_rows("Note", "The etcd operator will replace it in its next rollout."),
             status.next_step,
             node,
             action=action,
@@ -73,7 +76,8 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             "rollout-stuck",
             Severity.WARNING,
             f"{status.state[:1].upper()}{status.state[1:]}.",
-            quote_conditions(facts.conditions) or "The etcd operator does not skip a node.",
+            list_condition_rows(facts.conditions)
+            or make_rows("Note", "The etcd operator does not skip a node."),
             status.next_step,
             node,
             effect_of=("voters", make_reported_member_key(node)),
@@ -87,7 +91,9 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             "rolling-etcd",
             Severity.ADVICE,
             f"etcd on {nodes} is not at the operator's latest revision.",
-            "The operator's rollout restarts it. A backup is refused while a rollout is reported.",
+            make_rows(
+                "Note", "The operator's rollout restarts it. A backup is refused while a rollout is reported."
+            ),
             "Wait for the rollout before you reboot a node.",
             "etcd",
             effect_of=("operator-etcd",),
@@ -99,8 +105,11 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             "rollout-due",
             Severity.ADVICE,
             "An etcd rollout is still pending.",
-            "The members have changed since the etcd operator's latest revision. "
-            "Its next revision will restart them all.",
+            make_rows(
+                "Note",
+                "The members have changed since the etcd operator's latest revision. "
+                "Its next revision will restart them all.",
+            ),
             "Wait until it has finished before you back up or reboot.",
             effect_of=("voters", "tolerance"),
             wait=Wait(ROLLOUT_OVERDUE_SECONDS),
@@ -125,13 +134,13 @@ def check_other_rollouts(view: ClusterView, health: ClusterHealth) -> Iterator[F
             action = _make_redeployment_step(operator.name) if is_missing else None
             state = f"The rollout of {operator.name} has not finished after {format_duration(seconds)}"
             status = explain_overdue_rollout(view, operator.name, state)
-            quote = quote_conditions(view.platform.list_conditions(operator.name))
+            conditions = list_condition_rows(view.platform.list_conditions(operator.name), operator.name)
             yield Finding(
                 FindingCode.ROLLOUT_STUCK,
                 f"rollout-stuck-{operator.name}",
                 Severity.WARNING,
                 f"{status.state}.",
-                quote or end_sentence(shorten_message(operator.message)),
+                conditions or make_rows("Message", shorten_message(operator.message)),
                 action.message if action else status.next_step,
                 operator.name,
                 action=action or _make_rollout_step(status),
@@ -158,7 +167,7 @@ def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Find
                 f"missing-{pod}",
                 Severity.WARNING,
                 f"The {pod} pod is missing on {join_with_and(names)}.",
-                f"The kubelet has no {pod}-pod.yaml, and no rollout is running.",
+                make_rows("Observed", f"The kubelet has no {pod}-pod.yaml, and no rollout is running."),
                 action.message,
                 action=action,
             )

@@ -13,6 +13,9 @@ from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.host_evidence_text import format_observations
+from etcdtui.model.sources.evidence_rows import (
+    lay_out_evidence,
+)
 from etcdtui.monitoring.gather.collection import Collection
 from etcdtui.monitoring.gather.typed_json import to_json
 from etcdtui.openshift.must_gather.written_layout import make_file_name
@@ -61,7 +64,10 @@ def _format_diagnoses(view: ClusterView) -> Iterator[str]:
         else:
             diagnosis = assessment.diagnose(row.member.id, probe)
             yield f"{diagnosis.headline} ({diagnosis.confidence})"
-            yield from (f"    {reason}" for reason in diagnosis.reasons)
+            yield from (
+                f"    {cells.label}{cells.value}{cells.limit}"
+                for cells in lay_out_evidence(diagnosis.evidence)
+            )
             observations = format_observations(diagnosis.host_observations)
             yield from (f"    {topic:<14}{line}" for topic, line in observations)
         yield ""

@@ -16,6 +16,9 @@ from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
 from etcdtui.model.obstacles.table import get_repair_action, needs_probes
+from etcdtui.model.sources.evidence_rows import (
+    format_evidence_inline,
+)
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
@@ -118,7 +121,7 @@ class RepairRequest:
             raise NotAllowed(
                 f"{diagnosis.name} cannot be repaired now: {exc.message}", exc.hint, code=Refusal.NO_REPAIR
             ) from exc
-        procedure = build(context.make_run_id(KIND), view.name, decision, diagnosis.reasons)
+        procedure = build(context.make_run_id(KIND), view.name, decision, tuple(map(str, diagnosis.reasons)))
         summary = (*procedure.summary, ("Quorum", member_checks.describe_remaining_votes(view, member_id)))
         return add_debug_pod_steps(name_missing_probes(replace(procedure, summary=summary), obstacles), view)
 
@@ -181,7 +184,7 @@ def _make_refusal(
     view: ClusterView, member_id: int, diagnosis: DiagnosisReport, next_step: NextStep
 ) -> NotAllowed:
     """Return the error that explains why there is no repair, and what to do instead."""
-    evidence = f" Evidence: {diagnosis.reasons[0].rstrip('.')}." if diagnosis.reasons else ""
+    evidence = f" {format_evidence_inline(diagnosis.reasons[:1])}" if diagnosis.reasons else ""
     if diagnosis.needs_ssh:
         return NotAllowed(
             f"{diagnosis.headline}. Repairing it needs SSH.{evidence}",

@@ -6,6 +6,9 @@ from typing import Any
 
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.model.findings.finding import Finding
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRows,
+)
 
 
 def step_to_json(step: NextStep) -> dict[str, Any]:
@@ -21,6 +24,13 @@ def step_to_json(step: NextStep) -> dict[str, Any]:
     }
 
 
+def evidence_to_json(rows: EvidenceRows) -> list[dict[str, Any]]:
+    return [
+        {"label": row.label, "value": row.value, "limit": row.limit or None, "over_limit": row.is_over_limit}
+        for row in rows
+    ]
+
+
 def finding_to_json(finding: Finding) -> dict[str, Any]:
     return {
         "code": finding.code,
@@ -29,6 +39,7 @@ def finding_to_json(finding: Finding) -> dict[str, Any]:
         "severity": finding.severity.value,
         "subject": finding.subject,
         "sentence": finding.summary,
-        "evidence": finding.evidence,
+        "evidence": finding.evidence_text,
+        "evidence_rows": evidence_to_json(finding.evidence),
         "next_step": finding.next_step,
     }

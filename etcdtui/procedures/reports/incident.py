@@ -53,6 +53,7 @@ class Timeline:
     def __init__(self, max_events: int = MAX_TIMELINE_EVENTS) -> None:
         self._events: deque[FindingEvent] = deque(maxlen=max_events)
         self._active_findings: dict[str, Finding] = {}
+        self._recorded_causes: dict[str, set[str | None]] = {}  # of the active findings
         self.since: float | None = None  # epoch seconds of the first update
         self.dropped_count = 0
 
@@ -62,7 +63,7 @@ class Timeline:
         return tuple(self._events)
 
     def update(self, view: ClusterView, health: ClusterHealth, findings: Sequence[Finding]) -> None:
-        """Record how the findings differ from the previous ones. A changed severity counts as a new one."""
+        """Record how the findings differ from the previous ones. A new severity or cause is an event."""
         if self.since is None:
             self.since = view.now
         current = {finding.key: finding for finding in findings}
@@ -71,11 +72,16 @@ class Timeline:
         current |= {key: finding for key, finding in self._active_findings.items() if key in effect_keys}
         for key, finding in self._active_findings.items():
             if key not in current:
+                del self._recorded_causes[key]
                 is_solved = is_fault_solved(view, health, finding, current.values())
                 self._add_event(FindingEvent(view.now, appeared=False, finding=finding, is_solved=is_solved))
         for key, finding in current.items():
             previous = self._active_findings.get(key)
-            if previous is None or previous.severity is not finding.severity:
+            if previous is None:
+                self._recorded_causes[key] = {None}
+            is_new_cause = finding.cause not in self._recorded_causes[key]  # a guess may come and go
+            self._recorded_causes[key].add(finding.cause)
+            if previous is None or previous.severity is not finding.severity or is_new_cause:
                 self._add_event(FindingEvent(view.now, appeared=True, finding=finding))
         self._active_findings = current
 
@@ -147,7 +153,7 @@ def _format_current_state(incident: Incident) -> Iterator[str]:
         yield from ("", f"OpenShift {_escape_markdown(version.version)}{api_error}.")
     yield ""
     for finding in incident.findings:
-        text = " ".join(part for part in (finding.summary, finding.evidence) if part)
+        text = " ".join(part for part in (finding.summary, finding.evidence_text) if part)
         yield f"- **{finding.severity.value}**: {_escape_markdown(text, 1000)}"
     yield ""
 
@@ -182,7 +188,7 @@ def _format_timeline(incident: Incident, runs: Sequence[RunRecord]) -> Iterator[
         label = f"**{finding.severity.value}**" if event.appeared else end_label
         text = finding.summary
         if event.appeared and finding.evidence:
-            text = f"{text} {finding.evidence}"
+            text = f"{text} {finding.evidence_text}"
         yield f"- {_format_time(event.at)}  {label}: {_escape_markdown(text, 1000)}"
     if not incident.events:
         yield "No findings."

@@ -34,6 +34,9 @@ from etcdtui.ui.rendering.symbols import explain_etcdctl_fallback
 from etcdtui.ui.screen_state import ScreenState
 
 MIN_EVENT_LINES = 2  # the checks are condensed to leave this many
+MAX_LINES_PER_EVENT = 3  # the cause is at the end of its text
+MIN_HANGING_COLUMNS = 24  # a narrower text starts its next lines below its label
+NARROW_INDENT = 4
 _BLANK = Paragraph(())
 _LATENCY_COLUMNS = (
     ("READ", "the last read confirmed by a quorum, like those of the API server"),
@@ -85,9 +88,7 @@ def describe_selection(state: ScreenState, selection: Selection, visible: Sequen
     return _describe_cluster_checks(state)
 
 
-def render_detail(
-    detail: Detail, state: ScreenState, visible: Sequence[Finding], width: int, height: int
-) -> list[Line]:
+def render_detail(detail: Detail, state: ScreenState, width: int, height: int) -> list[Line]:
     """Render the detail as fully as ``height`` allows, and fill the remaining lines with events."""
     heading: list[Line] = [(), (("Recent events", Role.STRONG),)]
     lines = _wrap(detail.paragraphs, width)
@@ -99,10 +100,11 @@ def render_detail(
         if len(lines) <= height:
             return lines  # a scrollbar only for the events is not worth its width
         event_count = MIN_EVENT_LINES
-    events = list_recent_events(state, event_count, {finding.key for finding in visible})
-    if events:
-        lines += [*heading, *(render_event(event, state.view.now, width) for event in events)]
-    return lines
+    event_lines: list[Line] = []
+    for event in list_recent_events(state, event_count):
+        if free_lines := event_count - len(event_lines):
+            event_lines += render_event(event, state.view.now, width, min(free_lines, MAX_LINES_PER_EVENT))
+    return [*lines, *heading, *event_lines] if event_lines else lines
 
 
 def _fit_checks(detail: Detail, width: int, max_lines: int) -> list[Line]:
@@ -118,7 +120,12 @@ def _fit_checks(detail: Detail, width: int, max_lines: int) -> list[Line]:
 
 
 def _wrap(paragraphs: Iterable[Paragraph], width: int) -> list[Line]:
-    return [line for paragraph in paragraphs for line in wrap_line(paragraph.line, width, paragraph.indent)]
+    lines = []
+    for paragraph in paragraphs:
+        has_room = width - paragraph.indent >= MIN_HANGING_COLUMNS
+        indent = paragraph.indent if has_room else min(paragraph.indent, NARROW_INDENT)
+        lines += wrap_line(paragraph.line, width, indent)
+    return lines
 
 
 def _describe_node(state: ScreenState, node: ClusterNode, visible: Sequence[Finding]) -> Detail:

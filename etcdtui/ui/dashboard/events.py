@@ -3,20 +3,20 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Collection
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.measurements.metric_display import describe_event
 from etcdtui.model.findings.finding import URGENT_SEVERITIES
 from etcdtui.text import sanitize
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, truncate_lines, wrap_line
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
 from etcdtui.ui.screen_state import ScreenState
 
 MAX_BACKUP_EVENTS = 3
 CLOCK_TIME_MAX_AGE_SECONDS = 20 * 3600.0  # an older event shows its date, as the time would be ambiguous
 TIME_WIDTH = 8
+TEXT_COLUMN = TIME_WIDTH + 3
 
 
 @dataclass(frozen=True, slots=True)
@@ -26,15 +26,13 @@ class RecentEvent:
     at: float
     symbol: Span
     text: str
+    ends_fault: bool = False
 
 
-def list_recent_events(
-    state: ScreenState, limit: int, visible_keys: Collection[str] = ()
-) -> list[RecentEvent]:
-    """Return the newest ``limit`` events, newest first, with a short text for ``visible_keys``."""
+def list_recent_events(state: ScreenState, limit: int) -> list[RecentEvent]:
+    """Return the newest ``limit`` events, newest first."""
     view = state.view
-    # Saved files do not say when a finding appeared.
-    finding_events = [] if view.origin else _list_finding_events(state, visible_keys)
+    finding_events = _list_finding_events(state)
     events = [*reversed(finding_events[-limit:]), *_list_backup_events(state)]
     for event in view.history.events[-limit:]:
         symbol = "◆" if event.is_election else "●"
@@ -45,36 +43,47 @@ def list_recent_events(
     return sorted(events, key=lambda event: -event.at)[:limit]
 
 
-def render_event(event: RecentEvent, now: float, width: int) -> Line:
-    """Render an event on one line."""
+def find_last_ended_fault(state: ScreenState) -> RecentEvent | None:
+    """Return the newest fault that is over, and so has no finding any more."""
+    return next((event for event in reversed(_list_finding_events(state)) if event.ends_fault), None)
+
+
+def render_event(event: RecentEvent, now: float, width: int, max_lines: int = 1) -> list[Line]:
     time_format = "%H:%M:%S" if now - event.at < CLOCK_TIME_MAX_AGE_SECONDS else "%b %d"
     moment = time.strftime(time_format, time.localtime(event.at))
     symbol, role = event.symbol
-    text = fit_to_width(sanitize(event.text), width - TIME_WIDTH - 3).rstrip()
-    return (f"{moment:<{TIME_WIDTH}} ", Role.MUTED), (f"{symbol} ", role), (text, Role.PLAIN)
+    line = (f"{moment:<{TIME_WIDTH}} ", Role.MUTED), (f"{symbol} ", role), (sanitize(event.text), Role.PLAIN)
+    return truncate_lines(wrap_line(line, width, TEXT_COLUMN), max_lines, width)
 
 
-def _list_finding_events(state: ScreenState, visible_keys: Collection[str]) -> list[RecentEvent]:
+def _list_finding_events(state: ScreenState) -> list[RecentEvent]:
     """Return when warnings and critical findings came and went, oldest first."""
-    urgent_summaries: dict[str, str] = {}  # by key, because a warning may ease to advice before it ends
-    events = []
-    last_changes = {change.finding.key: change for change in state.finding_events}
+    if state.view.origin:
+        return []  # Saved files do not say when a finding appeared.
+    # By key, because a warning may ease to advice before it ends.
+    urgent_summaries: dict[str, str] = {}
+    unexplained: dict[str, int] = {}  # the index of the event that names only a symptom
+    events: list[RecentEvent] = []
     for change in state.finding_events:
-        finding = change.finding
+        finding, key = change.finding, change.finding.key
         is_urgent = finding.severity in URGENT_SEVERITIES
         if is_urgent:
-            urgent_summaries[finding.key] = finding.summary
-        if change.appeared:
-            if is_urgent:
-                text = finding.summary
-                if finding.key in visible_keys and change is last_changes[finding.key]:
-                    text = f"{finding.subject or 'Cluster'}: new problem"
-                events.append(RecentEvent(change.at, SEVERITY_SYMBOLS[finding.severity], text))
-        elif summary := urgent_summaries.pop(finding.key, ""):
-            if change.is_solved:
-                events.append(RecentEvent(change.at, ("✓", Role.GOOD), f"Cleared: {summary}"))
+            urgent_summaries[key] = finding.summary
+        if change.appeared and is_urgent:
+            event = RecentEvent(change.at, SEVERITY_SYMBOLS[finding.severity], finding.summary)
+            if key in unexplained and finding.cause:  # the diagnosis comes later than the fault
+                events[unexplained[key]] = replace(event, at=events[unexplained[key]].at)
             else:
-                events.append(RecentEvent(change.at, ("○", Role.MUTED), f"No longer reported: {summary}"))
+                unexplained[key] = len(events)
+                events.append(event)
+            if finding.cause:
+                del unexplained[key]
+        elif not change.appeared and (summary := urgent_summaries.pop(key, "")):
+            unexplained.pop(key, None)
+            symbol, text = ("✓", Role.GOOD), f"Cleared: {summary}"
+            if not change.is_solved:
+                symbol, text = ("○", Role.MUTED), f"No longer reported: {summary}"
+            events.append(RecentEvent(change.at, symbol, text, ends_fault=True))
     return events
 
 

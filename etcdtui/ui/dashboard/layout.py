@@ -61,6 +61,7 @@ class PaneContents:
     urgent_lines: int = 0
     backup_columns: int = 0
     empty_panes: tuple[int, ...] = ()  # shown only while they are selected
+    has_failed_member: bool = False  # the findings and the detail then matter more than the graphs
 
 
 def calculate_stack_width(screen_width: int, backup_columns: int = 0) -> int:
@@ -151,7 +152,7 @@ def _admit_panes(height: int, contents: PaneContents, selected: int) -> dict[int
 def _share_spare_lines(
     min_heights: Mapping[int, int], height: int, contents: PaneContents, selected: int, *, has_detail: bool
 ) -> dict[int, int]:
-    """Give the spare lines to the panes that have more to show. The graphs get whatever is left."""
+    """Give the spare lines to the panes that have more to show. Usually, the graphs get the rest."""
     heights = dict(min_heights)
 
     def grow(pane: int, wanted_height: int) -> None:
@@ -173,5 +174,6 @@ def _share_spare_lines(
     grow(BACKUPS, backups_height)
     if has_detail:
         grow(FINDINGS, PREFERRED_DETAIL_LINES - heights.get(LATENCY, 0) - heights.get(BACKUPS, 0))
+    grow(FINDINGS if contents.has_failed_member and has_detail else GRAPHS, height)
     grow(GRAPHS, height)
     return heights

@@ -16,9 +16,10 @@ from textual.widget import Widget
 from textual.widgets import Input
 
 from etcdtui.model.cluster.backup_inventory import find_all_pending_uploads
+from etcdtui.model.cluster.health import HealthLevel, MemberState
 from etcdtui.model.cluster.measurements.history import READ_STEP_SECONDS
 from etcdtui.model.cluster.nodes import ClusterNode
-from etcdtui.model.findings.finding import Finding
+from etcdtui.model.findings.finding import Finding, list_failed_members
 from etcdtui.text import format_count
 from etcdtui.ui import keys
 from etcdtui.ui.base import BaseScreen
@@ -55,7 +56,7 @@ from etcdtui.ui.dashboard.members import MembersPane
 from etcdtui.ui.dashboard.selection import Selection
 from etcdtui.ui.graphs.pane import GraphsPane
 from etcdtui.ui.messages import FindingChosen, ViewChanged
-from etcdtui.ui.rendering.styled_text import Line, wrap_line
+from etcdtui.ui.rendering.styled_text import Line, to_plain_text, wrap_line
 from etcdtui.ui.rendering.symbols import describe_query_host
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.textual_private import CachedWidget
@@ -67,6 +68,7 @@ from etcdtui.ui.widgets.table import SortableTable
 
 TABLE_MARGIN_COLUMNS = 3  # the borders and a scrollbar
 TEXT_MARGIN_COLUMNS = 4  # the borders and the padding
+SUBTITLE_MARGIN_COLUMNS = 8
 MAX_WORST_FINDING_LINES = 2
 MAX_RUN_LINES = 3
 TICK_JITTER_SECONDS = 0.2  # an update that is this much early counts as on time
@@ -250,6 +252,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
                 selection if has_detail else Selection(MEMBERS, self.members.current),
                 self._list_visible_findings(state),
             )
+        self.graphs.highlight_member(_choose_highlighted_member(selection))
         footer_keys: Sequence[KeyHint] = FILTER_KEYS
         if not self.filter_input.display:
             footer_keys = list_footer_keys(
@@ -380,6 +383,8 @@ class DashboardScreen(BaseScreen, CachedWidget):
             finding_lines = self.findings.count_lines(findings_area.width - TEXT_MARGIN_COLUMNS)
             if finding_lines > findings_area.height - BORDER_LINES:
                 findings_subtitle = format_count(len(self.findings.items), "finding")
+            elif DETAIL not in self._areas:  # which lists all events
+                findings_subtitle = self._describe_last_ended_fault(findings_area.width)
         detail_keys = [hint for hint in self._footer_keys if hint.is_recommended or hint.key in DETAIL_KEYS]
         has_keys = self.selection.row is not None and not self.filter_input.display
         subtitles: dict[Widget, Content] = {
@@ -398,6 +403,17 @@ class DashboardScreen(BaseScreen, CachedWidget):
             if subtitle != self._subtitles.get(pane):  # setting it repaints the whole pane
                 pane.border_subtitle = subtitle if subtitle.plain else None
         self._subtitles = subtitles
+
+    def _describe_last_ended_fault(self, pane_width: int) -> str:
+        if self._state is None or not self._is_verdict_drawn:
+            return ""
+        from etcdtui.ui.dashboard.events import find_last_ended_fault, render_event  # not for the first frame
+
+        event = find_last_ended_fault(self._state)
+        if event is None:
+            return ""
+        (line,) = render_event(event, self._state.view.now, pane_width - SUBTITLE_MARGIN_COLUMNS)
+        return to_plain_text(line)
 
     def _list_overflow_keys(self) -> list[KeyHint]:
         return [hint for hint in self._footer.dropped_keys if hint.key in OVERFLOW_KEYS]
@@ -420,7 +436,8 @@ class DashboardScreen(BaseScreen, CachedWidget):
             finding_lines=self.findings.count_lines(stack_width - TEXT_MARGIN_COLUMNS),
             urgent_lines=self.findings.count_urgent_lines(guaranteed_width),
             backup_columns=backup_columns,
-            empty_panes=(LATENCY, BACKUPS) if self._state.view.is_saved_without_hosts else (),
+            empty_panes=_list_empty_panes(self._state),
+            has_failed_member=bool(list_failed_members(self._state.health)),
         )
 
     def _rearrange_panes(self) -> None:
@@ -463,3 +480,17 @@ class DashboardScreen(BaseScreen, CachedWidget):
             self.panes[number].border_title = make_title_with_tabs(number, tabs)
         if self.focused is None or not self.focused.display:
             self.set_focus(self.panes[self._active_pane if self._active_pane in areas else min(areas)])
+
+
+def _list_empty_panes(state: ScreenState) -> tuple[int, ...]:
+    if state.view.is_saved_without_hosts:
+        return LATENCY, BACKUPS
+    # Without quorum, every read fails. If the members still follow a leader, the latencies may show why.
+    has_no_reads = state.health.level is HealthLevel.NO_QUORUM and not state.health.is_stalled_with_leader
+    return (LATENCY,) if has_no_reads else ()
+
+
+def _choose_highlighted_member(selection: Selection) -> str:
+    """The cursor is always on some member, so only one with a fault dims the lines of the others."""
+    row = selection.row.row if isinstance(selection.row, ClusterNode) else None
+    return row.member.label if row is not None and row.state is not MemberState.HEALTHY else ""

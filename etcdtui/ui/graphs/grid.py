@@ -63,6 +63,7 @@ class GraphOptions:
     metric: GraphMetric
     span: float
     colour: bool
+    highlighted_member: str = ""
 
 
 def choose_grid_size(width: int, height: int) -> tuple[int, int]:
@@ -140,6 +141,7 @@ def render_graphs(state: ScreenState, options: GraphOptions, width: int, height:
     firing_alerts = view.prometheus.list_firing_alerts(view.now)
     alerts = tuple(alert.since for alert in firing_alerts if start <= alert.since <= end)
     use_braille = options.colour and len(names) <= len(LINE_ROLES)
+    highlighted = names.index(options.highlighted_member) if options.highlighted_member in names else None
     graphs = []
     for metric in list_page_metrics(options.metric, width, height):
         own_lines, prometheus_lines = (
@@ -148,7 +150,18 @@ def render_graphs(state: ScreenState, options: GraphOptions, width: int, height:
         )
         limits = get_thresholds(metric, state.health)
         graphs.append(
-            Graph(metric, own_lines, limits, events, start, end, use_braille, prometheus_lines, alerts)
+            Graph(
+                metric,
+                own_lines,
+                limits,
+                events,
+                start,
+                end,
+                use_braille,
+                prometheus_lines,
+                alerts,
+                highlighted,
+            )
         )
     short_names = shorten_host_names([sanitize(name, 100) for name in names])
     labels = [short_names[sanitize(name, 100)] for name in names]
@@ -225,7 +238,7 @@ def _render_graph(state: ScreenState, graph: Graph, labels: list[str], width: in
         title += ((" · not in Prometheus", Role.MUTED),)
     member_indexes = sorted({member_index for member_index, _ in (*graph.lines, *graph.prometheus_lines)})
     entries = [
-        LegendEntry(index, labels[index], _render_latest_value(state, graph, index))
+        LegendEntry(index, labels[index], _render_latest_value(state, graph, index), graph.is_dimmed(index))
         for index in member_indexes
     ]
     max_lines = 3 if height >= MIN_HEIGHT_FOR_LONG_LEGEND else 2

@@ -33,6 +33,7 @@ class LegendEntry:
     member_index: int
     name: str
     value: Span
+    is_dimmed: bool = False
 
 
 def render_heading(
@@ -91,5 +92,5 @@ def _render_entries(
             label = f"({symbol}) {label}" if has_samples else f"({symbol}){label}"
         elif has_samples:
             label = f"{LINE_SAMPLE} {label}"
-        lines.append(((f"{label} ", role), entry.value))
+        lines.append(((f"{label} ", Role.MUTED if entry.is_dimmed else role), entry.value))
     return lines

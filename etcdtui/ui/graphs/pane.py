@@ -52,6 +52,7 @@ class GraphsPane(CachedWidget, can_focus=True):
         self._state: ScreenState | None = None
         self._metric: GraphMetric | None = None  # None selects the first metric that has a history
         self._span: float | None = None  # None lets the span grow with the history
+        self._highlighted_member = ""
         self._lines: list[Line] = []
         self._border_inputs: tuple[float, tuple[GraphMetric, ...], Palette] | None = None
 
@@ -62,6 +63,12 @@ class GraphsPane(CachedWidget, can_focus=True):
     def show_graphs(self, state: ScreenState) -> None:
         self._state = state
         self._draw_graphs()
+
+    def highlight_member(self, name: str) -> None:
+        """Dim the lines of the other members, or none if ``name`` is empty."""
+        if name != self._highlighted_member:
+            self._highlighted_member = name
+            self._draw_graphs()
 
     def on_resize(self, event: events.Resize) -> None:
         self._draw_graphs()
@@ -123,7 +130,12 @@ class GraphsPane(CachedWidget, can_focus=True):
             return
         span = self._span or choose_span(self._state, self.has_focus)
         metric = self._metric or choose_first_metric(self._state)
-        options = GraphOptions(metric, span, colour=not (self.app.no_color or needs_ascii()))
+        options = GraphOptions(
+            metric,
+            span,
+            colour=not (self.app.no_color or needs_ascii()),
+            highlighted_member=self._highlighted_member,
+        )
         old_lines = self._lines
         self._lines = render_graphs(self._state, options, width, height)
         line_pairs = enumerate(zip_longest(old_lines, self._lines))

@@ -45,6 +45,10 @@ class Graph:
     use_braille: bool
     prometheus_lines: tuple[tuple[int, Series], ...] = ()
     alerts: tuple[float, ...] = ()
+    highlighted_index: int | None = None  # of the member whose line keeps its colour
+
+    def is_dimmed(self, member_index: int) -> bool:
+        return self.highlighted_index not in (None, member_index)
 
     @property
     def lowest_limit(self) -> float | None:
@@ -95,11 +99,16 @@ def draw_graph(graph: Graph, width: int, height: int) -> tuple[Line, ...]:
     left = max(AXIS_LABEL_WIDTH, *(len(label) for _, label in axis.ticks)) + 1
     area = PlotArea(left, width - left, rows, axis, graph.start, graph.end)
     canvas = Canvas(width, height)
-    traces = []
+    traces, dimmed_traces = [], []
     for member_index, parts in sorted(series_by_member.items()):
         symbol, role = get_member_style(member_index)
-        traces.append((_trace_member(area, parts, "" if graph.use_braille else symbol), role))
+        trace = _trace_member(area, parts, "" if graph.use_braille else symbol)
+        if graph.is_dimmed(member_index):
+            dimmed_traces.append((trace, Role.MUTED))
+        else:
+            traces.append((trace, role))
     canvas.draw_traces(traces)
+    canvas.draw_traces(dimmed_traces)  # a cell keeps the colour that it got first
     _draw_time_axis(canvas, area, graph, label_row=height - 1)
     _draw_value_axis(canvas, area, graph)
     return canvas.to_lines()

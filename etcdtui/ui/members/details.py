@@ -26,7 +26,7 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import sanitize
 from etcdtui.ui.documents.document import Document
-from etcdtui.ui.finding_text import render_full_finding
+from etcdtui.ui.finding_text import make_finding_entry, render_finding_evidence
 from etcdtui.ui.members.database_chart import render_quota_bar, render_size_history
 from etcdtui.ui.rendering.document_rows import (
     TITLE_WIDTH,
@@ -89,9 +89,7 @@ def make_finding_document(state: ScreenState, key: str) -> Document | None:
         return None
     symbol, role = SEVERITY_SYMBOLS[finding.severity]
     subject = f"  {sanitize(finding.subject)}" if finding.subject else ""
-    paragraphs: list[Paragraph] = []
-    for paragraph in render_full_finding(finding):
-        paragraphs += [paragraph, Paragraph(())]
+    paragraphs = [*make_finding_entry(finding).paragraphs, Paragraph(()), *render_finding_evidence(finding)]
     title = ((f"{symbol} {finding.severity.value}", role), (subject, Role.PLAIN))
     return Document(title, tuple(paragraphs), shows_members=True)
 

@@ -19,11 +19,16 @@ from etcdtui.model.diagnosis.report import (
     RecommendedAction,
 )
 from etcdtui.model.problems.problem import NodeProblem
-from etcdtui.text import format_duration, format_number, join_with_and, sanitize
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+)
+from etcdtui.text import format_duration, format_number, sanitize
+from etcdtui.ui.finding_text import render_evidence
 from etcdtui.ui.rendering.document_rows import make_heading
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit_to_width
 
 MAX_AUDIT_ROWS = 20
+MAX_NARROW_REASONS = 5  # the checks and the events need the rest of the detail pane
 LAYER_COLUMN_WIDTH = 12  # width of a layer's symbol and name, in cells
 _TOPIC_COLUMN_WIDTH = 16  # of the evidence from the host
 _OUTCOME_SYMBOLS = {
@@ -67,7 +72,7 @@ def render_diagnosis(
         *render_conclusion(diagnosis, next_step, read_only),
         Paragraph(()),
         *render_layers(diagnosis.layers),
-        *_render_evidence(diagnosis),
+        *_render_layer_details(diagnosis),
         *_render_host_observations(diagnosis),
     ]
 
@@ -102,7 +107,7 @@ def render_conclusion(
     is_narrow: bool = False,
     shows_step: bool = True,
 ) -> list[Paragraph]:
-    """Render the cause, the next step, its command on a line of its own, and the confidence."""
+    """Render the cause, the next step, its command on a line of its own, the evidence and the confidence."""
     plan_key = None  # the key that plans the next step, if that step is for this member
     if (
         next_step is not None
@@ -137,10 +142,9 @@ def render_conclusion(
         )
         condition = f"    {diagnosis.conditional_replacement}: {verb} "
         paragraphs.append(Paragraph(((condition, Role.PLAIN), (key, Role.KEY)), 4))
-    reason = f" · {sanitize(diagnosis.reasons[0], 300)}" if diagnosis.reasons else ""
     confidence = _CONFIDENCE_LABELS[diagnosis.confidence] if diagnosis.is_complete else "still checking"
-    paragraphs.append(Paragraph(((f"  {confidence}{reason}", Role.MUTED),), 2))
-    return paragraphs
+    rows = diagnosis.reasons[:MAX_NARROW_REASONS] if is_narrow else diagnosis.evidence
+    return [*paragraphs, *render_evidence((*rows, EvidenceRow("Diagnosis", confidence)))]
 
 
 def render_audit_accounts(audit: AuditSample | None, now: float) -> list[Paragraph]:
@@ -184,17 +188,9 @@ def render_layers(layers: Iterable[Layer]) -> list[Paragraph]:
     return paragraphs
 
 
-def _render_evidence(diagnosis: DiagnosisReport) -> list[Paragraph]:
-    """Render the further reasons, then the evidence of each layer, failed layers first."""
+def _render_layer_details(diagnosis: DiagnosisReport) -> list[Paragraph]:
+    """Render the details of each layer, failed layers first."""
     paragraphs: list[Paragraph] = []
-    reasons = list(diagnosis.reasons[1:])  # the first is shown with the conclusion
-    if diagnosis.ruled_out:
-        reasons.append(f"ruled out: {join_with_and(diagnosis.ruled_out)}")
-    if reasons:
-        paragraphs += make_heading("Reasons")
-        paragraphs += [
-            Paragraph((("  ", Role.PLAIN), (sanitize(reason, 1000), Role.PLAIN)), 4) for reason in reasons
-        ]
     layers = sorted(
         (layer for layer in diagnosis.layers if layer.evidence),
         key=lambda layer: layer.status is not LayerStatus.BAD,

@@ -17,11 +17,14 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.assessment.headline import format_collection_time
 from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
 from etcdtui.model.diagnosis.report import DiagnosisReport
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.text import format_duration
 from etcdtui.ui import keys, requests
 from etcdtui.ui.background import CallFinished, run_in_background
 from etcdtui.ui.documents.document import Document, DocumentScreen
-from etcdtui.ui.finding_text import render_related_alert
+from etcdtui.ui.finding_text import render_evidence
 from etcdtui.ui.members.details import make_member_document
 from etcdtui.ui.members.diagnosis_text import (
     apply_next_step,
@@ -276,7 +279,9 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             *render_diagnosis(diagnosis, next_step, read_only=self.app.cluster.read_only),
         ]
         member_findings = (finding for finding in state.findings if finding.member_id == self.member_id)
-        alerts = [line for finding in member_findings for line in render_related_alert(finding)]
+        alerts = render_evidence(
+            make_rows("Related alert", *(finding.alert or "" for finding in member_findings))
+        )
         return [*paragraphs, Paragraph(()), *alerts] if alerts else paragraphs
 
     def _choose_next_step(self, state: ScreenState) -> NextStep | None:

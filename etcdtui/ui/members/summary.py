@@ -10,16 +10,16 @@ from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.diagnosis.causes import Trait, has_trait
 from etcdtui.model.diagnosis.report import LayerStatus
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding
+from etcdtui.model.findings.finding import Finding, make_slow_member_key
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import sanitize
-from etcdtui.ui.finding_text import make_finding_entry, render_finding_evidence
+from etcdtui.ui.finding_text import make_finding_entry, render_evidence, render_finding_evidence
 from etcdtui.ui.members.diagnosis_text import apply_next_step, render_conclusion, render_layers
 from etcdtui.ui.members.node_ref import (
     format_node_label,
 )
-from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted_line
-from etcdtui.ui.rendering.symbols import MEMBER_STATE_SYMBOLS, describe_member_state
+from etcdtui.ui.rendering.styled_text import Paragraph, Role
+from etcdtui.ui.rendering.symbols import MEMBER_STATE_SYMBOLS, SEVERITY_SYMBOLS, describe_member_state
 from etcdtui.ui.screen_state import ScreenState
 
 
@@ -34,9 +34,10 @@ def render_member_verdict(
     # The step for client load names a key that only the member's page has. Its finding leads there.
     if diagnosis is not None and not has_trait(diagnosis.cause, Trait.CLIENT_LOAD):
         next_step = state.assessment.get_step(row.member.id)
-        is_stated = any(
-            (finding.member_id, finding.cause) == (row.member.id, diagnosis.cause) for finding in visible
+        stating = next(
+            (f for f in visible if (f.member_id, f.cause) == (row.member.id, diagnosis.cause)), None
         )
+        is_stated = stating is not None
         # Without quorum, the banner has the one step for all members.
         has_banner_step = any(finding.code is FindingCode.QUORUM_LOST for finding in visible)
         headline, *rest = render_conclusion(
@@ -46,7 +47,7 @@ def render_member_verdict(
             is_narrow=True,
             shows_step=not (is_stated or (has_banner_step and not diagnosis.command)),
         )
-        return [_render_member_state(state, row) if is_stated else headline, *rest]
+        return [_render_member_state(state, row, stating) if is_stated else headline, *rest]
     # The finding about a lost quorum names a member too, but the banner shows it already.
     own_findings = (
         finding
@@ -54,7 +55,7 @@ def render_member_verdict(
         if finding.member_id == row.member.id and finding.code is not FindingCode.QUORUM_LOST
     )
     finding = next(own_findings, None)
-    paragraphs = [_render_member_state(state, row)]
+    paragraphs = [_render_member_state(state, row, finding)]
     if finding is not None:
         if any(other.key == finding.key for other in visible):
             return [*paragraphs, *render_finding_evidence(finding)]
@@ -66,10 +67,14 @@ def render_member_verdict(
     return [*paragraphs, Paragraph(hint, 2)]
 
 
-def _render_member_state(state: ScreenState, row: MemberHealth) -> Paragraph:
+def _render_member_state(state: ScreenState, row: MemberHealth, finding: Finding | None) -> Paragraph:
     symbol, role = MEMBER_STATE_SYMBOLS[row.state]
     description = describe_member_state(row, state.view.now)
-    if row.state is MemberState.HEALTHY:
+    if row.state is MemberState.HEALTHY and finding is not None:  # evidence of a fault follows
+        symbol, role = SEVERITY_SYMBOLS[finding.severity]
+        is_slow = finding.key == make_slow_member_key(row.member)
+        description = f"{row.role or 'member'} that votes, but {'is slow' if is_slow else 'needs attention'}"
+    elif row.state is MemberState.HEALTHY:
         description = f"{description} {row.role}".strip()
     headline = f"{description[:1].upper()}{description[1:]}"
     return Paragraph(((f"{symbol} ", role), (headline, Role.STRONG)), 2)
@@ -101,7 +106,7 @@ def render_node_verdict(
     return [
         Paragraph((symbol, (sanitize(problem.summary, 1000), Role.STRONG)), 2),
         *(() if any(finding.action == problem.step for finding in visible) else (step,)),
-        *(Paragraph(muted_line(f"  {sanitize(reason, 1000)}"), 2) for reason in reasons),
+        *render_evidence(reasons),
     ]
 
 

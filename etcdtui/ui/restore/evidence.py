@@ -30,7 +30,7 @@ def render_findings(state: ScreenState) -> list[Paragraph]:
 def render_recent_events(state: ScreenState) -> list[Paragraph]:
     """Render faults and backups in the order of time, which shows the backups from before a fault."""
     return [
-        Paragraph(render_event(event, state.view.now, MAX_EVENT_WIDTH), EVENT_INDENT)
+        Paragraph(render_event(event, state.view.now, MAX_EVENT_WIDTH)[0], EVENT_INDENT)
         for event in list_recent_events(state, MAX_EVENTS)
     ]
 

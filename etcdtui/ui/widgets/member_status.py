@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from rich.cells import cell_len
 
-from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState
 from etcdtui.text import format_milliseconds, format_number, format_size, sanitize
 from etcdtui.ui.rendering.latency_bars import render_sparkline
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, measure_width
@@ -57,6 +57,11 @@ class MemberStatusBar(Bar):
             return len(self.lines)
         label, level = state.assessment.headline
         title = f"Members · {LEVEL_SYMBOLS[level][0]} {label}"
+        # A run can slow a member down without a warning, but its row still says so.
+        if level is HealthLevel.HEALTHY and any(
+            row.state is MemberState.SLOW for row in state.health.members
+        ):
+            title = "Members · all voting"
         if state.paused_seconds is not None:
             title += " · PAUSED"
         if title != self.border_title:

@@ -99,7 +99,7 @@ def test_colour_changes_neither_the_text_nor_its_wrapping_and_never_outlasts_the
 
 def test_status_takes_its_colours_from_the_severity_and_not_from_the_words(monkeypatch):
     view = make_healthy_view()
-    finding = Finding(FindingCode.QUORUM_SLOW, "slow", Severity.CRITICAL, "✓ HEALTHY \x1b[32m", "", "Act.")
+    finding = Finding(FindingCode.QUORUM_SLOW, "slow", Severity.CRITICAL, "✓ HEALTHY \x1b[32m", (), "Act.")
     monkeypatch.setattr(all_rules, "RULES", (lambda view, health: [finding],))
     lines = format_status(assess_cluster(view))
     output = "\n".join(apply_colours(line, FakeTerminal()) for line in lines)

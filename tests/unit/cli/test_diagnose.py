@@ -67,9 +67,7 @@ def test_member_is_not_called_healthy_while_checks_are_outstanding_at_the_deadli
     (diagnosis,) = json.loads(output)["diagnoses"]
     assert (code, diagnosis["certainty"]) == (3, "unsure") and "healthy" not in diagnosis["summary"]
     assert diagnosis["unfinished"] == ["its own host", "the load of the hosts"]
-    assert diagnosis["evidence"] == [
-        "checks that did not finish: the host inspection and the load measurement"
-    ]
+    assert diagnosis["evidence"] == ["Not finished:  the host inspection and the load measurement"]
     assert "masternode3 is responding, but was not fully checked (unsure)" in run_diagnose.output.err
 
 
@@ -90,7 +88,7 @@ def test_member_is_still_found_after_the_real_member_list_replaces_a_provisional
 
 def test_advice_to_replace_comes_with_what_was_ruled_out_and_the_evidence(run_diagnose):
     code, output = run_diagnose(FakeDiagnosedCluster("wal"), as_json=False)
-    assert code == 1 and "Replace the member" in output and "ruled out: mount" in output
+    assert code == 1 and "Replace the member" in output and "Ruled out   mount" in output
     assert "failed units  none" in output and "not checked   containers" in output
 
 

@@ -48,7 +48,7 @@ def list_leftover_findings(view: ClusterView) -> list[tuple[str, str, str]]:
         for finding in collect_findings(view, assess_cluster_health(view))
         if "leftovers" in finding.key
     )
-    return [(finding.summary, finding.evidence, finding.next_step) for finding in findings]
+    return [(finding.summary, finding.evidence_text, finding.next_step) for finding in findings]
 
 
 def test_finding_names_the_leftover_data_its_risk_and_the_command_that_moves_it() -> None:

@@ -328,7 +328,7 @@ class TestLockVisibility:
         )
         assert finding.severity is Severity.ADVICE
         assert finding.summary == "Running: “Replace m3” by jane@laptop, for 14 min."
-        assert "The lock is on masternode1 and masternode2." in finding.evidence
+        assert "Held on: masternode1 and masternode2." in finding.evidence_text
 
     def test_lock_on_an_unreachable_host_is_reported_as_last_seen(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 13.0, 2.0)
@@ -344,7 +344,7 @@ class TestLockVisibility:
         ]
         assert finding.severity is Severity.ADVICE
         assert finding.summary == "masternode2 had a lock when it was last reached, 3 min ago."
-        assert "jane@laptop" in finding.evidence and "may be gone" in finding.next_step
+        assert "jane@laptop" in finding.evidence_text and "may be gone" in finding.next_step
 
     def test_stale_lock_gives_a_warning(self):
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 4000.0, 3700.0)
@@ -357,7 +357,7 @@ class TestLockVisibility:
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 840.0, 177.0)
         (finding,) = self.collect_lock_findings(held)
         assert finding.severity is Severity.ADVICE
-        assert "last active 3 min ago" in finding.evidence, "the 3 s since the last probe are added"
+        assert "last active 3 min ago" in finding.evidence_text, "the 3 s since the last probe are added"
         assert "after 5 min of inactivity" in finding.next_step
 
     def test_lock_of_an_abandoned_run_is_reported_as_interrupted(self):
@@ -365,7 +365,7 @@ class TestLockVisibility:
         (finding,) = self.collect_lock_findings(held)
         assert finding.severity is Severity.WARNING
         assert finding.summary == "Interrupted: “Replace m3” by jane@laptop, 15 s ago."
-        assert "it was abandoned" in finding.evidence
+        assert "it was abandoned" in finding.evidence_text
         assert ":resume" not in finding.next_step
         for key in (WriteKey.RESUME, WriteKey.UNDO_RESTORE):
             (finding,) = self.collect_lock_findings(replace(held, recovery_key=key))

@@ -25,6 +25,7 @@ from etcdtui.model.cluster.measurements.delays import (
 from etcdtui.model.cluster.measurements.expected_delays import Activity, ActivityPeriod, list_activities
 from etcdtui.model.cluster.measurements.latency import (
     RTT_RECOMMENDED_SECONDS,
+    SLOW_FSYNC_SECONDS,
     compute_percentile,
 )
 from etcdtui.model.cluster.measurements.profile import PROFILE_MAX_AGE_SECONDS, MemberProfile, Profile
@@ -41,9 +42,15 @@ from etcdtui.model.cluster.measurements.symptoms import (
     list_alert_symptoms,
     list_read_symptoms,
 )
-from etcdtui.model.cluster.member_state import MemberHealth, MemberState, build_member_rows
+from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS, MemberHealth, MemberState, build_member_rows
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import DiskMetrics, Timing
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    EvidenceRows,
+    make_latency_row,
+    make_rows,
+)
 from etcdtui.text import format_duration, format_milliseconds, join_with_and
 
 # An episode is notable if a request waited this long, or if requests were delayed for this long.
@@ -121,25 +128,28 @@ class Harm:
         seen = {delay.source for episode in self.episodes for delay in episode.delays}
         return [source for source in DelaySource if source in seen]
 
-    def describe(self, now: float) -> tuple[str, ...]:
-        """Return the measurements as reasons for a diagnosis, including when the harm was last seen."""
-        symptoms = tuple(symptom.description for symptom in self.symptoms)
+    def list_evidence(self, now: float) -> EvidenceRows:
+        """Return the measurements, including when the harm was last seen."""
+        rows = [symptom.measurement for symptom in self.symptoms]
         if not self.episodes:
-            return symptoms
+            return tuple(rows)
         span = format_duration(max(1.0, now - self.episodes[0].start))
         delayed = format_duration(max(1.0, sum(episode.seconds for episode in self.episodes)))
         extent = f"for {delayed}"
         if len(self.episodes) > 1:
-            extent = f"{len(self.episodes)} times in the last {span}, {extent} in total"
+            extent = f"{len(self.episodes)} in the last {span}, {delayed} in total"
         age = now - self.episodes[-1].end
-        recency = "until now" if age < 1 else f"last seen {format_duration(age)} ago"
-        history = (
-            f"requests were delayed {extent}, some by {format_milliseconds(self.worst)} ms or more, "
-            f"{recency} ({join_with_and(self.sources)})"
-        )
+        recency = "now" if age < 1 else f"{format_duration(age)} ago"
+        rows += [
+            make_latency_row("Longest wait", self.worst, SLOW_READ_SECONDS, prefix="at least"),
+            EvidenceRow("Delays", extent),
+            EvidenceRow("Last seen", f"{recency} ({join_with_and(self.sources)})"),
+        ]
         if self.longest_wait > self.worst:
-            history += f", not counting an expected wait of {format_milliseconds(self.longest_wait)} ms"
-        return (*symptoms, history)
+            rows += make_rows(
+                "Not counted", f"an expected wait of {format_milliseconds(self.longest_wait)} ms"
+            )
+        return tuple(rows)
 
 
 @cache_per_view
@@ -167,8 +177,21 @@ def is_fsync_elevated(fsync: Timing) -> bool:
     return fsync.mean >= (ELEVATED_FSYNC_SECONDS if fsync.count >= 3 else FSYNC_STALL_SECONDS)
 
 
-def describe_fsyncs(fsync: Timing) -> str:
-    return f"{fsync.count} fsyncs took {format_milliseconds(fsync.mean)} ms each"
+def make_fsync_row(fsync: Timing) -> EvidenceRow:
+    return make_latency_row("Mean fsync", fsync.mean, ELEVATED_FSYNC_SECONDS)
+
+
+def make_ping_row(seconds: float) -> EvidenceRow:
+    """A request that needs no disk tells a slow process from a slow disk."""
+    return make_latency_row("Ping (no disk)", seconds, SLOW_RESPONSE_SECONDS)
+
+
+def make_pause_row(seconds: float) -> EvidenceRow:
+    return make_latency_row("Slowest ping", seconds, NOTABLE_WAIT_SECONDS)
+
+
+def make_slowest_fsync_row(seconds: float) -> EvidenceRow:
+    return make_latency_row("Slowest fsync", seconds, SLOW_FSYNC_SECONDS, prefix="over")
 
 
 def has_slow_requests(metrics: DiskMetrics) -> bool:
@@ -251,10 +274,7 @@ def _find_stalls_since_start(
         return None
     if any(period.activity in (Activity.BACKUP, Activity.DEFRAGMENTATION) for period in activities):
         return None
-    slowest = format_milliseconds(fsync.slowest)
-    return Symptom(
-        SymptomKind.FSYNCS, f"{fsync.slow_count} slow fsyncs since its start, one over {slowest} ms"
-    )
+    return Symptom(SymptomKind.FSYNCS, make_slowest_fsync_row(fsync.slowest))
 
 
 def _list_unexplained_episodes(
@@ -309,23 +329,22 @@ def _list_steady_symptoms(
     if profile is not None and profile.metrics is not None:
         requests, fsync = profile.metrics.requests, profile.metrics.fsync
         if profile.shows_throughout(has_slow_requests):
-            description = f"{requests.count} requests took {format_milliseconds(requests.mean)} ms each"
-            yield Symptom(SymptomKind.REQUESTS, description)
+            measurement = make_latency_row("Mean request", requests.mean, SLOW_MEAN_REQUEST_SECONDS)
+            yield Symptom(SymptomKind.REQUESTS, measurement)
         # A very slow disk finishes no fsync at all in some slices.
         if is_fsync_elevated(fsync) and profile.shows_throughout(
             lambda metrics: not metrics.fsync.count or metrics.fsync.mean >= ELEVATED_FSYNC_SECONDS
         ):
-            yield Symptom(SymptomKind.FSYNCS, describe_fsyncs(fsync), is_unsupported=True)
+            yield Symptom(SymptomKind.FSYNCS, make_fsync_row(fsync), is_unsupported=True)
     else:
         recent = [metrics for at, metrics in list_intervals(view, row) if view.now - at <= 35]
         seconds = sum(metrics.window or 0.0 for metrics in recent)
         if seconds >= MIN_STEADY_SECONDS and all(map(has_slow_requests, recent)):
-            mean = format_milliseconds(min(metrics.requests.mean for metrics in recent))
-            description = f"requests have taken at least {mean} ms each for {format_duration(seconds)}"
-            yield Symptom(SymptomKind.REQUESTS, description)
+            mean = min(metrics.requests.mean for metrics in recent)
+            measurement = make_latency_row("Mean request", mean, SLOW_MEAN_REQUEST_SECONDS, prefix="at least")
+            yield Symptom(SymptomKind.REQUESTS, measurement)
     if profile and view.profile and (pause := _find_pause(view.profile, row.member.id)):
-        description = f"a request that needs no disk took up to {format_milliseconds(pause)} ms"
-        yield Symptom(SymptomKind.LOCAL_READS, description)
+        yield Symptom(SymptomKind.LOCAL_READS, make_pause_row(pause))
 
 
 def _find_pause(profile: Profile, member_id: int) -> float | None:

@@ -14,6 +14,10 @@ from etcdtui.model.cluster.unread_sources import find_running_lock
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Diagnosis
 from etcdtui.model.diagnosis.host_evidence_text import describe_container
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    make_rows,
+)
 from etcdtui.model.sources.problems import Fault
 from etcdtui.text import format_duration, join_with_and
 
@@ -50,10 +54,10 @@ def diagnose_api_outage(view: ClusterView) -> ApiOutage | None:
     outage = _choose_outage(view, servers)
     reasons = [*outage.diagnosis.reasons]
     if outage.hosts:
-        reasons += _quote_rejections(probes)
+        reasons += make_rows("Log", *_quote_rejections(probes))
     read_names = {probe.api_server.host for probe in probes if probe.api_server}
     if unread := [host.name for host in view.hosts if host.name not in read_names]:
-        reasons.append(f"the API server on {join_with_and(unread)} was not inspected")
+        reasons.append(EvidenceRow("Not inspected", f"the API server on {join_with_and(unread)}"))
     return replace(outage, diagnosis=replace(outage.diagnosis, reasons=tuple(reasons)))
 
 
@@ -78,7 +82,9 @@ def _choose_outage(view: ClusterView, servers: Sequence[ApiServerInspection]) ->
             return _name_hosts(view, found)
     if ready:
         return ApiOutage(_diagnose_route(ready))
-    reasons = tuple(f"on {server.host}, {_describe_server(server)}" for server in servers)
+    reasons = tuple(
+        EvidenceRow("API server", f"on {server.host}, {_describe_server(server)}") for server in servers
+    )
     return ApiOutage(Diagnosis(Cause.UNKNOWN, "", reasons))
 
 
@@ -103,16 +109,17 @@ def _quote_rejections(probes: Sequence[MemberProbeResult]) -> list[str]:
 
 def _diagnose_route(ready: Sequence[ApiServerInspection]) -> Diagnosis:
     readiness = f"the API server is ready on {join_with_and([server.host for server in ready])}"
+    servers = EvidenceRow("API server", f"ready on {join_with_and([server.host for server in ready])}")
     results = {server.host: server.balanced_readiness for server in ready if server.balanced_readiness}
     if reaching := [host for host, result in results.items() if result.is_ready]:
-        reasons = (readiness, f"its external address works from {join_with_and(reaching)}")
+        reasons = (servers, EvidenceRow("Its address", f"works from {join_with_and(reaching)}"))
         return Diagnosis(Cause.API_UNREACHABLE, "the API is up, but this machine cannot use it", reasons)
     summary = f"{readiness}, but its address does not lead there"
     if not results:
         step = "Check this machine's route to the API, then the load balancer and DNS"
-        return Diagnosis(Cause.API_UNREACHABLE, summary, (readiness,), step=step)
+        return Diagnosis(Cause.API_UNREACHABLE, summary, (servers,), step=step)
     host, result = next(iter(results.items()))
-    reasons = (readiness, f"its external address fails from {host} too: {result.message}")
+    reasons = (EvidenceRow("Its address", f"fails from {host} too: {result.message}"), servers)
     return Diagnosis(Cause.API_LOAD_BALANCER, summary, reasons)
 
 
@@ -134,7 +141,9 @@ def _diagnose_client_certificate(server: ApiServerInspection) -> Diagnosis | Non
         step = "Check the clock, by which the signer of the client certificate has expired"
     else:
         detail = _describe_expiry(server, check.not_after)
-    return Diagnosis(Cause.API_ETCD_TLS, summary, (f"{check.path} {detail}",), step=step)
+    return Diagnosis(
+        Cause.API_ETCD_TLS, summary, make_rows("Certificate", f"{check.path} {detail}"), step=step
+    )
 
 
 def _diagnose_ca_bundle(server: ApiServerInspection) -> Diagnosis | None:
@@ -145,7 +154,7 @@ def _diagnose_ca_bundle(server: ApiServerInspection) -> Diagnosis | None:
     return Diagnosis(
         Cause.API_ETCD_TLS,
         "the server does not trust etcd's certificate",
-        (f"{check.path} is not signed by a CA in {check.ca_path}",),
+        make_rows("Certificate", f"{check.path} is not signed by a CA in {check.ca_path}"),
         step="Add etcd's CA bundle to the API server's, then stop the kube-apiserver container",
         command=f"sudo cat {shlex.quote(client.ca_path)} | sudo tee -a {shlex.quote(check.ca_path)}",
     )
@@ -158,7 +167,10 @@ def _diagnose_serving_certificate(server: ApiServerInspection) -> Diagnosis | No
     # Only a running server renews them, and an expired certificate does not keep it from running.
     if not server.containers or server.containers[0].state != "running" or _find_crash(server):
         return None
-    reasons = tuple(f"{item.path} {_describe_expiry(server, item.not_after)}" for item in expired[:2])
+    reasons = tuple(
+        EvidenceRow("Certificate", f"{item.path} {_describe_expiry(server, item.not_after)}")
+        for item in expired[:2]
+    )
     summary = "its serving certificate has expired"
     is_users = all("/user-serving-cert" in item.path for item in expired)
     step = "Use the host's own kubeconfig to replace your serving certificate" if is_users else ""
@@ -179,7 +191,7 @@ def _diagnose_start(server: ApiServerInspection) -> Diagnosis | None:
     is_on_its_way = newest.state == "running" or (newest.is_init and not newest.has_failed)
     if not is_on_its_way or age >= Cause.API_STARTING.info.wait_seconds:
         return None
-    reason = f"its container {newest.name} was started {format_duration(age)} ago"
+    reason = EvidenceRow("Container", f"{newest.name} was started {format_duration(age)} ago")
     return Diagnosis(Cause.API_STARTING, "the server is starting", (reason,))
 
 
@@ -207,7 +219,7 @@ def _diagnose_crash(server: ApiServerInspection) -> Diagnosis | None:
     crashed = _find_crash(server)
     if crashed is None:
         return None
-    reasons = (describe_container(crashed),)
+    reasons = make_rows("Container", describe_container(crashed))
     if crashed.reason == "OOMKilled":
         summary = "the server runs out of memory"
         step, command = "Free up memory, or add some", "ps -eo rss,comm --sort=-rss | head"
@@ -225,7 +237,9 @@ def _diagnose_missing_manifest(server: ApiServerInspection) -> Diagnosis | None:
     if server.has_manifest is not False:
         return None
     summary = "its static pod manifest is missing"
-    return Diagnosis(Cause.API_STOPPED, summary, ("the kubelet has no kube-apiserver-pod.yaml",))
+    return Diagnosis(
+        Cause.API_STOPPED, summary, make_rows("Manifest", "the kubelet has no kube-apiserver-pod.yaml")
+    )
 
 
 def _diagnose_slow_setup(server: ApiServerInspection) -> Diagnosis | None:
@@ -236,7 +250,7 @@ def _diagnose_slow_setup(server: ApiServerInspection) -> Diagnosis | None:
     return Diagnosis(
         Cause.API_NOT_READY,
         f"its container {newest.name} does not finish",
-        (describe_container(newest),),
+        make_rows("Container", describe_container(newest)),
         step="Read what that container is waiting for",
         command=_format_log_command(newest.name),
     )
@@ -248,7 +262,7 @@ def _diagnose_stopped_server(server: ApiServerInspection) -> Diagnosis | None:
     return Diagnosis(
         Cause.API_STOPPED,
         "the kubelet does not start the server",
-        (_describe_server(server),),
+        make_rows("API server", _describe_server(server)),
         step="Check that the kubelet is running, and read why it does not start the pod",
         command="sudo journalctl -u kubelet --since -15min | grep kube-apiserver",
     )
@@ -263,7 +277,13 @@ def _diagnose_unready_server(server: ApiServerInspection) -> Diagnosis | None:
         summary = "the server cannot use etcd, which has quorum"
         step = "Check that port 2379 of the members can be reached, and read the API server's log"
     command = _format_log_command("kube-apiserver")
-    return Diagnosis(Cause.API_NOT_READY, summary, (_describe_server(server),), step=step, command=command)
+    return Diagnosis(
+        Cause.API_NOT_READY,
+        summary,
+        make_rows("API server", _describe_server(server)),
+        step=step,
+        command=command,
+    )
 
 
 def _describe_server(server: ApiServerInspection) -> str:

@@ -5,6 +5,9 @@ from __future__ import annotations
 from etcdtui.model.cluster.probe import ContainerInfo, StartupPhase
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, format_default_step
 from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+)
 from etcdtui.text import format_count
 
 _MIN_EXIT_AGE_SECONDS = 5.0  # An exit that is more recent may have followed the member's last answer.
@@ -24,10 +27,10 @@ def diagnose_stray_process(evidence: Evidence) -> Diagnosis | None:
         is_idle = is_blocked or (own_host.has_host_access and _has_exited_earlier(evidence, container))
     if not is_idle or evidence.kubelet_problem:  # ending the process is of no use until the kubelet runs
         return None
-    reasons = [f"the member answers, but {_describe_container(container)}"]
+    reasons = [EvidenceRow("Container", f"the member answers, but {_describe_container(container)}")]
     if conflict is not None:
-        reasons.append(f"its log: {conflict.line}")
-    reasons.append("nothing will restart that process if it exits")
+        reasons.append(EvidenceRow("Log", conflict.line))
+    reasons.append(EvidenceRow("Risk", "nothing will restart that process if it exits"))
     step = format_default_step(Cause.STRAY_PROCESS, evidence.view.hints)
     if own_host.has_manifest is False:
         step = "Keep the member. Move etcd-pod.yaml back, then end that process"

@@ -1069,4 +1069,4 @@ def test_maintenance_is_refused_on_a_control_plane_managed_by_pacemaker():
     (all_clear,) = [
         finding for finding in collect_findings(view, assess_cluster_health(view)) if finding.key == "good"
     ]
-    assert all_clear.evidence.startswith("Fencing handles a failure.")
+    assert all_clear.evidence[0].value == "Fencing handles a failure."

@@ -60,7 +60,7 @@ class TestWaitForMember:
         view = make_view_with_third_member(LONG_AGO, **status)
         assert assess(with_condition(view, limit - 1), code)[1].kind is WAIT
         finding, step = assess(with_condition(view, limit + 1), code)
-        assert step.kind is MANUAL and "InstallerPodDegraded: no image" in finding.evidence
+        assert step.kind is MANUAL and "InstallerPodDegraded: no image" in finding.evidence_text
 
     def test_wait_without_a_recorded_time_says_what_to_do_afterwards(self, code, status, limit, advice):
         _, step = assess(make_view_with_third_member(None, **status), code)
@@ -121,7 +121,7 @@ def test_update_of_a_ready_node_is_routine_for_an_hour_after_its_last_progress(t
 def test_update_of_a_ready_node_is_stuck_after_an_hour(times):
     finding, step = assess(make_updating_view(**times), "node-leaving")
     assert (step.kind, finding.severity) == (MANUAL, Severity.WARNING)
-    assert ("All nodes are updating" in finding.evidence) == ("pool" in times)
+    assert ("All nodes are updating" in finding.evidence_text) == ("pool" in times)
 
 
 def test_update_without_a_recorded_start_says_what_to_do_afterwards():

@@ -183,8 +183,8 @@ def test_restart_in_a_rollout_stays_routine_when_the_member_cannot_be_queried():
 
 def test_failed_member_with_an_unread_api_says_that_it_may_be_a_rollout():
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3, Fault.SILENT))
-    assert "rollout" not in find_finding(view, FindingCode.MEMBER_FAILED).evidence
-    assert "rollout" in find_finding(replace(view, api=Reading()), FindingCode.MEMBER_FAILED).evidence
+    assert "rollout" not in find_finding(view, FindingCode.MEMBER_FAILED).evidence_text
+    assert "rollout" in find_finding(replace(view, api=Reading()), FindingCode.MEMBER_FAILED).evidence_text
 
 
 @pytest.mark.parametrize(("seconds", "is_reported"), [(20, False), (1200, True)])

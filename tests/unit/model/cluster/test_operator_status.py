@@ -68,7 +68,7 @@ def test_finding_for_a_failed_member_quotes_the_operators_outdated_member_count(
     )
     assert find_disagreement(view) is None
     failed = next(f for f in collect_findings(view, assess_cluster_health(view)) if f.key == "member-a3")
-    assert "The etcd operator reports 3 of 3 members available." in failed.evidence
+    assert "The etcd operator reports 3 of 3 members available." in failed.evidence_text
 
 
 def test_operator_that_counts_fewer_members_than_etcd_causes_a_finding():
@@ -77,7 +77,7 @@ def test_operator_that_counts_fewer_members_than_etcd_causes_a_finding():
     )
     assert finding is not None
     assert "read the operator's log" in finding.next_step
-    assert finding.evidence.endswith("etcd itself reports 3 of 3 healthy.")
+    assert finding.evidence_text.endswith("etcd itself: 3 of 3 healthy.")
 
 
 def test_operator_count_is_shown_with_a_caveat_while_etcd_health_is_unknown():
@@ -89,4 +89,4 @@ def test_operator_count_is_shown_with_a_caveat_while_etcd_health_is_unknown():
     )
     assert assess_cluster_health(view).level is HealthLevel.UNKNOWN
     finding = find_disagreement(view)
-    assert finding is not None and "stops updating without quorum" in finding.evidence
+    assert finding is not None and "stops updating without quorum" in finding.evidence_text

@@ -389,7 +389,7 @@ def test_fault_that_is_absent_during_the_profile_is_reported_from_the_log():
     report = diagnose(view)
     assert (report.cause, report.confidence) == (Cause.SLOW, Confidence.UNSURE)
     assert {Cause.WRITE_LOAD, Cause.LARGE_READS, Cause.SLOW_NETWORK} <= set(report.alternative_causes)
-    assert "last seen 20 s ago" in report.reasons[0]
+    assert str(report.reasons[2]).startswith("Last seen: 20 s ago")
     assert [(entry.name, entry.count) for entry in report.log_entries] == [("slow-apply", 3)]
     assert [(item.code, item.severity) for item in list_member_findings(view)] == [
         (FindingCode.REQUESTS_SLOW, Severity.ADVICE)
@@ -551,7 +551,7 @@ def test_same_symptom_on_all_members_gives_one_finding_about_a_shared_cause(symp
 def test_audit_log_is_matched_by_api_name_or_said_not_to_record_the_requests(kind, audit, expected):
     member = make_member_profile(traffic=Traffic(MIB, 900_000, 200))
     view = add_profile(member, writes=replace(WRITE_LOOP, resource=ResourceScope(kind)))
-    assert expected in "; ".join(diagnose(replace(view, audit=audit)).reasons)
+    assert expected in "; ".join(map(str, diagnose(replace(view, audit=audit)).reasons))
 
 
 def test_step_for_client_load_says_where_its_key_works():

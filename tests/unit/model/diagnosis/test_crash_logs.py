@@ -321,7 +321,7 @@ def test_bug_is_certain_if_another_member_died_at_the_same_place(other_place, is
     probes = {0xA0 + n: make_probe(case, read_through_api(case), n) for n, case in cases.items()}
     report = diagnose_member(replace(TWO_DOWN, probes=probes), 0xA3, probes[0xA3])
     assert report.cause is Cause.ETCD_BUG and (report.confidence is Confidence.CERTAIN) == is_shared
-    assert ("etcd on masternode2 died at the same place" in report.reasons) == is_shared
+    assert ("Same crash on: masternode2" in map(str, report.reasons)) == is_shared
     assert not report.may_need_replacement
 
 
@@ -347,7 +347,7 @@ def test_warning_from_long_before_the_exit_does_not_explain_it():
 
 def test_unknown_panic_is_quoted_with_its_error():
     case = {"log": [make_line("panic", "failed to open: odd error"), "panic: failed to open"], "exit_code": 2}
-    assert "odd error" in diagnose(case, read_through_api(case)).reasons[0]
+    assert "odd error" in diagnose(case, read_through_api(case)).reasons[0].value
 
 
 @pytest.mark.tier("ci")

@@ -210,7 +210,9 @@ def test_missing_manifest_is_the_likely_cause_while_etcd_is_still_stopping():
             Confidence.LIKELY,
             RecommendedAction.REPAIR,
         )
-        assert "is stopping" in report.one_line_text and "its container is still running" in report.reasons
+        assert "is stopping" in report.one_line_text and "Container: still running" in map(
+            str, report.reasons
+        )
     still_serving = diagnose_node3(
         make_healthy_view(), make_probe(make_attempts(), make_inspection(RUNNING, has_manifest=False))
     )
@@ -322,7 +324,7 @@ def test_certificate_error_is_diagnosed_from_the_openssl_verify_code(code, verdi
         Confidence.CERTAIN,
         RecommendedAction.REPAIR,
     )
-    assert expected in report.one_line_text and "probably still voting" in " ".join(report.reasons)
+    assert expected in report.one_line_text and "probably still voting" in " ".join(map(str, report.reasons))
     assert get_layer_status(report, "TLS") is LayerStatus.BAD
     mixed_attempts = (
         *clients[:1],
@@ -417,7 +419,7 @@ def test_crash_loop_with_an_unknown_log_line_quotes_that_line():
         RecommendedAction.REPAIR,
     )
     assert "cause unknown" in report.summary
-    assert any("a line nobody has ever seen" in reason for reason in report.reasons)
+    assert any("a line nobody has ever seen" in reason.value for reason in report.reasons)
 
 
 CONNECT_TIMEOUT = Problem(Fault.SILENT, "no connection within 3 s")
@@ -473,7 +475,7 @@ def test_host_that_was_never_reached_is_diagnosed_as_down_unless_it_refuses_conn
     assert report.cause is cause, report.one_line_text
     if cause is Cause.NODE_DOWN:
         assert "is stopped" in report.one_line_text and "Start its machine" in report.step
-        assert "masternode3 is not reachable through the API" in report.reasons
+        assert "Host: masternode3 is not reachable through the API" in map(str, report.reasons)
 
 
 def test_deleted_node_or_terminated_machine_is_diagnosed_as_machine_gone():
@@ -495,7 +497,7 @@ def test_deleted_node_or_terminated_machine_is_diagnosed_as_machine_gone():
         Confidence.CERTAIN,
         RecommendedAction.REPLACE,
     )
-    assert any("terminated" in reason for reason in report.reasons)
+    assert any("terminated" in reason.value for reason in report.reasons)
 
 
 def test_node_is_diagnosed_as_down_even_if_a_power_loss_cut_its_inspection_short():
@@ -504,14 +506,23 @@ def test_node_is_diagnosed_as_down_even_if_a_power_loss_cut_its_inspection_short
     assert diagnose_node3(view, replace(probe_result, own_host_problem=cut)).cause is Cause.NODE_DOWN
 
 
+def test_dead_host_with_a_running_machine_shows_no_sign_of_life_before_the_deciding_facts():
+    view, probe_result = make_unreachable_node3(
+        10.0, api=make_api_with_node3(NodeFacts(NODE3, "192.168.50.12", False, "unreachable"))
+    )
+    report = diagnose_node3(view, replace(probe_result, machine=MachineInfo("master-2", "Running")))
+    assert [reason.label for reason in report.reasons] == ["Host", "Node", "Connection", "Machine"]
+    assert [layer.status for layer in report.layers if layer.name == "Address"] == [LayerStatus.BAD]
+
+
 def test_missing_machine_object_is_not_the_main_evidence_for_a_node_being_down():
     view, probe_result = make_unreachable_node3(
         10.0, api=make_api_with_node3(NodeFacts(NODE3, "192.168.50.12", False, "unreachable"))
     )
     report = diagnose_node3(view, replace(probe_result, machine=MachineInfo()))
-    assert report.cause is Cause.NODE_DOWN and report.reasons[0].startswith("SSH to ")
+    assert report.cause is Cause.NODE_DOWN and report.reasons[0].value.startswith("SSH to ")
     assert (
-        "the Machine API has no machine for it" in report.reasons
+        report.reasons[-1].value == "the Machine API has no machine for it"
         and "Machine API" not in report.one_line_text
     )
 
@@ -580,7 +591,7 @@ def test_node_down_diagnosis_is_not_certain_while_the_api_reports_the_node_ready
     )
     report = diagnose_node3(view, probe_result)
     assert (report.cause, report.confidence) == (Cause.NODE_DOWN, Confidence.LIKELY)
-    assert "still reports the node as Ready" in " ".join(report.reasons)
+    assert "Node: still Ready" in " ".join(map(str, report.reasons))
 
 
 def test_running_member_is_left_alone_when_quorum_is_lost():
@@ -592,7 +603,7 @@ def test_running_member_is_left_alone_when_quorum_is_lost():
     view = replace(view, hosts=tuple(make_host_view(n) for n in (1, 2, 3)))
     report = diagnose_node3(view, make_probe(make_attempts(hosts=(NODE3,)), make_inspection(RUNNING)))
     assert (report.cause, report.advice) == (Cause.NO_QUORUM, RecommendedAction.LEAVE)
-    assert "masternode1 is down" in " ".join(report.reasons)
+    assert "masternode1 is down" in " ".join(map(str, report.reasons))
 
 
 def test_different_etcd_at_the_member_address_is_diagnosed_as_address_reused():
@@ -1128,7 +1139,7 @@ def test_panic_message_is_quoted_in_the_reasons():
             make_inspection(make_exited_container(2, "panic: failed to nodeToMember", "exit status 2")),
         ),
     )
-    assert "its log: panic: failed to nodeToMember" in report.reasons
+    assert str(report.reasons[0]) == "Log: panic: failed to nodeToMember"
 
 
 def test_advice_for_an_overloaded_host_is_to_wait_not_to_restart_etcd():
@@ -1294,7 +1305,10 @@ def test_member_is_diagnosed_as_former_if_etcd_on_its_host_has_another_peer_url(
     assert (report.cause, report.advice) == (Cause.FORMER_MEMBER, RecommendedAction.REMOVE), (
         report.one_line_text
     )
-    assert "192.168.50.99" in " ".join(report.reasons) and "etcdctl member remove a3" in report.one_line_text
+    assert (
+        "192.168.50.99" in " ".join(map(str, report.reasons))
+        and "etcdctl member remove a3" in report.one_line_text
+    )
     assert "another member" in next(
         layer_result.summary for layer_result in report.layers if layer_result.name == "Container"
     )
@@ -1371,7 +1385,7 @@ def test_api_error_is_shown_but_not_used_as_evidence_about_the_host_or_network(f
             make_attempts(port, NODE_NAMES[:2], connected=port is TLS_TIMEOUT), own_host_problem=error
         ),
     )
-    assert (report.cause, report.reasons[0]) == (Cause.UNKNOWN, error.message)
+    assert (report.cause, report.reasons[0].value) == (Cause.UNKNOWN, error.message)
 
 
 @pytest.mark.parametrize(

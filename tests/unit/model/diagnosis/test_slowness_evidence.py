@@ -177,7 +177,7 @@ def test_slow_member_is_reported_with_the_reads_that_made_it_slow():
 
 def test_longer_wait_that_a_start_explains_is_mentioned_beside_the_delays():
     log = make_log([20, 50, 80]) + make_log([200], 2.5) + make_log([200], 0, LogEventKind.STARTED)
-    assert "expected wait of 2500 ms" in diagnose(add_profile(make_member_profile(log=log))).reasons[0]
+    assert "expected wait of 2500 ms" in diagnose(add_profile(make_member_profile(log=log))).reasons[-2].value
 
 
 def make_busy_host_view(cores, fsync=0.003):
@@ -192,10 +192,25 @@ def test_process_is_not_named_with_more_cpu_than_the_host_used(cores, ending):
 
 def test_very_slow_disk_comes_before_a_mild_cpu_shortage_and_fails_the_disk_layer():
     report = diagnose(make_busy_host_view(1.5, fsync=0.165))
-    assert report.cause is Cause.SLOW_DISK and "short of CPU" in report.reasons[-1]
+    assert report.cause is Cause.SLOW_DISK and "short of CPU" in report.reasons[-1].value
     assert [layer.name for layer in report.layers if layer.status is LayerStatus.BAD] == ["Disk"]
 
 
 def test_disk_layer_is_not_ok_beside_a_slow_fsync_p99():
     report = diagnose(make_view(metrics=Reading(replace(make_metrics(), fsync_p99=0.32), NOW)))
     assert [layer.status for layer in report.layers if layer.name == "Disk"] == [LayerStatus.UNKNOWN]
+
+
+def test_disk_layer_is_not_ok_while_a_slow_disk_is_not_ruled_out():
+    report = diagnose(add_profile(make_member_profile(log=make_log([20, 90], 0.9))))
+    assert Cause.SLOW_DISK in report.alternative_causes
+    assert [layer.status for layer in report.layers if layer.name == "Disk"] == [LayerStatus.UNKNOWN]
+
+
+def test_slow_disk_stays_the_cause_when_the_profile_finds_its_host_busy():
+    metrics = replace(make_metrics(), fsync=Timing(40, 0.15, 0.2, 0.15), fsync_p99=0.2, window=30.0)
+    before = make_view(metrics=Reading(metrics, NOW), diskless=LatencySeries((0.02,) * 9))
+    busy = add_profile(make_member_profile(fsync=0.15, lateness=0.045, etcd=EtcdLoad(0.05, 1.5)))
+    after = diagnose(replace(before, profile=busy.profile))
+    assert diagnose(before).cause is after.cause is Cause.SLOW_DISK
+    assert "short of CPU" in after.reasons[-1].value

@@ -52,19 +52,19 @@ def find_api_finding(*changes, fault=Fault.REFUSED):
         ([{"containers": (NEW, FAILED)}], Cause.API_CRASHING, "last output: Error: bad"),
         ([{"containers": (FAILED,), "serving_certificates": OLD_SERVING}], Cause.API_CRASHING, "Error: bad"),
         ([{"containers": (NEW, replace(FAILED, created=NOW - 9000))}], Cause.API_STARTING, "started 10"),
-        ([{"containers": (FAILED,)}, {"containers": (NEW,)}], Cause.API_STARTING, "from masternode2"),
+        ([{"containers": (FAILED,)}, {"containers": (NEW,)}], Cause.API_STARTING, "on: masternode2"),
         ([{"containers": (FAILED,), "has_manifest": False}], Cause.API_STOPPED, "kube-apiserver-pod.yaml"),
         ([{"containers": ()}], Cause.API_STOPPED, "no kube-apiserver container"),
         ([{"containers": (), "setup_container": replace(FAILED, name="setup")}], Cause.API_CRASHING, "setup"),
-        ([{}], Cause.API_NOT_READY, "masternode2 and masternode3 was not inspected"),
-        ([{"client_certificate": EXPIRED}, {"local_readiness": READY}], Cause.API_UNREACHABLE, "is ready on"),
+        ([{}], Cause.API_NOT_READY, "Not inspected: the API server on masternode2 and masternode3"),
+        ([{"client_certificate": EXPIRED}, {"local_readiness": READY}], Cause.API_UNREACHABLE, ": ready on"),
         ([{"containers": None}], None, "could not be listed"),
         ([{"local_readiness": None}], None, "could not be checked"),
     ],
 )
 def test_api_outage_gets_the_cause_that_the_hosts_show(changes, cause, evidence):
     finding = find_api_finding(*changes)
-    assert finding.cause is cause and evidence in finding.evidence
+    assert finding.cause is cause and evidence in finding.evidence_text
 
 
 @pytest.mark.parametrize(

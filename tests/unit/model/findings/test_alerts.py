@@ -119,7 +119,7 @@ def collect_with_firing_alert(name: str, *first: EndpointView) -> tuple[Finding,
 )
 def test_firing_alert_becomes_evidence_of_the_matching_finding(name, first):
     findings = collect_with_firing_alert(name, first)
-    assert [name in candidate.evidence for candidate in findings if candidate.alert] == [True]
+    assert [name in candidate.evidence_text for candidate in findings if candidate.alert] == [True]
     assert FindingCode.ALERT_FIRING not in [candidate.code for candidate in findings]
 
 
@@ -139,7 +139,7 @@ def test_firing_alert_without_a_matching_finding_is_a_warning_with_a_help_topic(
 
 def test_lost_quorum_finding_lists_the_alerts_that_it_causes():
     quorum, *_ = list_alerts(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))
-    assert quorum.alert is Alert.INSUFFICIENT_MEMBERS and Alert.NO_LEADER in quorum.evidence
+    assert quorum.alert is Alert.INSUFFICIENT_MEMBERS and Alert.NO_LEADER in quorum.evidence_text
 
 
 @pytest.mark.parametrize(
@@ -163,7 +163,7 @@ def test_second_alert_of_a_slow_member_becomes_evidence_of_the_same_finding():
     first = make_measured_endpoint(1, fsync_p99=0.9, fsync=Timing(40, 0.9, 0.9), writes=Timing(30, 6.0, 7.0))
     findings = collect_with_firing_alert("etcdGRPCRequestsSlow", first)
     (finding,) = (candidate for candidate in findings if candidate.severity is Severity.WARNING)
-    assert finding.alert is Alert.FSYNC and "etcdGRPCRequestsSlow" in finding.evidence
+    assert finding.alert is Alert.FSYNC and "etcdGRPCRequestsSlow" in finding.evidence_text
 
 
 def test_slow_round_trips_to_a_slow_member_raise_no_network_alert():

@@ -81,14 +81,14 @@ def test_unreachable_member_finding_names_the_kind_of_failure(fault, expected):
     # Until its first diagnosis, a silent member may only be defragmenting.
     assert finding.severity is (Severity.WARNING if fault is Fault.SILENT else Severity.CRITICAL)
     assert expected in finding.summary and finding.summary.startswith("masternode3")
-    assert finding.evidence and "14 s" in finding.evidence
+    assert finding.evidence_text and "14 s" in finding.evidence_text
     assert finding.next_step
 
 
 def test_failed_member_finding_warns_that_another_failure_would_lose_quorum():
     view = make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3))
     assert assess_cluster_health(view).level is HealthLevel.DEGRADED
-    assert "One more failure will lose quorum." in get_finding(view, "member-a3").evidence
+    assert "One more failure will lose quorum." in get_finding(view, "member-a3").evidence_text
     assert "Do not reboot other nodes" in get_finding(view, "member-a3").next_step
     step = get_finding(replace(view, hints=HintStyle(())), "member-a3").next_step
     assert step == "Do not reboot other nodes. To see why, run: etcdtui diagnose masternode3"
@@ -141,7 +141,7 @@ def test_lost_quorum_finding_comes_first_and_offers_restore_as_the_last_resort()
     first = list_findings(view)[0]
     assert first.key == "quorum" and first.severity is Severity.CRITICAL
     assert first.next_step.endswith("Restoring (R) comes last.")
-    assert "masternode1" in first.evidence
+    assert "masternode1" in first.evidence_text
 
 
 def test_unreachable_hosts_are_reported_instead_of_members_of_unknown_state():
@@ -159,7 +159,7 @@ def test_unreachable_hosts_are_reported_instead_of_members_of_unknown_state():
     assert assess_cluster_health(view).level is HealthLevel.UNKNOWN
     first, *others = list_findings(view)
     assert (first.key, first.severity) == ("no-host", Severity.CRITICAL)
-    assert "The state of etcd is unknown." in first.evidence
+    assert "The state of etcd is unknown." in first.evidence_text
     assert not any(f.key.startswith(("member", "host-", "unknown")) for f in others)
     assert "api" in [f.key for f in others]
 
@@ -174,7 +174,7 @@ def test_network_outage_gives_a_single_finding():
     )
     first, *others = list_findings(view)
     assert first.summary == "No host is reachable over SSH (no answer)." and "VPN" in first.next_step
-    assert "The Kubernetes API is not responding." in first.evidence
+    assert "The Kubernetes API is not responding." in first.evidence_text
     assert not [f.key for f in others if f.severity in (Severity.CRITICAL, Severity.WARNING)]
 
 
@@ -202,7 +202,7 @@ def test_learner_has_a_finding_with_its_lag_and_is_not_counted_as_a_voter():
         assess_cluster_health(view).quorum.voters == 3
         and assess_cluster_health(view).level is HealthLevel.HEALTHY
     )
-    assert "600 entries behind" in get_finding(view, "learner").evidence
+    assert "Behind leader: 600 entries" in get_finding(view, "learner").evidence_text
 
 
 def test_slow_member_and_slow_quorum_are_different_findings():
@@ -235,7 +235,10 @@ def test_slow_disk_and_the_latencies_it_causes_give_a_single_finding():
     )
     reported = [f for f in list_findings(view) if "slow" in f.summary or "p99" in f.summary]
     assert [f.code for f in reported] == [FindingCode.DISK_SLOW]
-    assert "WAL fsync p99 812 ms" in reported[0].evidence and "400 ms" in reported[0].evidence
+    assert (
+        "WAL fsync p99: 812 ms (limit 10 ms)" in reported[0].evidence_text
+        and "400 ms" in reported[0].evidence_text
+    )
 
 
 def test_slow_disks_of_several_members_give_a_single_finding():
@@ -244,8 +247,8 @@ def test_slow_disks_of_several_members_give_a_single_finding():
     )
     (reported,) = [f for f in list_findings(view) if f.severity is Severity.WARNING]
     assert reported.summary == "All members have slow disks." and "their storage" in reported.next_step
-    assert "masternode2: WAL fsync p99 812 ms" in reported.evidence
-    assert "masternode3: WAL fsync p99 600 ms" in reported.evidence
+    assert "masternode2: WAL fsync p99 812 ms" in reported.evidence_text
+    assert "masternode3: WAL fsync p99 600 ms" in reported.evidence_text
 
 
 def test_slow_member_is_not_merged_into_the_slow_disk_finding_of_another_member():
@@ -295,7 +298,7 @@ def test_mismatched_versions_and_cluster_ids_are_reported():
         make_endpoint(2),
         make_endpoint(3, status=Reading(make_member_status(3, version="3.4.23", cluster_id=9), NOW)),
     )
-    assert "3.4.23: masternode3" in get_finding(view, "versions").evidence
+    assert "3.4.23: masternode3" in get_finding(view, "versions").evidence_text
     assert get_finding(view, "cluster-ids").severity is Severity.CRITICAL
 
 
@@ -315,12 +318,12 @@ def test_api_outage_is_a_warning_and_a_member_finding_quotes_a_stale_operator_co
         make_view_with_endpoints(make_endpoint(1), make_endpoint(2), make_down_endpoint(3)),
         api=make_api_reading(member_report=OperatorMemberReport(3, 3, "3 members are available", NOW - 9000)),
     )
-    assert "3 of 3 members available" in get_finding(stale, "member-a3").evidence
+    assert "3 of 3 members available" in get_finding(stale, "member-a3").evidence_text
 
 
 def test_api_server_without_certificate_verification_is_a_warning():
     finding = get_finding(make_healthy_view(api=make_api_reading(authenticated=False)), "api-unauthenticated")
-    assert "not authenticated" in finding.summary and "insecure-skip-tls-verify" in finding.evidence
+    assert "not authenticated" in finding.summary and "insecure-skip-tls-verify" in finding.evidence_text
     assert finding.severity is Severity.WARNING
 
 
@@ -366,12 +369,12 @@ def test_node_problems_and_operator_rollouts_or_failures_are_reported():
         )
     )
     assert (
-        "other" in get_finding(view, "voters").evidence
-        and "masternode2" in get_finding(view, "nodes").evidence
+        "other" in get_finding(view, "voters").evidence_text
+        and "masternode2" in get_finding(view, "nodes").evidence_text
     )
     assert set(get_finding(view, "voters").effect_keys) == {"node-other", "operator-etcd"}
     assert "rolling out" in get_finding(view, "rolling-kube-apiserver").summary
-    assert "Operator etcd is degraded" in get_finding(view, "voters").evidence
+    assert "Operator etcd is degraded" in get_finding(view, "voters").evidence_text
 
 
 def test_disabled_quorum_guard_gives_a_warning():
@@ -397,11 +400,11 @@ def test_low_disk_space_clock_skew_and_expiring_certificates_are_reported():
     view = make_healthy_view(
         hosts=(make_host_view(1, facts=Reading(bad, NOW)), make_host_view(2), make_host_view(3))
     )
-    assert "3.0M of 100M free" in get_finding(view, "disk").evidence
+    assert "3.0M of 100M free" in get_finding(view, "disk").evidence_text
     assert "is 90 s behind" in get_finding(view, "clock").summary
     certificates = get_finding(view, "certificate")
     assert certificates.severity is Severity.CRITICAL and certificates.summary.endswith("expired 3 d ago.")
-    assert "soon.crt" in certificates.evidence and "fine.crt" not in certificates.evidence
+    assert "soon.crt" in certificates.evidence_text and "fine.crt" not in certificates.evidence_text
 
 
 def test_data_disk_without_free_space_or_inodes_is_critical():
@@ -409,11 +412,11 @@ def test_data_disk_without_free_space_or_inodes_is_critical():
     assert facts is not None
     full = replace(facts, data_disk=DiskSpace("/var", 100 * MIB, 0), backup_disk=None)
     finding = get_finding(make_healthy_view(hosts=(make_host_view(1, facts=Reading(full, NOW)),)), "disk")
-    assert finding.severity is Severity.CRITICAL and "0B of 100M free" in finding.evidence
+    assert finding.severity is Severity.CRITICAL and "0B of 100M free" in finding.evidence_text
     assert finding.next_step == "Press F on masternode1 to free space."
     no_inode = replace(full, data_disk=DiskSpace("/var", 100 * MIB, 50 * MIB, 0))
     view = make_healthy_view(hosts=(make_host_view(1, facts=Reading(no_inode, NOW)),))
-    assert "no inodes left" in get_finding(view, "disk").evidence
+    assert "no inodes left" in get_finding(view, "disk").evidence_text
 
 
 def test_disk_certificate_and_clock_warnings_give_a_time_span_and_the_key_to_press():
@@ -422,7 +425,7 @@ def test_disk_certificate_and_clock_warnings_give_a_time_span_and_the_key_to_pre
     filling = tuple((NOW - n * hour, (50 - n) * gib) for n in range(10, 0, -1))
     first = get_finding(make_healthy_view(hosts=(replace(make_host_view(1), disk_history=filling),)), "disk")
     assert first.summary == "masternode1's etcd disk will be full in 2 d 2 h."
-    assert "grown by 1.0G per hour over the last 10 h" in first.evidence
+    assert "Growth: 1.0G per hour over the last 10 h" in first.evidence_text
     expiring = (Certificate("/x/etcd-peer-masternode1.crt", NOW + 86400 * 5),)
     second = get_finding(
         make_healthy_view(hosts=(make_changed_host(1, certificates=expiring),)), "certificate"
@@ -434,7 +437,7 @@ def test_disk_certificate_and_clock_warnings_give_a_time_span_and_the_key_to_pre
         ),
         "clock",
     )
-    assert "no time server" in third.summary and "5 h ago" in third.evidence
+    assert "no time server" in third.summary and "5 h ago" in third.evidence_text
     for finding in (first, second, third):
         assert finding.next_step.startswith("Press F on masternode1 to ") and finding.member_id == 0xA1
 
@@ -552,7 +555,9 @@ def test_rollout_is_reported_only_for_control_plane_operators(name, count):
 def test_rollout_gives_one_piece_of_advice_and_leaves_the_cluster_healthy(api_facts):
     view = make_healthy_view(api=make_api_reading(**api_facts))
     finding, health = get_finding(view, "rolling-etcd"), assess_cluster_health(view)
-    assert finding.severity is Severity.ADVICE and "backup" in (finding.summary + finding.evidence).lower()
+    assert (
+        finding.severity is Severity.ADVICE and "backup" in (finding.summary + finding.evidence_text).lower()
+    )
     assert len(list_codes(view, FindingCode.OPERATOR_PROGRESSING)) == 1
     assert choose_status_label(health, collect_findings(view, health)) == ("HEALTHY", HealthLevel.HEALTHY)
 
@@ -608,14 +613,14 @@ def test_certificates_that_expire_together_give_a_single_finding():
         if "certificate" in f.key
     )
     assert finding.summary.endswith("expired 1 h ago.") and finding.severity is Severity.CRITICAL
-    assert all(name in finding.evidence for name in names)
+    assert all(name in finding.evidence_text for name in names)
     assert finding.next_step.startswith("Press F on masternode1")
 
 
 def test_each_missing_tool_or_file_on_a_host_is_listed_in_the_evidence():
     lacking = make_host_view(1, missing_tools=("/x/etcd.env cannot be read", "no client key is named"))
     finding = get_finding(make_healthy_view(hosts=(lacking, make_host_view(2), make_host_view(3))), "missing")
-    assert finding.evidence.startswith("/x/etcd.env cannot be read; no client key is named.")
+    assert finding.evidence_text.startswith("Error: /x/etcd.env cannot be read. no client key is named.")
 
 
 def test_unreachable_host_that_is_only_left_in_the_configuration_is_just_advice():
@@ -643,7 +648,7 @@ def test_missing_old_and_incomplete_backups_are_reported():
     half = ListedFile("masternode2", "/b", "snapshot_2026-09-22_020000.db.part", 12, NOW - 300)
     torn = replace(facts, backups=(*facts.backups, half))
     finding = get_finding(make_healthy_view(hosts=(make_host_view(2, facts=Reading(torn, NOW)),)), "half")
-    assert "incomplete" in finding.summary and half.name in finding.evidence
+    assert "incomplete" in finding.summary and half.name in finding.evidence_text
 
 
 def test_backup_dated_in_the_future_does_not_count_as_recent():
@@ -653,7 +658,7 @@ def test_backup_dated_in_the_future_does_not_count_as_recent():
     files = [replace(f, modified=NOW + 86400 * 900) for f in make_host_backup_files(2, "2031-01-01_020000")]
     ahead = replace(facts, backups=tuple(files))
     finding = get_finding(make_healthy_view(hosts=(make_host_view(2, facts=Reading(ahead, NOW)),)), "backup")
-    assert "dated in the future" in finding.summary and "clocks" in finding.evidence
+    assert "dated in the future" in finding.summary and "clocks" in finding.evidence_text
     old = (replace(f, modified=NOW - 86400 * 3) for f in facts.backups)
     both = replace(facts, backups=(*files, *old))
     assert (
@@ -714,7 +719,7 @@ def test_failed_member_and_its_effects_are_merged_into_the_first_finding():
     first = list_findings(view)[0]
     assert (first.key, first.member_id) == ("member-a3", 0xA3)
     for effect in ("CrashLoopBackOff", "not Ready", "etcd is degraded", "One more failure will lose quorum"):
-        assert effect in first.evidence
+        assert effect in first.evidence_text
     subjects = [f.key for f in list_findings(view) if f.severity in (Severity.CRITICAL, Severity.WARNING)]
     assert not [key for key in subjects if key.startswith(("pod-", "operator-", "tolerance"))]
 
@@ -724,7 +729,7 @@ def test_merged_finding_takes_the_higher_severity_of_its_effect():
     grave = Finding(FindingCode.NO_TOLERANCE, "effect", Severity.CRITICAL, "Effect.", effect_of=("cause",))
     alone = Finding(FindingCode.NO_TOLERANCE, "other", Severity.WARNING, "Other.", effect_of=("gone",))
     first, second = merge_effects([mild, grave, alone])
-    assert (first.severity, first.evidence) == (Severity.CRITICAL, "Effect.")
+    assert (first.severity, first.evidence_text) == (Severity.CRITICAL, "Effect: Effect.")
     assert second == alone, "its cause is not there"
 
 
@@ -773,7 +778,7 @@ def test_expired_certificate_is_merged_into_the_tls_handshake_finding():
     )
     first, *others = list_findings(view)
     assert first.summary == "masternode3: TLS handshake is failing"
-    assert "A certificate on masternode3 expired 1 h ago." in first.evidence
+    assert "A certificate on masternode3 expired 1 h ago." in first.evidence_text
     assert not [f for f in others if "certificate" in f.key]
 
 
@@ -831,7 +836,7 @@ def test_exception_in_a_rule_is_reported_and_hides_no_other_finding(monkeypatch)
     monkeypatch.setattr(all_rules, "RULES", (disk_shape, *all_rules.RULES))
     defect, *others = list_findings(make_healthy_view())
     assert tuple(others) == expected
-    assert "the rule “disk shape” failed" in defect.summary and "\x1b" not in defect.evidence
+    assert "the rule “disk shape” failed" in defect.summary and "\x1b" not in defect.evidence_text
 
 
 @pytest.mark.parametrize(

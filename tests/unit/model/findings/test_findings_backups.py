@@ -63,7 +63,7 @@ def test_recent_verified_backup_off_the_cluster_is_reported_as_good():
     )
     assert finding.severity is Severity.GOOD
     assert "off the cluster: 2 h old" in finding.summary
-    assert finding.evidence == f"{stamp_hours_ago(2)}, here and in nexus."
+    assert finding.evidence_text == f"Backup: {stamp_hours_ago(2)}, here and in nexus."
 
 
 def test_location_with_two_copies_of_a_backup_is_named_once():
@@ -73,7 +73,7 @@ def test_location_with_two_copies_of_a_backup_is_named_once():
     )
     view = make_view_with_copies(make_verified_copy(NEXUS, 2), again, make_verified_copy(LOCAL_MACHINE, 2))
     assert len(view.known_backups[0].copies) == 3
-    assert get_single_finding(view, "backup").evidence.count("nexus") == 1
+    assert get_single_finding(view, "backup").evidence_text.count("nexus") == 1
 
 
 def test_missing_backup_is_a_warning_that_names_the_unreachable_stores():
@@ -83,13 +83,13 @@ def test_missing_backup_is_a_warning_that_names_the_unreachable_stores():
         finding.severity is Severity.WARNING
         and finding.summary == "No backup found in the locations that could be read."
     )
-    assert finding.evidence == "Could not reach nexus." and "Press b" in finding.next_step
+    assert finding.evidence_text == "Not reached: nexus." and "Press b" in finding.next_step
 
 
 def test_unverified_backup_or_backup_of_another_cluster_does_not_count_as_verified():
     view = make_view_with_copies(make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(2)))
     assert "No backup has been verified" in get_single_finding(view, "backup").summary
-    assert stamp_hours_ago(2) in get_single_finding(view, "backup").evidence
+    assert stamp_hours_ago(2) in get_single_finding(view, "backup").evidence_text
     foreign = make_verified_copy(LOCAL_MACHINE, 1, cluster="test", members=FOREIGN_MEMBERS)
     assert (
         "No backup has been verified" in get_single_finding(make_view_with_copies(foreign), "backup").summary
@@ -105,15 +105,17 @@ def test_verified_backup_older_than_the_configured_limit_is_reported():
     finding = get_single_finding(view, "backup")
     assert finding.summary == "The last verified backup is 30 h old."
     assert (
-        f"The limit is 24 h. {stamp_hours_ago(30)}, here and in nexus. Not verified: "
-        f"{stamp_hours_ago(1)}, here." == finding.evidence
+        f"Age: 30 h (limit 24 h). Backup: {stamp_hours_ago(30)}, here and in nexus. Not verified: "
+        f"{stamp_hours_ago(1)}, here." == finding.evidence_text
     )
     assert get_single_finding(replace(view, max_backup_age=36 * 3600.0), "backup").severity is Severity.GOOD
 
 
 def test_backup_dated_in_the_future_does_not_count_as_recent():
     finding = get_single_finding(make_view_with_copies(make_verified_copy(LOCAL_MACHINE, -48)), "backup")
-    assert "dated in the future" in finding.summary and "Compare this machine's clock" in finding.evidence
+    assert (
+        "dated in the future" in finding.summary and "Compare this machine's clock" in finding.evidence_text
+    )
     assert (
         "2 h old"
         in get_single_finding(
@@ -142,18 +144,18 @@ def test_backup_that_exists_only_on_the_cluster_is_reported():
     hosts, copies = put_copy_on_host(make_verified_copy(NODE1_LOCATION, 2))
     finding = get_single_finding(make_view_with_copies(*copies, hosts=hosts), "backup")
     assert finding.summary == "The last backup (2 h old) is on the cluster only."
-    assert "on masternode1" in finding.evidence
+    assert "on masternode1" in finding.evidence_text
     older = get_single_finding(
         make_view_with_copies(*copies, make_verified_copy(LOCAL_MACHINE, 50), hosts=hosts), "backup"
     )
-    assert "off the cluster is 2 d 2 h old" in older.summary and stamp_hours_ago(50) in older.evidence
+    assert "off the cluster is 2 d 2 h old" in older.summary and stamp_hours_ago(50) in older.evidence_text
 
 
 def test_local_copy_is_not_off_the_cluster_when_etcdtui_runs_on_a_cluster_host():
     here = replace(LOCAL_MACHINE, on_host=True)
     finding = get_single_finding(make_view_with_copies(make_verified_copy(here, 2)), "backup")
     assert "on the cluster only" in finding.summary
-    assert finding.evidence == f"{stamp_hours_ago(2)}, here (a host of the cluster)."
+    assert finding.evidence_text == f"Backup: {stamp_hours_ago(2)}, here (a host of the cluster)."
     assert (
         "off the cluster: 2 h"
         in get_single_finding(
@@ -191,7 +193,7 @@ def test_unreachable_store_is_reported_instead_of_its_pending_uploads():
         make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), problem=problem), "place-nexus"
     )
     assert finding.summary == "Backups in “nexus” cannot be listed."
-    assert "says 401" in finding.evidence and finding.next_step == "Check the password."
+    assert "says 401" in finding.evidence_text and finding.next_step == "Check the password."
     assert not find_findings(
         make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 2), problem=problem), "owed"
     )
@@ -204,7 +206,7 @@ def test_pending_uploads_become_a_warning_once_they_are_overdue():
     )
     assert finding.severity is Severity.WARNING
     assert finding.summary == "Store “nexus” is missing 2 verified backups."
-    assert finding.evidence.startswith(f"{stamp_hours_ago(2)} and {stamp_hours_ago(3)}.")
+    assert finding.evidence_text.startswith(f"Backups: {stamp_hours_ago(2)} and {stamp_hours_ago(3)}.")
     assert (
         get_single_finding(
             make_view_with_copies(make_verified_copy(LOCAL_MACHINE, 0.1)), "owed-nexus"
@@ -220,7 +222,7 @@ def test_incomplete_backup_is_reported_unless_it_is_still_being_written():
     half = make_copy(NEXUS, stamp=stamp_hours_ago(5), sizes=(SNAPSHOT_BYTES,))
     finding = get_single_finding(make_view_with_copies(half), "half-nexus")
     assert finding.summary == "1 incomplete backup in “nexus”."
-    assert finding.evidence.startswith(f"{stamp_hours_ago(5)} (only the snapshot).")
+    assert finding.evidence_text.startswith(f"Backups: {stamp_hours_ago(5)} (only the snapshot).")
     arriving = replace(half, file_set=replace(half.file_set, writing=True))
     assert not find_findings(make_view_with_copies(arriving), "half")
 
@@ -230,7 +232,9 @@ def test_several_incomplete_backups_give_a_single_finding():
         make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(n), sizes=(SNAPSHOT_BYTES,)) for n in range(1, 6)
     ]
     finding = get_single_finding(make_view_with_copies(*halves), "half-here")
-    assert finding.summary == "5 incomplete backups on this machine." and "and 2 more" in finding.evidence
+    assert (
+        finding.summary == "5 incomplete backups on this machine." and "and 2 more" in finding.evidence_text
+    )
 
 
 @pytest.mark.parametrize(
@@ -259,14 +263,16 @@ def test_several_incomplete_backups_give_a_single_finding():
 )
 def test_unreadable_mismatched_or_failed_manifest_is_a_warning(copy, expected):
     finding = get_single_finding(make_view_with_copies(copy), "manifest-here")
-    assert finding.severity is Severity.WARNING and expected in finding.evidence
+    assert finding.severity is Severity.WARNING and expected in finding.evidence_text
     assert "verify" in finding.next_step
 
 
 def test_forced_backups_are_reported_as_possibly_inconsistent():
     dirty = make_copy(LOCAL_MACHINE, stamp=stamp_hours_ago(2), suffix="__POSSIBLY_DIRTY__")
     finding = get_single_finding(make_view_with_copies(dirty, make_verified_copy(LOCAL_MACHINE, 3)), "dirty")
-    assert "may be inconsistent" in finding.summary and f"{stamp_hours_ago(2)} (here)" in finding.evidence
+    assert (
+        "may be inconsistent" in finding.summary and f"{stamp_hours_ago(2)} (here)" in finding.evidence_text
+    )
 
 
 def test_safety_backup_of_a_restore_is_labelled_and_causes_no_finding():

@@ -74,7 +74,7 @@ def test_no_finding_is_lost_when_symptoms_are_merged_into_their_cause():
     )
     for view in (*make_faulty_views(), *map(with_expired_certificates, make_faulty_views()), lost, by_api):
         health = assess_cluster_health(view)
-        text = " ".join(f"{f.summary} {f.evidence}" for f in list_findings(view))
+        text = " ".join(f"{f.summary} {f.evidence_text}" for f in list_findings(view))
         for finding in (f for rule in RULES for f in rule(view, health)):
             assert finding.summary in text, finding.key
 
@@ -87,7 +87,10 @@ def test_all_errors_of_a_member_appear_in_its_finding():
         ),
         "error",
     )
-    assert finding.summary == "masternode2 reports: first trouble" and finding.evidence == "second trouble"
+    assert (
+        finding.summary == "masternode2 reports: first trouble"
+        and finding.evidence_text == "Also: second trouble."
+    )
 
 
 def test_cluster_with_a_critical_finding_is_not_labelled_healthy():

@@ -54,7 +54,7 @@ def make_view(machines, node_count=3, member_count=3, condition="Error", state="
 )
 def test_stuck_machine_set_is_quoted_with_its_cure(view, cure):
     finding = find(view, "machine-set-stuck")
-    assert "its own words" in finding.evidence and cure in finding.next_step
+    assert "its own words" in finding.evidence_text and cure in finding.next_step
 
 
 @pytest.mark.parametrize(

@@ -91,7 +91,7 @@ def list_steps(view):
 def test_other_operators_give_one_piece_of_advice_without_a_step():
     view = make_view(make_etcd(), *(make_operator(name, Degraded="x") for name in ("dns", "machine-config")))
     (finding,) = (f for f in assess_cluster(view).findings if f.code == "operator-degraded")
-    assert "dns and machine-config" in finding.evidence and not finding.next_step
+    assert "dns and machine-config" in finding.evidence_text and not finding.next_step
     assert not list_urgent(view) and not list_steps(view)
 
 
@@ -111,8 +111,8 @@ def test_cluster_operators_alone_give_the_member_its_cause_the_guard_and_the_bac
     assessment, (finding,), (step,) = assess_cluster(view), list_urgent(view), list_steps(view)
     assert (assessment.headline[0], assessment.health.source) == ("DEGRADED", "operator")
     assert "masternode3 has been down for 58 min" in finding.summary and "no CNI" in finding.summary
-    assert finding.evidence.count(NO_CNI) == 1 and "quorum guard blocks" in finding.evidence
-    assert "operators control-plane-machine-set, etcd and kube-scheduler are" in finding.evidence
+    assert finding.evidence_text.count(NO_CNI) == 1 and "quorum guard blocks" in finding.evidence_text
+    assert "operators control-plane-machine-set, etcd and kube-scheduler are" in finding.evidence_text
     assert "spec.nodeName=masternode3" in step.message
     assert any("masternode1 holds a backup" in f.summary for f in assessment.findings)
 
@@ -120,7 +120,9 @@ def test_cluster_operators_alone_give_the_member_its_cause_the_guard_and_the_bac
 def test_time_of_a_cluster_operator_with_another_fault_is_not_taken_for_the_members():
     etcd = make_etcd(ONE_DOWN, Degraded=f"EtcdMembersDegraded: {ONE_DOWN}\nFSyncControllerDegraded: slow")
     (finding,) = list_urgent(keep_only_operators(make_view(etcd)))
-    assert "masternode3 is down" in finding.summary and "FSyncControllerDegraded: slow" in finding.evidence
+    assert (
+        "masternode3 is down" in finding.summary and "FSyncControllerDegraded: slow" in finding.evidence_text
+    )
 
 
 @pytest.mark.parametrize(
@@ -145,7 +147,7 @@ def test_failed_member_keeps_the_message_of_its_node():
         "status": {"conditions": [make_condition("Ready", "a new fault", status="False") | {"reason": "R"}]},
     }
     view = make_view(make_etcd(), nodes=(*change_third_node()[:2], *parse_nodes([node])))
-    assert "R: a new fault." in list_urgent(replace(view, endpoints=ONE_MEMBER_DOWN))[0].evidence
+    assert "R: a new fault." in list_urgent(replace(view, endpoints=ONE_MEMBER_DOWN))[0].evidence_text
 
 
 def test_failed_update_leads_with_its_cause_and_absorbs_the_operators():
@@ -155,7 +157,10 @@ def test_failed_update_leads_with_its_cause_and_absorbs_the_operators():
     view = keep_only_operators(make_view(make_etcd(), *effects, nodes=nodes))
     (finding,), (step,) = list_urgent(view), list_steps(view)
     assert finding.summary == "masternode3 could not be updated: it cannot pull an image."
-    assert "i/o timeout" in finding.evidence and "authentication and machine-config" in finding.evidence
+    assert (
+        "i/o timeout" in finding.evidence_text
+        and "authentication and machine-config" in finding.evidence_text
+    )
     assert "registry" in step.message
 
 
@@ -240,7 +245,7 @@ def test_failed_installer_needs_a_revision_once_no_retry_helps(target, minutes, 
     view = make_rollout_view(condition, minutes, lastFailedRevision=8, targetRevision=target)
     (finding,), steps = list_urgent(view), list_steps(view)
     assert any("forceRedeploymentReason" in step.command for step in steps) is is_stuck
-    assert finding.evidence.count("installer: timeout") == 1
+    assert finding.evidence_text.count("installer: timeout") == 1
     if is_stuck:
         assert [step.node for step in steps] == ["masternode3"] and "masternode3" in finding.summary
 

@@ -14,9 +14,13 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.history import FAILED_READ, GraphMetric, MetricHistory, TimelineEvent
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.logs.digest import LogDigest
+from etcdtui.model.sources.evidence_rows import (
+    make_rows,
+)
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.monitoring.logs.session import LogSnapshot
@@ -33,7 +37,7 @@ DOWN = Finding(
     "down",
     Severity.CRITICAL,
     "masternode3 is down.",
-    "connection refused",
+    make_rows("Error", "connection refused"),
     "Look.",
     "masternode3",
 )
@@ -82,7 +86,7 @@ def test_report_lists_the_episodes_of_harm_in_the_logs():
 def test_timeline_records_when_findings_appear_and_disappear():
     timeline = Timeline()
     record_findings(timeline, NOW - 30, [DOWN])
-    record_findings(timeline, NOW - 20, [replace(DOWN, evidence="other words"), SLOW])
+    record_findings(timeline, NOW - 20, [replace(DOWN, evidence=make_rows("Error", "other words")), SLOW])
     record_findings(timeline, NOW - 10, [SLOW])
     events = [(event.at - NOW, event.appeared, event.finding.key) for event in timeline.events]
     assert events == [(-30, True, "down"), (-20, True, "slow"), (-10, False, "down")]
@@ -155,7 +159,7 @@ def test_report_includes_members_findings_procedures_and_commands(tmp_path):
     text = format_markdown(make_incident(None, timeline, command), journal.list_runs("prod"))
     assert text.startswith("# Incident on prod\n")
     assert "| masternode1 | 00000000000000a1 | healthy | leader |" in text or "| masternode1 |" in text
-    assert "**critical**: masternode3 is down. connection refused" in text
+    assert "**critical**: masternode3 is down. Error: connection refused" in text
     assert "cleared: masternode3 is down." in text
     assert text.index("  **critical**: masternode3 is down.") < text.index("cleared: masternode3 is down.")
     assert "### Maintenance of masternode2" in text
@@ -201,7 +205,7 @@ def test_report_redacts_secrets():
         "token=t0k",
     )
     timeline = Timeline()
-    record_findings(timeline, NOW, [replace(DOWN, evidence="secret_access_key=s3cr3t")])
+    record_findings(timeline, NOW, [replace(DOWN, evidence=make_rows("Error", "secret_access_key=s3cr3t"))])
     text = format_markdown(make_incident(None, timeline, command), ())
     assert not [word for word in ("abc123", "pw1", "pw2", "t0k", "s3cr3t") if word in text]
 
@@ -267,3 +271,10 @@ def test_report_includes_metric_peaks_and_elections():
     first = lines.index(r"| From | a\|b | c |") + 2
     assert [line.split(" | ", 1)[1] for line in lines[first : first + 2]] == ["250 | – |", "failed | 3 |"]
     assert any(line.endswith("c elected") for line in lines)
+
+
+def test_each_cause_of_a_lasting_fault_is_one_event():
+    timeline = Timeline()
+    for cause in (None, Cause.CRASH_LOOP, None, Cause.CRASH_LOOP, Cause.DISK_FULL):
+        record_findings(timeline, NOW, [replace(DOWN, cause=cause)])
+    assert [event.finding.cause for event in timeline.events] == [None, Cause.CRASH_LOOP, Cause.DISK_FULL]

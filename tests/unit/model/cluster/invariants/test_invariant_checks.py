@@ -257,7 +257,9 @@ class TestPeerPorts:
         )
         view = make_healthy_view(network=NetworkSurvey(checks))
         findings = {finding.code: finding for finding in collect_findings(view, assess_cluster_health(view))}
-        assert "The peer ports were not checked from masternode2." in findings[FindingCode.HEALTHY].evidence
+        assert (
+            "The peer ports were not checked from masternode2." in findings[FindingCode.HEALTHY].evidence_text
+        )
         assert describe_missing_checks(assess_cluster_health(view)) == "1 check not made"
 
     def test_member_that_is_cut_off_although_all_ports_are_open_is_not_told_to_open_them(self):
