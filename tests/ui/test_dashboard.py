@@ -99,7 +99,7 @@ async def test_detail_follows_the_cursor_without_probing(tmp_path: Path) -> None
             (("2",), "LOCAL answered by the member alone"),
             (("3",), "403 Forbidden"),
             (("j", "j", "j"), "Locations local ✓ verified nexus ✓ verified"),
-            (("4",), "Related alert: etcdMembersDown"),
+            (("4",), "Related alert etcdMembersDown"),
         ):
             await driver.press(*keys)
             detail = read_pane(driver, driver.app.dashboard.detail)

@@ -157,7 +157,7 @@ def _diagnose_large_reads(
         return _attribute_to_account(diagnosis, member.view, ("list",), resource=None)
     log_reason = EvidenceRow(
         "Log",
-        f" {format_count(large_range.count, 'slow read')} of {large_range.resource}, "
+        f"{format_count(large_range.count, 'slow read')} of {large_range.resource}, "
         f"up to {format_number(large_range.objects)} objects",
     )
     # An API server lists everything once when it starts, so a single large read means little.

@@ -67,7 +67,7 @@ def test_member_is_not_called_healthy_while_checks_are_outstanding_at_the_deadli
     (diagnosis,) = json.loads(output)["diagnoses"]
     assert (code, diagnosis["certainty"]) == (3, "unsure") and "healthy" not in diagnosis["summary"]
     assert diagnosis["unfinished"] == ["its own host", "the load of the hosts"]
-    assert diagnosis["evidence"] == ["Not finished:  the host inspection and the load measurement"]
+    assert diagnosis["evidence"] == ["Not finished: the host inspection and the load measurement"]
     assert "masternode3 is responding, but was not fully checked (unsure)" in run_diagnose.output.err
 
 

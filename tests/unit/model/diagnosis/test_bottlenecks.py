@@ -544,7 +544,7 @@ def test_same_symptom_on_all_members_gives_one_finding_about_a_shared_cause(symp
             AuditSample(
                 NOW, 60, (AccountRequests("robot", "create", ResourceScope("oauthaccesstokens"), 99, 5),)
             ),
-            "audit logs: create oauthaccesstokens",
+            "Audit logs: create oauthaccesstokens",
         ),
     ],
 )

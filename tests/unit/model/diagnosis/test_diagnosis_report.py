@@ -49,6 +49,7 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup import host_selection
 from etcdtui.procedures.restore.survey_data import find_member_on_host
 from etcdtui.ui.members.diagnosis_text import render_conclusion
+from etcdtui.ui.rendering.styled_text import to_plain_text
 from tests.support.clusters.duplicate_names import (
     FORMER_MEMBER,
     NODE3,
@@ -1368,7 +1369,7 @@ def test_conclusion_is_labelled_likely_when_the_cause_is_not_certain():
     report = DiagnosisReport(
         "m3", (), Cause.NODE_DOWN, Confidence.LIKELY, "m3 is down", RecommendedAction.LEAVE
     )
-    assert "  likely" in repr(render_conclusion(report, None, False)[-1])
+    assert to_plain_text(render_conclusion(report, None, False)[-1].line) == "  Diagnosis  likely"
 
 
 @pytest.mark.parametrize("port", [TLS_TIMEOUT, REFUSED], ids=["silent", "refused"])

@@ -177,7 +177,8 @@ def test_slow_member_is_reported_with_the_reads_that_made_it_slow():
 
 def test_longer_wait_that_a_start_explains_is_mentioned_beside_the_delays():
     log = make_log([20, 50, 80]) + make_log([200], 2.5) + make_log([200], 0, LogEventKind.STARTED)
-    assert "expected wait of 2500 ms" in diagnose(add_profile(make_member_profile(log=log))).reasons[-2].value
+    reasons = diagnose(add_profile(make_member_profile(log=log))).reasons
+    assert "Not counted: an expected wait of 2500 ms" in map(str, reasons)
 
 
 def make_busy_host_view(cores, fsync=0.003):
