@@ -118,8 +118,7 @@ def _run_demo(options: argparse.Namespace) -> int:
 def format_second_terminal_notes(config: Path) -> tuple[str, str]:
     """Return the lines that say how to run other commands against the demo's cluster."""
     return (
-        "To try status, doctor or diagnose, run this in a second terminal. "
-        "Their advice to upgrade etcd does not apply to the demo.",
+        "In a second terminal, try status, doctor or diagnose. Ignore the advice to upgrade etcd:",
         shlex.join(("etcdtui", "--config", str(config), "status")),
     )
 

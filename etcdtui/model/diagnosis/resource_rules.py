@@ -71,7 +71,7 @@ def list_host_causes(member: ProfiledMember) -> list[Diagnosis]:
         ping = get_diskless_latency(member.row) or 0.0
         reasons = (
             make_latency_row("Median fsync", metrics.fsync.median, SLOW_FSYNC_SECONDS),
-            make_latency_row("Ping (no disk)", ping, RESPONSIVE_PROCESS_SECONDS),
+            make_latency_row("Diskless read", ping, RESPONSIVE_PROCESS_SECONDS),
         )
         return [Diagnosis(Cause.SLOW_DISK, summary, reasons), *causes]
     return causes

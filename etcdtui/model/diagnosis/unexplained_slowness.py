@@ -124,7 +124,7 @@ def list_local_signs(member: ProfiledMember) -> Iterator[EvidenceRow]:
     incoming = min((seconds for link, seconds in medians if link.target == member.id), default=0.0)
     outgoing = max((seconds for link, seconds in medians if link.source == member.id), default=incoming)
     if incoming - outgoing > RTT_RECOMMENDED_SECONDS:
-        yield make_latency_row("Late to peers", incoming - outgoing, RTT_RECOMMENDED_SECONDS, prefix="by")
+        yield make_latency_row("Late to peers", incoming - outgoing, RTT_RECOMMENDED_SECONDS)
     kinds = {event.kind for event in _list_harmful_events(member)}
     if LogEventKind.LATE_HEARTBEAT in kinds:
         yield EvidenceRow("Heartbeats", "sent late")

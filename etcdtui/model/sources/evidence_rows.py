@@ -46,8 +46,10 @@ def make_rows(label: str, *values: str) -> EvidenceRows:
     return tuple(EvidenceRow(label, value) for value in values if value)
 
 
-def make_latency_row(label: str, seconds: float, limit_seconds: float, *, prefix: str = "") -> EvidenceRow:
-    value = f"{prefix} {format_milliseconds(seconds)} ms".lstrip()
+def make_latency_row(
+    label: str, seconds: float, limit_seconds: float, *, is_lower_bound: bool = False
+) -> EvidenceRow:
+    value = f"{'>' if is_lower_bound else ''}{format_milliseconds(seconds)} ms"
     return EvidenceRow(label, value, f"{limit_seconds * 1000:.0f} ms", seconds > limit_seconds)
 
 

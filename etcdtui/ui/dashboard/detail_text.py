@@ -34,9 +34,9 @@ from etcdtui.ui.rendering.symbols import explain_etcdctl_fallback
 from etcdtui.ui.screen_state import ScreenState
 
 MIN_EVENT_LINES = 2  # the checks are condensed to leave this many
-MAX_LINES_PER_EVENT = 3  # the cause is at the end of its text
+
 MIN_HANGING_COLUMNS = 24  # a narrower text starts its next lines below its label
-NARROW_INDENT = 4
+NARROW_INDENT = 2
 _BLANK = Paragraph(())
 _LATENCY_COLUMNS = (
     ("READ", "the last read confirmed by a quorum, like those of the API server"),
@@ -103,7 +103,7 @@ def render_detail(detail: Detail, state: ScreenState, width: int, height: int) -
     event_lines: list[Line] = []
     for event in list_recent_events(state, event_count):
         if free_lines := event_count - len(event_lines):
-            event_lines += render_event(event, state.view.now, width, min(free_lines, MAX_LINES_PER_EVENT))
+            event_lines += render_event(event, state.view.now, width, min(free_lines, event.max_lines))
     return [*lines, *heading, *event_lines] if event_lines else lines
 
 
@@ -124,7 +124,11 @@ def _wrap(paragraphs: Iterable[Paragraph], width: int) -> list[Line]:
     for paragraph in paragraphs:
         has_room = width - paragraph.indent >= MIN_HANGING_COLUMNS
         indent = paragraph.indent if has_room else min(paragraph.indent, NARROW_INDENT)
-        lines += wrap_line(paragraph.line, width, indent)
+        line = paragraph.line
+        if line and not has_room:  # a measurement and its limit need the margin too
+            (text, role), *rest = line
+            line = ((text.removeprefix("  "), role), *rest)
+        lines += wrap_line(line, width, indent)
     return lines
 
 

@@ -9,12 +9,13 @@ from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.measurements.metric_display import describe_event
 from etcdtui.model.findings.finding import URGENT_SEVERITIES
 from etcdtui.text import sanitize
-from etcdtui.ui.rendering.styled_text import Line, Role, Span, truncate_lines, wrap_line
+from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, truncate_lines, wrap_line
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
 from etcdtui.ui.screen_state import ScreenState
 
 MAX_BACKUP_EVENTS = 3
 CLOCK_TIME_MAX_AGE_SECONDS = 20 * 3600.0  # an older event shows its date, as the time would be ambiguous
+MAX_FAULT_LINES = 3  # the cause is at the end of its text
 TIME_WIDTH = 8
 TEXT_COLUMN = TIME_WIDTH + 3
 
@@ -27,6 +28,7 @@ class RecentEvent:
     symbol: Span
     text: str
     ends_fault: bool = False
+    max_lines: int = 1
 
 
 def list_recent_events(state: ScreenState, limit: int) -> list[RecentEvent]:
@@ -52,7 +54,10 @@ def render_event(event: RecentEvent, now: float, width: int, max_lines: int = 1)
     time_format = "%H:%M:%S" if now - event.at < CLOCK_TIME_MAX_AGE_SECONDS else "%b %d"
     moment = time.strftime(time_format, time.localtime(event.at))
     symbol, role = event.symbol
-    line = (f"{moment:<{TIME_WIDTH}} ", Role.MUTED), (f"{symbol} ", role), (sanitize(event.text), Role.PLAIN)
+    text = sanitize(event.text)
+    if max_lines == 1:
+        text = fit_to_width(text, width - TEXT_COLUMN).rstrip()
+    line = (f"{moment:<{TIME_WIDTH}} ", Role.MUTED), (f"{symbol} ", role), (text, Role.PLAIN)
     return truncate_lines(wrap_line(line, width, TEXT_COLUMN), max_lines, width)
 
 
@@ -70,7 +75,9 @@ def _list_finding_events(state: ScreenState) -> list[RecentEvent]:
         if is_urgent:
             urgent_summaries[key] = finding.summary
         if change.appeared and is_urgent:
-            event = RecentEvent(change.at, SEVERITY_SYMBOLS[finding.severity], finding.summary)
+            event = RecentEvent(
+                change.at, SEVERITY_SYMBOLS[finding.severity], finding.summary, max_lines=MAX_FAULT_LINES
+            )
             if key in unexplained and finding.cause:  # the diagnosis comes later than the fault
                 events[unexplained[key]] = replace(event, at=events[unexplained[key]].at)
             else:

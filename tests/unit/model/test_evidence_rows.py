@@ -8,7 +8,7 @@ from etcdtui.ui.rendering.styled_text import to_plain_text
 
 ROWS = (
     make_latency_row("Mean fsync", 0.3, 0.02),
-    make_latency_row("Ping", 0.001, 0.01, prefix="up to"),
+    make_latency_row("Ping", 0.001, 0.01, is_lower_bound=True),
     *make_rows("Log", "a line that is longer than the numbers", "", "Why?"),
 )
 
@@ -17,8 +17,8 @@ def test_screen_and_command_line_show_the_same_aligned_rows():
     lines = list(format_evidence(ROWS, indent=2))
     assert lines == [to_plain_text(paragraph.line) for paragraph in render_evidence(ROWS)]
     assert lines == [
-        "  Mean fsync  300 ms        limit 20 ms",
-        "  Ping        up to 1.0 ms  limit 10 ms",
+        "  Mean fsync  300 ms   limit 20 ms",
+        "  Ping        >1.0 ms  limit 10 ms",
         "  Log         a line that is longer than the numbers",
         "              Why?",
     ]

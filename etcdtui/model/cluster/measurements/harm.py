@@ -141,7 +141,7 @@ class Harm:
         age = now - self.episodes[-1].end
         recency = "now" if age < 1 else f"{format_duration(age)} ago"
         rows += [
-            make_latency_row("Longest wait", self.worst, SLOW_READ_SECONDS, prefix="at least"),
+            make_latency_row("Longest wait", self.worst, SLOW_READ_SECONDS, is_lower_bound=True),
             EvidenceRow("Delays", extent),
             EvidenceRow("Last seen", f"{recency} ({join_with_and(self.sources)})"),
         ]
@@ -183,15 +183,15 @@ def make_fsync_row(fsync: Timing) -> EvidenceRow:
 
 def make_ping_row(seconds: float) -> EvidenceRow:
     """A request that needs no disk tells a slow process from a slow disk."""
-    return make_latency_row("Ping (no disk)", seconds, SLOW_RESPONSE_SECONDS)
+    return make_latency_row("Diskless read", seconds, SLOW_RESPONSE_SECONDS)
 
 
 def make_pause_row(seconds: float) -> EvidenceRow:
-    return make_latency_row("Slowest ping", seconds, NOTABLE_WAIT_SECONDS)
+    return make_latency_row("Longest pause", seconds, NOTABLE_WAIT_SECONDS)
 
 
 def make_slowest_fsync_row(seconds: float) -> EvidenceRow:
-    return make_latency_row("Slowest fsync", seconds, SLOW_FSYNC_SECONDS, prefix="over")
+    return make_latency_row("Slowest fsync", seconds, SLOW_FSYNC_SECONDS, is_lower_bound=True)
 
 
 def has_slow_requests(metrics: DiskMetrics) -> bool:
@@ -341,7 +341,9 @@ def _list_steady_symptoms(
         seconds = sum(metrics.window or 0.0 for metrics in recent)
         if seconds >= MIN_STEADY_SECONDS and all(map(has_slow_requests, recent)):
             mean = min(metrics.requests.mean for metrics in recent)
-            measurement = make_latency_row("Mean request", mean, SLOW_MEAN_REQUEST_SECONDS, prefix="at least")
+            measurement = make_latency_row(
+                "Mean request", mean, SLOW_MEAN_REQUEST_SECONDS, is_lower_bound=True
+            )
             yield Symptom(SymptomKind.REQUESTS, measurement)
     if profile and view.profile and (pause := _find_pause(view.profile, row.member.id)):
         yield Symptom(SymptomKind.LOCAL_READS, make_pause_row(pause))

@@ -62,7 +62,7 @@ def list_read_symptoms(row: MemberHealth) -> Iterator[Symptom]:
     if row.state is MemberState.SLOW and row.endpoint is not None:
         slowest = max(filter(None, row.endpoint.serializable.samples[-RECOVERY_SAMPLES:]))
         description = f"local reads take up to {format_milliseconds(slowest)} ms"
-        measurement = make_latency_row("Local read", slowest, SLOW_READ_SECONDS, prefix="up to")
+        measurement = make_latency_row("Local read", slowest, SLOW_READ_SECONDS)
         yield Symptom(SymptomKind.LOCAL_READS, measurement, description, is_severe=True)
     if row.is_healthy and (latency := get_quorum_read_latency(row)) > RTT_RECOMMENDED_SECONDS:
         measurement = make_latency_row("Quorum read", latency, RTT_RECOMMENDED_SECONDS)
