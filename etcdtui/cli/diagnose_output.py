@@ -25,10 +25,7 @@ from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding, Severity
 from etcdtui.model.problems.problem import NodeProblem
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRows,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRows, make_rows
 from etcdtui.monitoring.readiness import are_invariants_checked
 from etcdtui.procedures.reports.findings_json import evidence_to_json, step_to_json
 from etcdtui.terminal_output import ColouredText, Tone, print_wrapped, wrap_for_terminal

@@ -19,10 +19,7 @@ from etcdtui.model.cluster.unread_sources import UnreadSource, list_unread_sourc
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_cause
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRows,
-    lay_out_evidence,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRows, lay_out_evidence
 from etcdtui.model.sources.origin import Origin
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import describe_unknown, get_seen

@@ -18,9 +18,7 @@ from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.sources.evidence_rows import (
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.planning import PlanRequest

@@ -5,10 +5,7 @@ from __future__ import annotations
 from functools import lru_cache
 
 from etcdtui.model.findings.finding import Finding
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRows,
-    lay_out_evidence,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRows, lay_out_evidence
 from etcdtui.text import sanitize
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS

@@ -11,9 +11,7 @@ from etcdtui.errors import HostKeyUnknown, NotAllowed
 from etcdtui.model.backups.locations import LocationView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.sources.evidence_rows import (
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.member.maintenance import MaintenanceRequest

@@ -26,7 +26,7 @@ async def test_dashboard_and_diagnosis_of_a_must_gather_match_their_frames(app, 
     async with drive(app, size) as driver:
         assert_frame(app, f"must-gather-{size[0]}x{size[1]}")
         await driver.press("enter")
-        await driver.wait_for_text("its log")
+        await driver.wait_for_text("Evidence from its host")
         assert_frame(app, f"must-gather-diagnosis-{size[0]}x{size[1]}")
         await driver.press("l")
         await driver.wait_for_text("1 line")

@@ -11,10 +11,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.operators.degraded_conditions import get_meaning, list_degraded, quote_condition
 from etcdtui.model.cluster.platform import OperatorCondition
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    EvidenceRows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import get_seen
 

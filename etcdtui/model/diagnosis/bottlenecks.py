@@ -34,10 +34,7 @@ from etcdtui.model.diagnosis.unexplained_slowness import (
     summarize_log,
 )
 from etcdtui.model.membership.members import Timing
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 
 MAX_DELAY_AMPLIFICATION = 4  # A request may wait for several slow steps of another member in a row.
 _CAUSES_EXPLAINED_BY_WRITES = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.COMPACTING, Cause.SLOW)

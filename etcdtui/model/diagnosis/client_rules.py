@@ -30,10 +30,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, CulpritKind, Diagnosis
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember
 from etcdtui.model.membership.members import DiskMetrics
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.text import format_count, format_duration, format_number, format_size, join_with_and, sanitize
 
 FLOOD_WRITES_PER_SECOND = 100.0  # of one kind in one namespace

@@ -17,11 +17,7 @@ from etcdtui.model.diagnosis.causes import (
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.reversible_causes import CheckOutcome, check_configuration, check_mount
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    EvidenceRows,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import format_count, format_duration, join_with_and
 

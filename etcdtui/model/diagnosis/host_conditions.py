@@ -11,10 +11,7 @@ from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS, HostFacts, Ti
 from etcdtui.model.cluster.probe import HostInspection
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.text import format_duration, format_size, join_with_and, sanitize
 
 MAX_SKEW_SHOWN_IN_SECONDS = 600.0

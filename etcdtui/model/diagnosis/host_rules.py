@@ -17,10 +17,7 @@ from etcdtui.model.diagnosis.reversible_causes import (
     check_read_only,
     check_runtime,
 )
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.text import format_count, format_duration
 
 RECENT_RESTART_SECONDS = 300.0  # For this long after etcd was killed, it does not count as healthy.

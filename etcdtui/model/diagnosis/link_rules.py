@@ -12,11 +12,7 @@ from etcdtui.model.cluster.measurements.slowness import is_cpu_starved
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, CulpritKind, Diagnosis
 from etcdtui.model.diagnosis.profiled_member import DEAD_LINK_SECONDS, ProfiledMember
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_latency_row,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_latency_row, make_rows
 from etcdtui.text import format_milliseconds, join_with_and
 
 # A link is slow at times if this many of its round trips are slow, and take this share of them.

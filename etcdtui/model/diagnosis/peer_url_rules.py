@@ -25,10 +25,7 @@ from etcdtui.model.diagnosis.unread_rules import (
     diagnose_unread,
 )
 from etcdtui.model.membership.members import parse_url_host
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.model.sources.unknown import Unknown, list_unknown
 
 

@@ -9,10 +9,7 @@ from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, Recommend
 from etcdtui.model.diagnosis.host_evidence_text import HostObservation
 from etcdtui.model.diagnosis.layers import Layer, LayerStatus
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRows,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRows, make_rows
 from etcdtui.text import join_with_and
 
 __all__ = ["Cause", "Confidence", "DiagnosisReport", "Layer", "LayerStatus", "RecommendedAction"]

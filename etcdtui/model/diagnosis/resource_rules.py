@@ -37,11 +37,7 @@ from etcdtui.model.diagnosis.causes import (
     RecommendedAction,
 )
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_latency_row,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_latency_row, make_rows
 from etcdtui.text import format_duration, format_milliseconds, format_size
 
 # Seconds per second that all threads together wait for a CPU. A healthy etcd on a busy host waits a third of

@@ -15,9 +15,7 @@ from enum import Enum, StrEnum, auto
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.membership.members import parse_url_host
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow
 from etcdtui.text import format_duration, join_with_and
 
 # An older edit is not blamed, because the kubelet applies an edit at once.

@@ -26,10 +26,7 @@ from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence
 from etcdtui.model.diagnosis.profiled_member import get_profiled_member
 from etcdtui.model.diagnosis.unexplained_slowness import describe_slowness, summarize_log
 from etcdtui.model.membership.members import DiskMetrics
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.text import format_duration
 
 MIN_LOGGED_STALLS = 3  # Logged fsyncs of over a second. A process that was paused once logs only one.

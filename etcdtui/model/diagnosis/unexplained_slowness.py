@@ -33,12 +33,7 @@ from etcdtui.model.diagnosis.causes import (
     list_causes,
 )
 from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    EvidenceRows,
-    make_latency_row,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_latency_row, make_rows
 from etcdtui.text import format_count, format_duration, join_with_and
 
 MIN_SLOW_SAMPLES = 3  # fewer are chance

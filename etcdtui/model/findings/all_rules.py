@@ -34,10 +34,7 @@ from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.findings.firing_alerts import make_alert_findings
 from etcdtui.model.findings.slow_leader import offer_leadership_transfer
 from etcdtui.model.problems.ordering import list_problems
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.text import join_with_and, sanitize
 
 RULES: tuple[Rule, ...] = (

@@ -9,9 +9,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, capitalize_summary, format_default_step
 from etcdtui.model.diagnosis.surroundings.api_rules import API_DOWN_PAGE, ApiOutage, diagnose_api_outage
 from etcdtui.model.findings.finding import Finding
-from etcdtui.model.sources.evidence_rows import (
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.text import join_with_and
 
 

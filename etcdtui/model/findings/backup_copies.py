@@ -25,11 +25,7 @@ from etcdtui.model.findings.host_backups import (
     advise_taking_backup,
     describe_no_backup_found,
 )
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    EvidenceRows,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
 
 UPLOAD_GRACE_SECONDS = 900.0  # For this long after its verification, a backup may still be uploading.
 MAX_LISTED_BACKUPS = 3  # in one sentence

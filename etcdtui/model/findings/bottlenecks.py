@@ -31,10 +31,7 @@ from etcdtui.model.findings.finding import (
     make_slow_member_key,
 )
 from etcdtui.model.findings.traffic import ELECTIONS_KEY
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.text import join_with_and
 
 _CODE_BY_SYMPTOM = {

@@ -13,11 +13,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import Member
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRows,
-    format_evidence_inline,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRows, format_evidence_inline, make_rows
 from etcdtui.text import join_with_and
 
 if TYPE_CHECKING:

@@ -8,9 +8,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.sources.evidence_rows import (
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 # Keyed by Prometheus's alert name. Up to OpenShift 4.21, one alert covers both reads and writes.

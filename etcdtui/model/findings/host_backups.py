@@ -13,10 +13,7 @@ from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 
 COMPARE_CLOCKS_NOTE = EvidenceRow("Note", "Compare this machine's clock with the hosts' clocks.")
 

@@ -27,9 +27,7 @@ from etcdtui.model.findings.finding import (
 )
 from etcdtui.model.problems.ordering import find_problem, list_problems
 from etcdtui.model.problems.violations import advise_on_violation
-from etcdtui.model.sources.evidence_rows import (
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import make_rows
 
 # The code, key and cause of the finding about each violated invariant.
 _VIOLATIONS = {

@@ -14,10 +14,7 @@ from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity, Wait
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 
 
 def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:

@@ -16,9 +16,7 @@ from etcdtui.model.findings.finding import (
     list_failed_members,
     make_failed_member_key,
 )
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow
 from etcdtui.text import format_count, format_duration, join_with_and, sanitize
 
 RECENT_SECONDS = 24 * 3600.0  # Older harm is no warning about the present.

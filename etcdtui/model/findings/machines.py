@@ -16,9 +16,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.membership.members import Member
-from etcdtui.model.sources.evidence_rows import (
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import sanitize
 

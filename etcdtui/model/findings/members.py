@@ -35,10 +35,7 @@ from etcdtui.model.findings.finding import (
     make_failed_member_key,
 )
 from etcdtui.model.problems.ordering import find_problem, list_problems
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.model.sources.problems import Fault
 
 HOST_DOWN_FAULTS = frozenset({Fault.SILENT, Fault.UNREACHABLE, Fault.REFUSED, Fault.KUBELET, Fault.NO_POD})

@@ -40,10 +40,7 @@ from etcdtui.model.findings.finding import (
     make_failed_member_key,
     make_reported_member_key,
 )
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.model.sources.unknown import get_seen
 
 MAX_CONDITIONS_QUOTED = 4

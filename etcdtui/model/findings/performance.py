@@ -37,11 +37,7 @@ from etcdtui.model.findings.finding import (
     Wait,
     make_slow_member_key,
 )
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_latency_row,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_latency_row, make_rows
 
 # The thresholds of the etcdDatabaseHighFragmentationRatio alert.
 FRAGMENTED_IN_USE_FRACTION, MIN_FRAGMENTED_BYTES = 0.5, 104_857_600

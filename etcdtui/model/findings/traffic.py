@@ -26,11 +26,7 @@ from etcdtui.model.findings.finding import (
     make_slow_member_key,
 )
 from etcdtui.model.membership.members import DiskMetrics
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_latency_row,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_latency_row, make_rows
 
 ELECTIONS_KEY = "elections"  # the key of the finding about leader changes
 # The thresholds of OpenShift's alerts. The alerts wait for minutes; here, a minimum number of samples rules

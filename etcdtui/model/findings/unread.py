@@ -12,9 +12,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.problems.held_steps import make_answer_wait
-from etcdtui.model.sources.evidence_rows import (
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.model.sources.origin import Origin
 from etcdtui.model.sources.unknown import UnknownReason, describe_unknown
 from etcdtui.text import format_count, join_with_and

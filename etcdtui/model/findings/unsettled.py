@@ -28,9 +28,7 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity, Wait, make_reported_member_key
 from etcdtui.model.problems.ordering import list_problems
-from etcdtui.model.sources.evidence_rows import (
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import format_duration, join_with_and, sanitize
 

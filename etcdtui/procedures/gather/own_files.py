@@ -13,9 +13,7 @@ from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.host_evidence_text import format_observations
-from etcdtui.model.sources.evidence_rows import (
-    lay_out_evidence,
-)
+from etcdtui.model.sources.evidence_rows import lay_out_evidence
 from etcdtui.monitoring.gather.collection import Collection
 from etcdtui.monitoring.gather.typed_json import to_json
 from etcdtui.openshift.must_gather.written_layout import make_file_name

@@ -16,9 +16,7 @@ from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
 from etcdtui.model.obstacles.table import get_repair_action, needs_probes
-from etcdtui.model.sources.evidence_rows import (
-    format_evidence_inline,
-)
+from etcdtui.model.sources.evidence_rows import format_evidence_inline
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps

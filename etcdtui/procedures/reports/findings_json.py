@@ -6,9 +6,7 @@ from typing import Any
 
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.model.findings.finding import Finding
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRows
 
 
 def step_to_json(step: NextStep) -> dict[str, Any]:

@@ -19,9 +19,7 @@ from etcdtui.model.diagnosis.report import (
     RecommendedAction,
 )
 from etcdtui.model.problems.problem import NodeProblem
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow
 from etcdtui.text import format_duration, format_number, sanitize
 from etcdtui.ui.finding_text import render_evidence
 from etcdtui.ui.rendering.document_rows import make_heading

@@ -17,9 +17,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.assessment.headline import format_collection_time
 from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
 from etcdtui.model.diagnosis.report import DiagnosisReport
-from etcdtui.model.sources.evidence_rows import (
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.text import format_duration
 from etcdtui.ui import keys, requests
 from etcdtui.ui.background import CallFinished, run_in_background

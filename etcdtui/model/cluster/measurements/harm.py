@@ -45,12 +45,7 @@ from etcdtui.model.cluster.measurements.symptoms import (
 from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS, MemberHealth, MemberState, build_member_rows
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import DiskMetrics, Timing
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    EvidenceRows,
-    make_latency_row,
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_latency_row, make_rows
 from etcdtui.text import format_duration, format_milliseconds, join_with_and
 
 # An episode is notable if a request waited this long, or if requests were delayed for this long.

@@ -21,10 +21,7 @@ from etcdtui.model.cluster.measurements.slowness import (
 )
 from etcdtui.model.cluster.member_state import RECOVERY_SAMPLES, SLOW_READ_SECONDS, MemberHealth, MemberState
 from etcdtui.model.membership.members import DiskMetrics
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-    make_latency_row,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_latency_row
 from etcdtui.text import format_milliseconds
 
 # With few requests, those that waited for a single election would dominate the p99.

@@ -5,9 +5,7 @@ from __future__ import annotations
 from etcdtui.model.cluster.probe import ContainerInfo, StartupPhase
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, format_default_step
 from etcdtui.model.diagnosis.evidence import Evidence
-from etcdtui.model.sources.evidence_rows import (
-    EvidenceRow,
-)
+from etcdtui.model.sources.evidence_rows import EvidenceRow
 from etcdtui.text import format_count
 
 _MIN_EXIT_AGE_SECONDS = 5.0  # An exit that is more recent may have followed the member's last answer.

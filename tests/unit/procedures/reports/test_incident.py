@@ -18,9 +18,7 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.logs.digest import LogDigest
-from etcdtui.model.sources.evidence_rows import (
-    make_rows,
-)
+from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.monitoring.logs.session import LogSnapshot
