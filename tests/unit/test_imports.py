@@ -110,7 +110,7 @@ NOT_NEEDED_BY_THE_APP = (
 )
 AFTER_THE_FIRST_VERDICT = (
     *("msgspec", "etcdtui.procedures.journal", "etcdtui.etcd.logs", "etcdtui.etcd.stderr_causes"),
-    *("etcdtui.monitoring.etcdctl", "etcdtui.model.cluster.surviving_data", "etcdtui.model.logs"),
+    *("etcdtui.monitoring.etcdctl", "etcdtui.model.cluster.surviving_data", "etcdtui.model.logs.episodes"),
 )
 
 
