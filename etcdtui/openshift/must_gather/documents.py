@@ -46,7 +46,8 @@ def parse_documents(content: bytes) -> list[Any]:
 def _parse_json(text: str) -> list[Any]:
     if sum(map(text.count, ",[{")) > MAX_VALUES:
         raise UnexpectedOutput(_TOO_MANY_VALUES)
-    documents, decoder, text, position = [], json.JSONDecoder(), text.strip(), 0
+    documents: list[Any] = []
+    decoder, text, position = json.JSONDecoder(), text.strip(), 0
     try:
         while position < len(text) and len(documents) < MAX_VALUES:
             document, position = decoder.raw_decode(text, position)

@@ -140,8 +140,9 @@ def _admit_panes(height: int, contents: PaneContents, selected: int) -> dict[int
             if pane not in contents.empty_panes
         ),
         (FINDINGS, urgent_lines + BORDER_LINES),
-        (GRAPHS, MIN_GRAPH_LINES),
     ]
+    if GRAPHS not in contents.empty_panes:
+        requests.append((GRAPHS, MIN_GRAPH_LINES))
     for pane, lines in requests:
         if sum({**heights, pane: lines}.values()) > height:
             break

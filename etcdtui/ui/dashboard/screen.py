@@ -484,7 +484,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
 
 def _list_empty_panes(state: ScreenState) -> tuple[int, ...]:
     if state.view.is_saved_without_hosts:
-        return LATENCY, BACKUPS
+        return (LATENCY, BACKUPS) if state.view.history.series else (LATENCY, BACKUPS, GRAPHS)
     # Without quorum, every read fails. If the members still follow a leader, the latencies may show why.
     has_no_reads = state.health.level is HealthLevel.NO_QUORUM and not state.health.is_stalled_with_leader
     return (LATENCY,) if has_no_reads else ()
