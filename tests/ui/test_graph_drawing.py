@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import random
 import re
+from dataclasses import replace
 
 import pytest
 from hypothesis import given
@@ -119,3 +120,10 @@ def test_legend_of_five_long_names_keeps_every_value_on_one_line() -> None:
     entries = [LegendEntry(index, name, ("12.5", Role.PLAIN)) for index, name in enumerate(names)]
     _, legend = render_heading(plain_line("Commit p99, ms"), entries, 54, 2, use_braille=True)
     assert to_plain_text(legend) == "  ".join(f"…{number} 12.5" for number in range(5))
+
+
+def test_highlighted_member_is_the_only_line_in_colour_where_lines_overlap() -> None:
+    series = Series(10, tuple((END - 60 + n * 10, 0.005) for n in range(7)))
+    graph = Graph(GraphMetric.READ, ((0, series), (1, series)), (), (), END - 60, END, use_braille=True)
+    lines = draw_graph(replace(graph, highlighted_index=1), 60, 8)
+    assert {role for line in lines for _, role in line} & set(LINE_ROLES) == {LINE_ROLES[1]}

@@ -12,7 +12,7 @@ from textual.geometry import Size
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.ui.dashboard import layout
 from etcdtui.ui.dashboard.latency import COLUMN_MIN_PANE_WIDTHS, render_latency_table
-from etcdtui.ui.dashboard.layout import PaneContents, arrange_panes
+from etcdtui.ui.dashboard.layout import DETAIL, GRAPHS, PREFERRED_GRAPH_LINES, PaneContents, arrange_panes
 from etcdtui.ui.rendering.long_names import fit_name_to_width, shorten_names
 from etcdtui.ui.rendering.styled_text import measure_width, to_plain_text
 from etcdtui.ui.restore.choice import arrange_areas
@@ -165,3 +165,9 @@ def test_names_shortened_as_a_set_fit_and_stay_distinct(
 
 def test_shortened_names_stay_distinct_when_they_differ_at_the_end() -> None:
     assert len({fit_name_to_width(name, 8) for name in LONG_NAMES}) == len(LONG_NAMES)
+
+
+def test_failed_member_gives_the_spare_lines_to_the_findings_and_the_detail() -> None:
+    usual, outage = (arrange_panes(160, 48, PaneContents(has_failed_member=down)) for down in (False, True))
+    assert outage[GRAPHS].height == PREFERRED_GRAPH_LINES < usual[GRAPHS].height
+    assert outage[DETAIL].height > usual[DETAIL].height

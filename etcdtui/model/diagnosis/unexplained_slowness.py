@@ -114,7 +114,7 @@ def list_local_signs(member: ProfiledMember) -> Iterator[EvidenceRow]:
     local_reads = member.row.endpoint.serializable.samples if member.row.endpoint else ()
     slow_count = sum(seconds is not None and seconds > SLOW_READ_SECONDS for seconds in local_reads)
     if slow_count >= MIN_SLOW_SAMPLES:
-        yield EvidenceRow("Local reads", f"{slow_count} of the last {len(local_reads)} were slow")
+        yield EvidenceRow("Slow reads", f"{slow_count} of the last {len(local_reads)} local reads")
     medians = [(link, median(link.round_trips)) for link in member.links if link.round_trips]
     incoming = min((seconds for link, seconds in medians if link.target == member.id), default=0.0)
     outgoing = max((seconds for link, seconds in medians if link.source == member.id), default=incoming)

@@ -92,7 +92,8 @@ def _make_finding(member: ProfiledMember, diagnosis: Diagnosis, earlier: Sequenc
     alternatives = join_with_and([cause.label for cause in diagnosis.alternative_causes])
     evidence = diagnosis.reasons + make_rows("Not ruled out", alternatives)
     if is_shared and not earlier:
-        summary, evidence = diagnosis.cause.info.shared_summary, (EvidenceRow("Worst", summary), *evidence)
+        evidence += (EvidenceRow("Measured on", member.name), EvidenceRow("Effect", f"{summary}."))
+        summary = diagnosis.cause.info.shared_summary
     cause_keys = [make_failed_member_key(member.row.member)]
     cause_keys += [
         make_slow_member_key(other.row.member)

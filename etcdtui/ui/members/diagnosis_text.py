@@ -19,14 +19,17 @@ from etcdtui.model.diagnosis.report import (
     RecommendedAction,
 )
 from etcdtui.model.problems.problem import NodeProblem
-from etcdtui.model.sources.evidence_rows import EvidenceRow
+from etcdtui.model.sources.evidence_rows import (
+    EvidenceRow,
+    EvidenceRows,
+)
 from etcdtui.text import format_duration, format_number, sanitize
 from etcdtui.ui.finding_text import render_evidence
 from etcdtui.ui.rendering.document_rows import make_heading
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit_to_width
 
 MAX_AUDIT_ROWS = 20
-MAX_NARROW_REASONS = 5  # the checks and the events need the rest of the detail pane
+MAIN_REASON_COUNT, MAX_NARROW_REASONS = 2, 5  # the checks and the events need the rest of the detail pane
 LAYER_COLUMN_WIDTH = 12  # width of a layer's symbol and name, in cells
 _TOPIC_COLUMN_WIDTH = 16  # of the evidence from the host
 _OUTCOME_SYMBOLS = {
@@ -141,8 +144,14 @@ def render_conclusion(
         condition = f"    {diagnosis.conditional_replacement}: {verb} "
         paragraphs.append(Paragraph(((condition, Role.PLAIN), (key, Role.KEY)), 4))
     confidence = _CONFIDENCE_LABELS[diagnosis.confidence] if diagnosis.is_complete else "still checking"
-    rows = diagnosis.reasons[:MAX_NARROW_REASONS] if is_narrow else diagnosis.evidence
+    rows = _select_main_reasons(diagnosis.reasons) if is_narrow else diagnosis.evidence
     return [*paragraphs, *render_evidence((*rows, EvidenceRow("Diagnosis", confidence)))]
+
+
+def _select_main_reasons(reasons: EvidenceRows) -> EvidenceRows:
+    """Return the deciding rows, and the further measurements, which take only a line each."""
+    measurements = (row for row in reasons[MAIN_REASON_COUNT:] if row.limit)
+    return (*reasons[:MAIN_REASON_COUNT], *measurements)[:MAX_NARROW_REASONS]
 
 
 def render_audit_accounts(audit: AuditSample | None, now: float) -> list[Paragraph]:
