@@ -79,7 +79,9 @@ def test_released_run_resumes_with_its_planned_steps_and_keeps_its_parameters(he
 
 
 @pytest.mark.parametrize(
-    "header", [*read_released_headers("37de8766"), *read_released_headers("585636e2")], ids=name_header
+    "header",
+    [header for commit in ("37de8766", "585636e2", "43969201") for header in read_released_headers(commit)],
+    ids=name_header,
 )
 def test_released_run_of_the_current_schema_resumes_with_its_planned_steps(header, tmp_path):
     planned = [(step["key"], step["host"]) for step in header["steps"]]
