@@ -118,7 +118,7 @@ def _run_demo(options: argparse.Namespace) -> int:
 def format_second_terminal_notes(config: Path) -> tuple[str, str]:
     """Return the lines that say how to run other commands against the demo's cluster."""
     return (
-        "In a second terminal, try status, doctor or diagnose. Ignore the advice to upgrade etcd:",
+        "In a second terminal, try status, doctor or diagnose. Ignore any advice to upgrade etcd:",
         shlex.join(("etcdtui", "--config", str(config), "status")),
     )
 

@@ -164,10 +164,10 @@ def diagnose_changed_host_key(evidence: Evidence) -> Diagnosis | None:
 def _describe_machine(machine_info: MachineInfo) -> EvidenceRow:
     if not machine_info.name:
         return EvidenceRow("Machine", "the Machine API has no machine for it")
-    status = ", ".join(
-        part for part in (machine_info.phase, machine_info.state, machine_info.message) if part
-    )
-    is_up = not (machine_info.is_gone or machine_info.is_stopped) and machine_info.phase == "Running"
+    # The phase stays Running when the machine is switched off.
+    phase = "" if machine_info.is_stopped and machine_info.phase == "Running" else machine_info.phase
+    status = ", ".join(part for part in (phase, machine_info.state, machine_info.message) if part)
+    is_up = phase == "Running" and not machine_info.is_gone
     caveat = ", which does not show that the host is up" if is_up else ""
     return EvidenceRow("Machine", f"{machine_info.name}: {status or 'no status'}{caveat}")
 
