@@ -54,4 +54,4 @@ class DetailPane(WrappedView, can_focus=False):
             self._title = title
             self.border_title = Content(self._title)  # a string would be read as markup
             self.scroll_home(animate=False)
-        return [(0, line) for line in render_detail(self._detail, state, width, self.size.height)]
+        return [(0, line) for line in render_detail(self._detail, state, visible, width, self.size.height)]

@@ -88,7 +88,9 @@ def describe_selection(state: ScreenState, selection: Selection, visible: Sequen
     return _describe_cluster_checks(state)
 
 
-def render_detail(detail: Detail, state: ScreenState, width: int, height: int) -> list[Line]:
+def render_detail(
+    detail: Detail, state: ScreenState, visible: Sequence[Finding], width: int, height: int
+) -> list[Line]:
     """Render the detail as fully as ``height`` allows, and fill the remaining lines with events."""
     heading: list[Line] = [(), (("Recent events", Role.STRONG),)]
     lines = _wrap(detail.paragraphs, width)
@@ -101,7 +103,7 @@ def render_detail(detail: Detail, state: ScreenState, width: int, height: int) -
             return lines  # a scrollbar only for the events is not worth its width
         event_count = MIN_EVENT_LINES
     event_lines: list[Line] = []
-    for event in list_recent_events(state, event_count):
+    for event in list_recent_events(state, event_count, {finding.key for finding in visible}):
         if free_lines := event_count - len(event_lines):
             event_lines += render_event(event, state.view.now, width, min(free_lines, event.max_lines))
     return [*lines, *heading, *event_lines] if event_lines else lines

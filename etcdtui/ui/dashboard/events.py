@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 
 from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.measurements.metric_display import describe_event
-from etcdtui.model.findings.finding import URGENT_SEVERITIES
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
 from etcdtui.text import sanitize
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, truncate_lines, wrap_line
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
@@ -31,10 +33,12 @@ class RecentEvent:
     max_lines: int = 1
 
 
-def list_recent_events(state: ScreenState, limit: int) -> list[RecentEvent]:
-    """Return the newest ``limit`` events, newest first."""
+def list_recent_events(
+    state: ScreenState, limit: int, visible_keys: Collection[str] = ()
+) -> list[RecentEvent]:
+    """Return the newest ``limit`` events, newest first, with a short text for ``visible_keys``."""
     view = state.view
-    finding_events = _list_finding_events(state)
+    finding_events = _list_finding_events(state, visible_keys)
     events = [*reversed(finding_events[-limit:]), *_list_backup_events(state)]
     for event in view.history.events[-limit:]:
         symbol = "◆" if event.is_election else "●"
@@ -61,13 +65,20 @@ def render_event(event: RecentEvent, now: float, width: int, max_lines: int = 1)
     return truncate_lines(wrap_line(line, width, TEXT_COLUMN), max_lines, width)
 
 
-def _list_finding_events(state: ScreenState) -> list[RecentEvent]:
+def _name_cause(finding: Finding) -> str:
+    """Name a fault in a few words, for when its finding is on the screen."""
+    cause = None if finding.cause is Cause.UNKNOWN else finding.cause
+    return f"{finding.subject or 'Cluster'}: {cause.label if cause else finding.code.replace('-', ' ')}"
+
+
+def _list_finding_events(state: ScreenState, visible_keys: Collection[str] = ()) -> list[RecentEvent]:
     """Return when warnings and critical findings came and went, oldest first."""
     if state.view.origin:
         return []  # Saved files do not say when a finding appeared.
     # By key, because a warning may ease to advice before it ends.
     urgent_summaries: dict[str, str] = {}
     unexplained: dict[str, int] = {}  # the index of the event that names only a symptom
+    last_changes = {change.finding.key: change for change in state.finding_events}
     events: list[RecentEvent] = []
     for change in state.finding_events:
         finding, key = change.finding, change.finding.key
@@ -75,8 +86,10 @@ def _list_finding_events(state: ScreenState) -> list[RecentEvent]:
         if is_urgent:
             urgent_summaries[key] = finding.summary
         if change.appeared and is_urgent:
+            is_visible = key in visible_keys and change is last_changes[key]
+            text = _name_cause(finding) if is_visible else finding.summary
             event = RecentEvent(
-                change.at, SEVERITY_SYMBOLS[finding.severity], finding.summary, max_lines=MAX_FAULT_LINES
+                change.at, SEVERITY_SYMBOLS[finding.severity], text, max_lines=MAX_FAULT_LINES
             )
             if key in unexplained and finding.cause:  # the diagnosis comes later than the fault
                 events[unexplained[key]] = replace(event, at=events[unexplained[key]].at)
