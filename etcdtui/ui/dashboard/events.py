@@ -9,7 +9,8 @@ from dataclasses import dataclass, replace
 from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.measurements.metric_display import describe_event
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding, Severity
 from etcdtui.text import sanitize
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, truncate_lines, wrap_line
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
@@ -67,8 +68,12 @@ def render_event(event: RecentEvent, now: float, width: int, max_lines: int = 1)
 
 def _name_cause(finding: Finding) -> str:
     """Name a fault in a few words, for when its finding is on the screen."""
-    cause = None if finding.cause is Cause.UNKNOWN else finding.cause
-    return f"{finding.subject or 'Cluster'}: {cause.label if cause else finding.code.replace('-', ' ')}"
+    name = finding.code.replace("-", " ")
+    if finding.cause and finding.cause is not Cause.UNKNOWN:
+        name = finding.cause.label
+    elif finding.code is FindingCode.MEMBER_FAILED and finding.severity is not Severity.CRITICAL:
+        name = "needs a diagnosis"  # no vote is known to be lost
+    return f"{finding.subject or 'Cluster'}: {name}"
 
 
 def _list_finding_events(state: ScreenState, visible_keys: Collection[str] = ()) -> list[RecentEvent]:
