@@ -30,7 +30,8 @@ from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = pytest.mark.live
 
-FIRST, SECOND, THIRD, FOURTH = "2787d0b", "52cd7cf4", "37de8766", "585636e2"  # the released commits
+# the released commits
+FIRST, SECOND, THIRD, FOURTH, FIFTH = "2787d0b", "52cd7cf4", "37de8766", "585636e2", "43969201"
 ROOT = Path(__file__).parents[2]
 
 
@@ -188,7 +189,7 @@ def test_replacement_interrupted_in_an_earlier_release_is_finished(released, mon
     assert before <= read_key_revisions(monitor)
 
 
-@with_release(SECOND, FOURTH)
+@with_release(SECOND, FOURTH, FIFTH)
 def test_repair_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     monitor.lab.run_action("freeze", FAILED_NODE)
     run_released_program(released, monitor, state, "repair", FAILED_NODE, until=("end", "verifying"))
