@@ -17,7 +17,6 @@ from etcdtui.cli.options import EXIT_INTERNAL_ERROR
 from etcdtui.cli.saved_files import load_saved_files
 from etcdtui.errors import ConfigError
 from etcdtui.guidance.current_hints import format_cli_command, use_hint_style
-from etcdtui.runtime import GIL_SWITCH_INTERVAL
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
@@ -79,11 +78,10 @@ def _run_with_context_switching(options: argparse.Namespace, config: ClusterConf
     """Run the dashboard until the user quits. Each cluster gets a new app, so that no state carries over."""
     from etcdtui.cli.contexts import Contexts
     from etcdtui.config.user import get_state_directory
+    from etcdtui.procedures.service import Operations
+    from etcdtui.ui.app import EtcdTui
 
     def make_app(cluster: Cluster) -> EtcdTui:
-        from etcdtui.procedures.service import Operations
-        from etcdtui.ui.app import EtcdTui
-
         return EtcdTui(cluster, Operations(cluster, get_state_directory()), contexts=contexts)
 
     contexts = Contexts(options, config)
@@ -102,17 +100,12 @@ def open_dashboard(config: ClusterConfig, make_app: MakeApp, *, mouse: bool) -> 
 
 
 def _run_app(cluster: Cluster, make_app: MakeApp, *, mouse: bool) -> EtcdTui:
-    """Run the app until it exits, close the cluster, and return the app.
-
-    The app is loaded while the connections wait for the network.
-    """
-    sys.setswitchinterval(GIL_SWITCH_INTERVAL)  # or the imports would inflate the first latencies
+    """Run the app until it exits, close the cluster, and return the app."""
+    cluster.start_diagnosing()
+    cluster.set_history_span(0)  # until the graphs are shown
+    cluster.start_prometheus_polling()
+    app = make_app(cluster)
     try:
-        cluster.start_before_screen()
-        cluster.start_diagnosing()
-        cluster.set_history_span(0)  # until the graphs are shown
-        cluster.start_prometheus_polling()
-        app = make_app(cluster)
         app.run(mouse=mouse)
     finally:
         cluster.close()

@@ -51,8 +51,6 @@ if TYPE_CHECKING:
 
 HEALTH_CHECK_TIMEOUT = 30.0  # seconds
 VERDICT_DRAWING_SECONDS = 0.15
-MAX_HEAD_START_SECONDS = 0.5  # of the connections; a command in ssh_config may take much longer
-SCREEN_LOADING_TIMEOUT = 2.0  # seconds
 MAX_LOGINS_BEFORE_VERDICT = 3  # one after another, on a host that allows one session for each
 
 
@@ -104,26 +102,11 @@ class Cluster:
         # It is kept out of the watch list, because procedures wait for the polls of those watchers.
         self._prometheus = PrometheusWatcher(config, self._state, self._api_client.get)
         self._profile_lock = threading.Lock()
-        self._has_screen = threading.Event()
 
     def start(self, on_change: Callable[[], None] | None = None) -> None:
         """Start monitoring and return immediately. ``on_change`` is called from other threads."""
         self._state.set_listener(on_change or (lambda: None))
-        if on_change:
-            self._has_screen.set()
-        self._watchers.start(self._wait_for_drawing if on_change else lambda: None)
-
-    def start_before_screen(self) -> None:
-        """Start monitoring for a screen that is not loaded yet, and that will call ``start``.
-
-        This returns once the connections are being opened, so that the screen's imports do not delay them.
-        """
-        self._watchers.start(self._wait_for_drawing)
-        self._watchers.wait_for_host_names(MAX_HEAD_START_SECONDS)
-
-    def _wait_for_drawing(self) -> None:
-        self._has_screen.wait(SCREEN_LOADING_TIMEOUT)
-        time.sleep(VERDICT_DRAWING_SECONDS)
+        self._watchers.start(VERDICT_DRAWING_SECONDS if on_change else 0.0)
 
     def start_diagnosing(self) -> None:
         """Start adding diagnoses of unhealthy members, and a profile of a slow cluster, to the views."""

@@ -1,11 +1,12 @@
 """The running watchers of a cluster, which are started and stopped as its hosts and members become known.
 
-The watchers are imported where they are started, so that the connections need not wait for all of them.
+The watchers are imported where they are started, because the dashboard's first frame needs none of them.
 """
 
 from __future__ import annotations
 
 import threading
+import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from importlib import import_module
@@ -77,23 +78,19 @@ class WatchList:
         self._endpoint_watchers: dict[str, EndpointWatcher] = {}
         self._endpoints_by_host: dict[str, tuple[str, ...]] = {}  # from each host's etcd.env
         self._former_members: MemberList | None = None  # before they shrank to one, as in a restore
-        self._is_started = False
         self._closed = False
         self._save_lock = threading.Lock()  # so that the newest view is saved last
         self._names_known = threading.Event()  # set once the hosts are known by name
         self._names_known.set()  # nothing to wait for before ``start``
 
-    def start(self, wait_for_drawing: Callable[[], None]) -> None:
-        """Start the watchers in the background, unless that was done before, and return immediately.
+    def start(self, drawing_seconds: float = 0.0) -> None:
+        """Start the watchers in the background, and return immediately.
 
-        ``wait_for_drawing`` gives a screen the time to draw the first verdict before the API is loaded.
+        ``drawing_seconds`` is the time that a screen gets to draw the first verdict before the API is loaded.
         """
-        if self._is_started:
-            return
-        self._is_started = True
         self._names_known.clear()
         threading.Thread(
-            target=self._start_initial_watchers, args=(wait_for_drawing,), name="begin", daemon=True
+            target=self._start_initial_watchers, args=(drawing_seconds,), name="begin", daemon=True
         ).start()
 
     def close(self) -> None:
@@ -112,7 +109,7 @@ class WatchList:
         """Wait until the hosts' names are known. This blocks only right after startup."""
         self._names_known.wait(timeout)
 
-    def _start_initial_watchers(self, wait_for_drawing: Callable[[], None]) -> None:
+    def _start_initial_watchers(self, drawing_seconds: float) -> None:
         """Start watching the configured and the saved hosts, then the API and the stores."""
         inventory = self._saved_state.load()
         if inventory.members is not None:
@@ -146,7 +143,7 @@ class WatchList:
                 lambda view: self._closed or is_verdict_due(view), MAX_API_START_DELAY_SECONDS
             )
             if are_members_queried(view):
-                wait_for_drawing()
+                time.sleep(drawing_seconds)
             from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
 
             api_watcher = ApiWatcher(

@@ -20,7 +20,6 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.findings.finding import NO_HOSTS_FINDING_KEY
 from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
-from etcdtui.runtime import GIL_SWITCH_INTERVAL
 from etcdtui.ui.actions import AppActions, CommandProvider
 from etcdtui.ui.background import CallFinished, close_with_timeout
 from etcdtui.ui.dashboard.header import is_connecting
@@ -45,7 +44,7 @@ from etcdtui.ui.ports import ClusterPort, ContextsPort, FindingsCollector, Proce
 from etcdtui.ui.procedure.controller import ProcedureController
 from etcdtui.ui.procedure.guard_prompt import QuorumGuardPrompts
 from etcdtui.ui.screen_state import ScreenState, ShowsState
-from etcdtui.ui.terminal_app import TerminalApp
+from etcdtui.ui.terminal_app import GIL_SWITCH_INTERVAL, TerminalApp
 
 UPDATE_DELAY_SECONDS = 0.08  # members respond one after another, so wait for further changes
 MIN_UPDATE_INTERVAL = 0.25  # minimum seconds between two updates of the screen
@@ -104,7 +103,10 @@ class EtcdTui(AppActions, TerminalApp):
         self.call_after_refresh(self._start_monitoring)
 
     def _start_monitoring(self) -> None:
-        """Follow the cluster, which the command line has already started, and start the timers."""
+        """Start the monitors and timers.
+
+        This is called after the first frame is drawn, because imports and connections are slow.
+        """
         self.cluster.start(self._post_view_changed)
         self.update_state()
         self.set_timer(GC_FREEZE_DELAY_SECONDS, _freeze_long_lived_objects)

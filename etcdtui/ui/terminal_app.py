@@ -17,6 +17,7 @@ from etcdtui.ui.theme import DARK_THEME, LIGHT_THEME, THEMES
 from etcdtui.ui.widgets.key_debounce import DebouncedDialog
 from etcdtui.ui.widgets.type_ahead import TypeAhead
 
+GIL_SWITCH_INTERVAL = 0.0005  # the longest that a busy thread may delay a key press, in seconds
 LEAVING_KEYS = ("escape", "ctrl+c", "ctrl+q")
 
 

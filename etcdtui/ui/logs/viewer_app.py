@@ -7,12 +7,11 @@ import sys
 from collections.abc import Callable
 from typing import Any, ClassVar
 
-from etcdtui.runtime import GIL_SWITCH_INTERVAL
 from etcdtui.ui.documents.help import list_active_keys, render_key_section
 from etcdtui.ui.logs.pages import LogTextScreen
 from etcdtui.ui.logs.screen import LogScreen
 from etcdtui.ui.rendering.styled_text import Role
-from etcdtui.ui.terminal_app import TerminalApp
+from etcdtui.ui.terminal_app import GIL_SWITCH_INTERVAL, TerminalApp
 
 # With Python's default, the garbage collector scans the entries again and again while a large log loads.
 GC_THRESHOLD_OBJECTS = 50_000

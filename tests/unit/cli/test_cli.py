@@ -201,7 +201,6 @@ def test_internal_error_is_reported_as_a_bug_with_exit_code_70(monkeypatch, caps
 def test_crashed_dashboard_exits_with_70(tmp_path, monkeypatch):
     (tmp_path / "clusters.toml").write_text(CONFIG.format(directory=tmp_path / "backups"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
-    monkeypatch.setattr("etcdtui.monitoring.Cluster.start_before_screen", lambda self: None)
     screen = type("Screen", (), {"run": lambda self, mouse: None, "return_code": 1, "failure": None})
     cluster = clusters.load_config(tmp_path / "clusters.toml").get_cluster(None)
     assert open_dashboard(cluster, lambda *parts: screen(), mouse=False) == 70
