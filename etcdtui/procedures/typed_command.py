@@ -50,7 +50,7 @@ def _split_sudo(argv: Sequence[str]) -> tuple[str, Sequence[str]]:
 def _format_moves(sudo: str, paths: Sequence[str]) -> str:
     """``paths`` are pairs of a source and its target."""
     pairs = zip(paths[::2], paths[1::2], strict=True)
-    return "; ".join(sudo + shlex.join(("mv", *pair)) for pair in pairs)
+    return "; ".join(sudo + shlex.join(("mv", "-n", *pair)) for pair in pairs)
 
 
 def _format_move_back(sudo: str, target: str, sources: Sequence[str]) -> str:
@@ -68,6 +68,11 @@ def _format_manifest_copies(sudo: str, args: Sequence[str]) -> str:
     return f"{sudo}cp -n {source}/{files} {target}"
 
 
+def _format_forced_backup(sudo: str, args: Sequence[str]) -> str:
+    """The option is passed from 4.6, where the script knows it."""
+    return sudo + shlex.join((args[0], "--force", args[1]))
+
+
 def _format_raft_index(sudo: str, args: Sequence[str]) -> str:
     path, index = args
     content = shlex.quote(f'{{"maxRaftIndex":{index}}}')
@@ -78,23 +83,28 @@ def _format_raft_index(sudo: str, args: Sequence[str]) -> str:
 def _load_formatters() -> dict[str, ScriptFormatter]:
     """Return the formatters by the text of their script. Other scripts are shown by name."""
     by_file: dict[str, ScriptFormatter] = {
-        "repair/restore_manifest": lambda sudo, args: sudo + shlex.join(("cp", *args)),
+        "repair/restore_manifest": lambda sudo, args: sudo + shlex.join(("cp", "-n", *args)),
         "replace/move_data": _format_data_move,
         "restore/move": _format_moves,
         "restore/move_back": lambda sudo, args: _format_move_back(sudo, args[0], args[1:]),
         "restore/pack_resources": lambda sudo, args: f"{sudo}tar -czf {shlex.quote(args[0])} …",
         "restore/raise_snapshot": lambda sudo, args: (
-            f"{sudo}etcdutl snapshot restore {shlex.quote(args[0])} --bump-revision {args[2]} …"
+            f"{sudo}etcdutl snapshot restore {shlex.quote(args[0])} --bump-revision {args[2]} "
+            "--mark-compacted --data-dir …  # makes a copy"
         ),
-        "restore/return_file": lambda sudo, args: _format_move_back(sudo, args[0], args[2:]),
+        "restore/return_file": lambda sudo, args: (
+            f"{_format_moves(sudo, args[:2])}; {_format_move_back(sudo, args[0], args[2:])}"
+        ),
         "restore/safety_copy": lambda sudo, args: (
-            sudo + shlex.join(("cp", "-a", f"{args[0]}/member", f"{args[1]}/"))
+            sudo
+            + shlex.join(("cp", "-a", f"{args[0]}/member", f"{args[1]}/"))
+            + "  # and moves the rest there"
         ),
         "restore/save_current_state": lambda sudo, args: (
-            f"{sudo}{shlex.join(args[:2])}  # or etcdctl snapshot save"
+            f"{_format_forced_backup(sudo, args)}  # or etcdctl snapshot save"
         ),
         "restore/set_raft_index": _format_raft_index,
         "restore/start_pods": _format_manifest_copies,
-        "restore/take_backup": lambda sudo, args: sudo + shlex.join(args),
+        "restore/take_backup": _format_forced_backup,
     }
     return {MOVE_SCRIPT: _format_moves} | {load_script(name): entry for name, entry in by_file.items()}

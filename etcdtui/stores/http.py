@@ -321,6 +321,8 @@ def _suggest_redirect_remedy(repository_url: str, request_url: str, location: st
     new_url = ""
     if parse_qs(target.query) == parse_qs(urlsplit(request_url).query):
         new_url = _derive_new_address(repository_url, request_url.partition("?")[0], target_url)
+    if urlsplit(request_url).scheme == "https" and target.scheme != "https":
+        return f"It redirects to {sanitize(target_url, 200)}, without TLS. Correct the proxy in front of it."
     if new_url:
         return f"The repository has moved. Set the store's url to {sanitize(new_url, 300)}"
     return (

@@ -20,7 +20,7 @@ from etcdtui.openshift import etcd_pod
 from etcdtui.remote.host_download import HostFileSpec, download_from_host
 from etcdtui.remote.kubernetes.api_client import ApiClient
 from etcdtui.remote.kubernetes.node_runner import NodeRunner
-from tests.bench.launch import make_environment, start_dashboard
+from tests.bench.launch import FOOTER_TEXT, make_environment, start_dashboard
 from tests.bench.refresh import Refresher, time_call
 from tests.bench.report import Result, describe_load, format_milliseconds, median
 from tests.bench.transfer import (
@@ -82,7 +82,7 @@ def _measure_first_verdict(lab: Lab, directory: Path, rounds: int) -> Result:
         env = {**make_environment(directory), "XDG_STATE_HOME": str(directory / f"state-{number}")}
         kubeconfig = lab.directory / "kubeconfig"
         with start_dashboard(kubeconfig, env, option="--kubeconfig", columns=80, lines=24) as program:
-            frame = program.wait_for_text("1 Members", timeout=20)
+            frame = program.wait_for_text(FOOTER_TEXT, timeout=20)
             verdict = program.wait_for_text(re.compile("HEALTHY|WARNING"), _LATENCY_ROW_PATTERN, timeout=20)
             output_tail = program.get_output_tail()
         if number and frame and verdict:  # the first start compiles the modules

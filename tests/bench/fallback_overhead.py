@@ -17,7 +17,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.command_log import CommandLog
 from etcdtui.monitoring.hosts.connections import SharedApiClient, create_host_runner
 from etcdtui.monitoring.hosts.transport_pool import TransportPool
-from tests.bench.launch import PANE_TITLES, make_environment, start_dashboard
+from tests.bench.launch import FOOTER_TEXT, make_environment, start_dashboard
 from tests.bench.refresh import Refresher, time_call
 from tests.bench.report import Result, describe_load, format_milliseconds, median
 from tests.bench.startup import HEALTHY_VERDICT
@@ -55,7 +55,7 @@ class _Setup:
         """Seconds to the first frame, and to the verdict."""
         with start_dashboard(self.config, self._env) as program:
             frame, verdict = (
-                program.wait_for_text(*marks, timeout=30) for marks in (PANE_TITLES, HEALTHY_VERDICT)
+                program.wait_for_text(*marks, timeout=30) for marks in ((FOOTER_TEXT,), HEALTHY_VERDICT)
             )
             if frame is None or verdict is None:
                 raise RuntimeError(f"no verdict: {program.get_output_tail()}")

@@ -24,6 +24,7 @@ from etcdtui.procedures.move_aside import build_move_command, check_move_is_rena
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.shell import load_script
 
 STOP_TIMEOUT = 90.0  # seconds for the kubelet to end the containers
@@ -91,7 +92,9 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
             gate=Gate(
                 GateKind.CONFIRM,
                 prompt=f"Stop etcd on {host}? Its data is kept.",
-                command=f"mv {decision.manifest_path} {decision.moved_manifest_path}",
+                command=format_typed_command(
+                    build_move_command(sudo, decision.manifest_path, decision.moved_manifest_path)
+                ),
                 action="Stop etcd",
             ),
             already_done=_check_etcd_stopped(decision),

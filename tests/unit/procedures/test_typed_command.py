@@ -18,19 +18,21 @@ def run_script(name: str, *args: str) -> tuple[str, ...]:
 
 
 TYPED_FORMS = {
-    "sudo mv /a '/b c'": build_move_command(SUDO, "/a", "/b c"),
-    "mv /a /b": ("mv", "-n", "-T", "--", "/a", "/b"),
-    "sudo mv /a /b; sudo mv /c /d": run_script("restore/move", "/a", "/b", "/c", "/d"),
-    "sudo mv /old /target": run_script("restore/move_back", "/target", "/old"),
-    "sudo mv /a /target  # or from where it is now": run_script(
+    "sudo mv -n /a '/b c'": build_move_command(SUDO, "/a", "/b c"),
+    "mv -n /a /b": ("mv", "-n", "-T", "--", "/a", "/b"),
+    "sudo mv -n /a /b; sudo mv -n /c /d": run_script("restore/move", "/a", "/b", "/c", "/d"),
+    "sudo mv -n /old /target": run_script("restore/move_back", "/target", "/old"),
+    "sudo mv -n /target /newer; sudo mv -n /a /target  # or from where it is now": run_script(
         "restore/return_file", "/target", "/newer", "/a", "/b"
     ),
-    "sudo mv /a /b  # within a separate mount, to /c": run_script("replace/move_data", "/a", "/b", "/c"),
-    "sudo cp /a /etc/kubernetes/manifests/etcd-pod.yaml": build_restore_manifest_command(Layout(), "/a"),
-    "sudo cp -a /data/member /safe/": run_script("restore/safety_copy", "/data", "/safe", "/kept", ""),
+    "sudo mv -n /a /b  # within a separate mount, to /c": run_script("replace/move_data", "/a", "/b", "/c"),
+    "sudo cp -n /a /etc/kubernetes/manifests/etcd-pod.yaml": build_restore_manifest_command(Layout(), "/a"),
+    "sudo cp -a /data/member /safe/  # and moves the rest there": run_script(
+        "restore/safety_copy", "/data", "/safe", "/kept", ""
+    ),
     "sudo cp -n /from/{a,b} /to": run_script("restore/start_pods", "/from", "/to", "a", "b"),
     """echo '{"maxRaftIndex":7}' | sudo tee /f""": run_script("restore/set_raft_index", "/f", "7"),
-    "sudo /backup.sh /dir": (
+    "sudo /backup.sh --force /dir": (
         *(*SUDO, "timeout", "-k", "10", "900"),
         *run_script("restore/take_backup", "/backup.sh", "/dir")[2:],
     ),

@@ -7,6 +7,7 @@ from urllib3.exceptions import ProxyError
 
 from etcdtui.errors import AuthFailed, ConfigError, NotFound
 from etcdtui.network.proxies import Proxy
+from etcdtui.stores import http
 from etcdtui.stores.base import StoreFull
 from etcdtui.stores.http import make_status_error, make_transport_error
 from etcdtui.stores.nexus import NexusStore
@@ -82,3 +83,8 @@ def test_redirect_names_the_new_address_of_the_repository(method, location, expe
         with pytest.raises(ConfigError, match=expected) as caught:
             getattr(store, method)("a/b")
     assert "secret" not in str(caught.value)
+
+
+def test_redirect_away_from_tls_is_not_recommended_as_the_new_address():
+    hint = http._suggest_redirect_remedy("https://a/repo", "https://a/repo/file", "http://b/repo/file")
+    assert "without TLS" in hint and "Set the store's url" not in hint
