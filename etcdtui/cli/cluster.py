@@ -17,7 +17,7 @@ if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig, Config
     from etcdtui.model.cluster.lock import Lock
     from etcdtui.monitoring import Cluster
-    from etcdtui.monitoring.saved_inventory import Inventory
+    from etcdtui.monitoring.state_directory.saved_inventory import Inventory
     from etcdtui.stores.search import SearchDirectories
 
 
@@ -143,7 +143,7 @@ def require_valid_kubeconfig_flags(options: argparse.Namespace, config: ClusterC
 def load_saved_inventory(config: ClusterConfig) -> Inventory:
     """Return the last known inventory of the cluster, for commands that do not connect to it."""
     from etcdtui.config.user import get_state_directory
-    from etcdtui.monitoring.saved_inventory import get_inventory_path, load_inventory
+    from etcdtui.monitoring.state_directory.saved_inventory import get_inventory_path, load_inventory
 
     return load_inventory(
         get_inventory_path(get_state_directory(), config.inventory_name), config.api_cluster
@@ -191,7 +191,7 @@ def make_cluster(config: ClusterConfig) -> Cluster:
     state = get_state_directory()
 
     def explain_lock(lock: Lock) -> Lock:
-        from etcdtui.procedures.engine import leftover_locks
+        from etcdtui.procedures.engine.locking import leftover_locks
         from etcdtui.procedures.journal.ownership import ClusterJournal
         from etcdtui.procedures.journal.reader import JournalError
 

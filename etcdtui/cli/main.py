@@ -40,8 +40,8 @@ from etcdtui.text import sanitize
 EXIT_INTERRUPTED = 130  # the exit code that shells use for Ctrl-C
 EXIT_BROKEN_PIPE = 141  # the reader closed the pipe, as head does; shells report SIGPIPE with this code
 COMMANDS: Mapping[str, tuple[str, str]] = {
-    "status": ("status", "show the cluster's health, members and findings"),
-    "diagnose": ("diagnose", "find out why a member is down or slow"),
+    "status": ("health.status", "show the cluster's health, members and findings"),
+    "diagnose": ("health.diagnose", "find out why a member is down or slow"),
     "logs": ("logs.command", "show the members' logs, or a summary of their warnings"),
     "gather": ("gather", "save one archive for a support case or a colleague"),
     "doctor": ("doctor", "check that backup, repair and restore would work"),

@@ -54,7 +54,7 @@ def _run_maintenance_command(options: argparse.Namespace) -> int:
 
 def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int:
     """Print whether the node can be taken down now. Return 0 if it can, 1 if not, 3 without a member."""
-    from etcdtui.cli.status_text import unread_to_json
+    from etcdtui.cli.health.status_text import unread_to_json
     from etcdtui.model.advice.node_maintenance import check_take_down
     from etcdtui.monitoring.diagnoses import diagnose_members
 

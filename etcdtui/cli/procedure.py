@@ -149,8 +149,8 @@ def plan_and_run(
 
 def _print_nothing_to_do(outcome: NothingToDo, view: ClusterView, as_json: bool) -> None:
     """Report that the goal is already reached. In JSON, this is the event that ends a successful run."""
+    from etcdtui.cli.health.status_text import unread_to_json
     from etcdtui.cli.runs.headless import item_groups_to_json
-    from etcdtui.cli.status_text import unread_to_json
     from etcdtui.procedures.engine.item_groups import NoItemToChange
 
     if as_json:

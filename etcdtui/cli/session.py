@@ -136,7 +136,7 @@ def run_to_completion(
 
 def print_refusal(refusal: NotAllowed, view: ClusterView, as_json: bool) -> None:
     """Print a refusal and what was not read, as an event in JSON mode."""
-    from etcdtui.cli.status_text import unread_to_json
+    from etcdtui.cli.health.status_text import unread_to_json
 
     logging.getLogger(__name__).info("refused (%s): %s", refusal.code, refusal.message)
     if as_json:

@@ -15,7 +15,7 @@ from etcdtui.cli.cluster import list_backup_directories, load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.cli.session import open_cluster
 from etcdtui.model.advice.space_report import DELETION_HEADING, SpaceReport
-from etcdtui.model.cluster.database_usage import SpaceUsage
+from etcdtui.model.cluster.storage.database_usage import SpaceUsage
 from etcdtui.model.sources.wait_limits import (
     STORES_GRACE_SECONDS,
 )

@@ -8,7 +8,7 @@ from typing import Any
 
 from etcdtui.drill.facts import RecordedDiagnosis
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.monitoring import Cluster
 
 

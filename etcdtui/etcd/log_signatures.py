@@ -21,7 +21,7 @@ from etcdtui.etcd.logs.catalogue import (
 from etcdtui.etcd.logs.crashes import MAX_OPENING_SECONDS, Crash, judge_crash, read_progress
 from etcdtui.etcd.logs.go_stack import extract_crashed_stack, is_stack_line
 from etcdtui.etcd.logs.line_formats import PANIC_PREFIXES, SplitLine, split_line
-from etcdtui.model.cluster.probe import KILLED_EXIT_CODES, CrashPhase, CrashSite, LogSignature
+from etcdtui.model.cluster.probes.probe import KILLED_EXIT_CODES, CrashPhase, CrashSite, LogSignature
 from etcdtui.model.logs.entries import LogLevel
 from etcdtui.text import sanitize
 

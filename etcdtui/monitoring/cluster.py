@@ -20,14 +20,18 @@ from etcdtui.monitoring.diagnoses import DiagnosisWatcher, ProfileWatcher
 from etcdtui.monitoring.hosts.connections import RunnerFactory, SharedApiClient, create_host_runner
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.hosts.transport_pool import TransportPool
-from etcdtui.monitoring.planned_size_file import get_planned_size_path, load_planned_size, save_planned_size
 from etcdtui.monitoring.readiness import (
     are_locations_listed,
     is_api_down_without_quorum,
     is_startup_finished,
     is_verdict_awaiting_login,
 )
-from etcdtui.monitoring.saved_inventory import SavedClusterState, get_inventory_path
+from etcdtui.monitoring.state_directory.planned_size_file import (
+    get_planned_size_path,
+    load_planned_size,
+    save_planned_size,
+)
+from etcdtui.monitoring.state_directory.saved_inventory import SavedClusterState, get_inventory_path
 from etcdtui.monitoring.watch_list import HOST_NAMES_TIMEOUT, WatchList
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.monitoring.watchers.prometheus_watcher import PrometheusWatcher
@@ -42,8 +46,8 @@ if TYPE_CHECKING:
 
     from etcdtui.etcd.commands import ClientAccess
     from etcdtui.etcd.snapshot.contents import SnapshotReader
-    from etcdtui.model.cluster.database_usage import SpaceUsage
-    from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.cluster.probes.probe import MemberProbeResult
+    from etcdtui.model.cluster.storage.database_usage import SpaceUsage
     from etcdtui.model.space.inventory import KeyInventory
     from etcdtui.monitoring.listed_keys import ListedKeys
     from etcdtui.monitoring.logs.collector import LogReader

@@ -31,7 +31,7 @@ from etcdtui.monitoring.metric_recording import record_endpoint_metrics
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
-    from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.cluster.probes.probe import MemberProbeResult
     from etcdtui.remote.runner import LoginStatus
 
 MAX_ROUND_TRIP_SAMPLES = 10  # kept for each host

@@ -12,13 +12,13 @@ from typing import TYPE_CHECKING, Protocol
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.api_outage import list_members_to_ask_about_api
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.measurements.slowness import needs_profiling
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.platform import PodFacts
-from etcdtui.model.cluster.restart_loop import may_be_in_restart_loop
-from etcdtui.model.cluster.stray_process import may_run_outside_pod
+from etcdtui.model.cluster.probes.api_outage import list_members_to_ask_about_api
+from etcdtui.model.cluster.probes.restart_loop import may_be_in_restart_loop
+from etcdtui.model.cluster.probes.stray_process import may_run_outside_pod
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.monitoring.cluster_state import ClusterState
@@ -28,7 +28,7 @@ from etcdtui.parallel import BackgroundCall, Failure, Value, call_for_each
 from etcdtui.runtime import Runtime
 
 if TYPE_CHECKING:
-    from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.cluster.probes.probe import MemberProbeResult
 
 PROBE_WAIT_TIMEOUT = 30.0  # seconds; a probe times out by itself before this
 # An etcd that is shutting down looks hung, so the first probe waits a little after a failure.
@@ -216,8 +216,8 @@ class ProfileWatcher(Watcher):
 
     def _run_profile(self) -> None:
         """Take a profile, and triple the interval until the next one if it found no bottleneck."""
-        from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks  # keeps startup fast
         from etcdtui.model.diagnosis.causes import Confidence
+        from etcdtui.model.diagnosis.slowness.bottlenecks import find_bottlenecks  # keeps startup fast
 
         try:
             self._collect_profile()

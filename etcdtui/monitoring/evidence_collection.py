@@ -11,14 +11,14 @@ from typing import TYPE_CHECKING
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.api_outage import list_members_to_ask_about_api
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.measurements.slowness import may_be_running
 from etcdtui.model.cluster.member_state import build_member_rows
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.api_outage import list_members_to_ask_about_api
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
+from etcdtui.model.diagnosis.slowness.bottlenecks import find_bottlenecks
 from etcdtui.model.membership.members import Member
 from etcdtui.monitoring.member_probe import complete_probe, make_unstarted_probe
 from etcdtui.monitoring.readiness import (

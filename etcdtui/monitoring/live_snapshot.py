@@ -22,7 +22,7 @@ from etcdtui.etcd.snapshot_stream import SNAPSHOT_REQUEST, decode_snapshot
 from etcdtui.guidance.current_hints import format_cli_command, get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import LocalFileError, translate_os_errors
-from etcdtui.model.cluster.database_usage import SpaceUsage
+from etcdtui.model.cluster.storage.database_usage import SpaceUsage
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport, EndpointView
 from etcdtui.model.space.inventory import KeyInventory
 from etcdtui.monitoring.gateway_connection import open_gateway_pipe

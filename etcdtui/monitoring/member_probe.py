@@ -18,12 +18,12 @@ from urllib.parse import urlsplit
 
 from etcdtui.errors import NotFound, UnexpectedOutput
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.api_outage import list_members_to_ask_about_api
-from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.measurements.slowness import may_be_running, needs_profiling
 from etcdtui.model.cluster.member_state import build_member_rows
 from etcdtui.model.cluster.nodes import find_member_node
-from etcdtui.model.cluster.probe import (
+from etcdtui.model.cluster.probes.api_outage import list_members_to_ask_about_api
+from etcdtui.model.cluster.probes.host_evidence import HostEvidence
+from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     ContainerInfo,
     HostInspection,

@@ -28,7 +28,7 @@ from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.hosts.transport_pool import TransportPool
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.readiness import are_members_queried, has_responded_since, is_verdict_due
-from etcdtui.monitoring.saved_inventory import SavedClusterState
+from etcdtui.monitoring.state_directory.saved_inventory import SavedClusterState
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.text import sanitize

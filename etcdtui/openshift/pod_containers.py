@@ -6,8 +6,8 @@ from collections.abc import Mapping, Sequence
 from typing import Any
 
 from etcdtui.etcd.logs.line_formats import extract_message
-from etcdtui.model.cluster.host_evidence import PodContainer
-from etcdtui.model.cluster.probe import ContainerInfo
+from etcdtui.model.cluster.probes.host_evidence import PodContainer
+from etcdtui.model.cluster.probes.probe import ContainerInfo
 from etcdtui.openshift.host.container_log import add_log, drop_stale_signatures
 from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, parse_timestamp, text_at, value_at
 from etcdtui.text import sanitize

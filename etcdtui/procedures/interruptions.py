@@ -14,14 +14,14 @@ from etcdtui.monitoring.readiness import is_view_complete
 from etcdtui.procedures import registry
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.history import StepHistory, build_history
-from etcdtui.procedures.engine.job_follower import make_job
-from etcdtui.procedures.engine.locks import release_leftover_locks
-from etcdtui.procedures.engine.procedure import WARNING_FACT, HostCommand, HostJob, Procedure, Step
-from etcdtui.procedures.engine.unfinished_jobs import (
+from etcdtui.procedures.engine.jobs.job_follower import make_job
+from etcdtui.procedures.engine.jobs.unfinished_jobs import (
     describe_known_running_job,
     list_unfinished_jobs,
     parse_job,
 )
+from etcdtui.procedures.engine.locking.locks import release_leftover_locks
+from etcdtui.procedures.engine.procedure import WARNING_FACT, HostCommand, HostJob, Procedure, Step
 from etcdtui.procedures.journal.migration import migrate_parameters
 from etcdtui.procedures.journal.ownership import ClusterJournal
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, RunRecord
@@ -158,7 +158,7 @@ class Interruptions:
 
         A restore and its undo must stay together, or undoing the restore would be offered again.
         """
-        from etcdtui.procedures.restore.earlier_runs import list_related_runs
+        from etcdtui.procedures.restore.surveying.earlier_runs import list_related_runs
 
         candidates = filter(self._journal.may_belong_to_cluster, self._journal.list_runs())
         related_runs = list_related_runs(run, candidates)

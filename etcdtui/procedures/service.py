@@ -15,7 +15,7 @@ from etcdtui.monitoring.readiness import is_view_complete
 from etcdtui.procedures.restore.service import RestoreOperations
 
 if TYPE_CHECKING:
-    from etcdtui.model.cluster.key_hashes import HashComparison
+    from etcdtui.model.cluster.storage.key_hashes import HashComparison
     from etcdtui.procedures.engine.events import Event, StepChanged
     from etcdtui.procedures.engine.handle import RunHandle
     from etcdtui.procedures.engine.procedure import Procedure

@@ -22,9 +22,9 @@ from etcdtui.model.advice.space_advice import advise_deletions, find_lowest_quot
 from etcdtui.model.advice.space_report import SpaceReport
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.backup_inventory import get_cluster_identity
-from etcdtui.model.cluster.database_growth import estimate_growth
-from etcdtui.model.cluster.database_usage import SpaceUsage, compare_groups
+from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.storage.database_growth import estimate_growth
+from etcdtui.model.cluster.storage.database_usage import SpaceUsage, compare_groups
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.space.inventory import KeyInventory
 from etcdtui.model.space.tree import SpaceTree, build_tree

@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from etcdtui.errors import CommandFailed, NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, PageReader, UnreadableDatabase
 from etcdtui.etcd.snapshot.position import ConcurrentWrite, read_position
-from etcdtui.model.cluster.surviving_data import DataPosition
+from etcdtui.model.cluster.storage.surviving_data import DataPosition
 from etcdtui.remote.runner import Runner
 from etcdtui.shell import load_script
 

@@ -37,7 +37,7 @@ from etcdtui.ui.procedure.controller import ProcedureController
 from etcdtui.ui.screen_state import ScreenState
 
 if TYPE_CHECKING:
-    from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
+    from etcdtui.model.cluster.probes.probe import LogSignature, MemberProbeResult
     from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.replace.replace_plan import ReplaceRequest
     from etcdtui.ui.members.server_form import ServerReader
@@ -164,7 +164,7 @@ class MemberActions(BaseApp):
 
     def _record_failed_probe(self, member_id: int, error: EtcdTuiError) -> None:
         """Record an empty result, so that the verdict uses only what the view shows."""
-        from etcdtui.model.cluster.probe import MemberProbeResult
+        from etcdtui.model.cluster.probes.probe import MemberProbeResult
 
         self._record_probe(member_id, MemberProbeResult(duration=0.0))
 

@@ -16,8 +16,8 @@ if TYPE_CHECKING:
     from pathlib import Path
 
     from etcdtui.config.clusters import ClusterConfig
-    from etcdtui.model.cluster.key_hashes import HashComparison
-    from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.cluster.probes.probe import MemberProbeResult
+    from etcdtui.model.cluster.storage.key_hashes import HashComparison
     from etcdtui.model.space.inventory import KeyInventory
     from etcdtui.monitoring.command_log import CommandRecord
     from etcdtui.monitoring.logs.collector import LogReader
@@ -31,7 +31,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.replace.guard_reminder import GuardReminder
     from etcdtui.procedures.reports.incident import Incident
     from etcdtui.procedures.restore.options import RestoreOptions
-    from etcdtui.procedures.restore.survey_data import SurveyProgressCallback
+    from etcdtui.procedures.restore.surveying.survey_data import SurveyProgressCallback
 
 FindingsCollector = Callable[[Assessment], tuple[Finding, ...]]
 

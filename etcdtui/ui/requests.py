@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.replace.guard_reminder import GuardReminder
     from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-    from etcdtui.procedures.restore.survey import Survey
+    from etcdtui.procedures.restore.surveying.survey import Survey
     from etcdtui.ui.members.node_ref import NodeRef
 
 
@@ -22,13 +22,13 @@ def make_backup_request() -> PlanRequest:
 
 
 def make_download_request(stamp: str, host: str) -> PlanRequest:
-    from etcdtui.procedures.backup.download_plan import DownloadRequest
+    from etcdtui.procedures.backup.downloads.download_plan import DownloadRequest
 
     return DownloadRequest(stamp, host)
 
 
 def make_fetch_request(stamp: str, store: str) -> PlanRequest:
-    from etcdtui.procedures.backup.fetch_plan import FetchRequest
+    from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 
     return FetchRequest(stamp, store)
 

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.logs.saved_logs import SavedLogReader
 from etcdtui.ui.read_only import SAVED_FILES_HINT

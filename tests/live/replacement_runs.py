@@ -10,7 +10,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.open_items import list_open_items
+from etcdtui.model.cluster.operators.open_items import list_open_items
 from etcdtui.model.sources.unknown import list_unknown
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.api_objects import ETCD_PATH
@@ -22,8 +22,8 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.operator.wait import STEADY_RENEWALS
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
-from etcdtui.procedures.replace.operator_steps import GUARD_ON_KEY
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.replace.steps.operator_steps import GUARD_ON_KEY
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.live.lab_monitor import LabMonitor

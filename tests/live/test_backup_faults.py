@@ -21,7 +21,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.local_files import BLOCK_BYTES, PART_SUFFIX
 from etcdtui.model.backups.locations import LocationKind
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
-from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
 from etcdtui.procedures.backup import backup_plan, manifests, upload_plan, verify_on_host
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import Event, Finished, Progress

@@ -10,10 +10,10 @@ import pytest
 from etcdtui.config import clusters
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.monitoring import Cluster
-from etcdtui.procedures.backup.download_plan import DownloadRequest
+from etcdtui.procedures.backup.downloads.download_plan import DownloadRequest
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending

@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.model.cluster.health import MemberState
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Trait, list_causes
 from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.diagnosis.report import (

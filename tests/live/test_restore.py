@@ -12,7 +12,7 @@ from etcdtui.model.advice.restore_advice import RestoreNeed, advise_restore
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore import selection
-from etcdtui.procedures.restore.survey import survey_hosts
+from etcdtui.procedures.restore.surveying.survey import survey_hosts
 from etcdtui.procedures.restore.undo import undo_plan
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending

@@ -5,9 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.cli.diagnose_output import print_result
+from etcdtui.cli.health.diagnose_output import print_result
+from etcdtui.cli.health.status_text import choose_exit_code, format_status, status_to_json
 from etcdtui.cli.session import find_member
-from etcdtui.cli.status_text import choose_exit_code, format_status, status_to_json
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.advice.node_maintenance import check_take_down

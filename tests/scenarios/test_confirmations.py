@@ -8,8 +8,8 @@ from etcdtui.errors import Unreachable
 from etcdtui.procedures.engine.procedure import uncover_gates
 from etcdtui.procedures.replace import replace_plan
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from etcdtui.procedures.restore import databases
 from etcdtui.procedures.restore import plan as restore_plan
+from etcdtui.procedures.restore.surveying import databases
 from etcdtui.procedures.states import StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject

@@ -9,8 +9,8 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.lock import LOCK_REFRESH_INTERVAL, LOCK_STALE_SECONDS, Lock
 from etcdtui.procedures.engine.events import UserAnswer
-from etcdtui.procedures.engine.leftover_locks import explain_lock, explain_run_end
-from etcdtui.procedures.engine.locks import release_leftover_locks
+from etcdtui.procedures.engine.locking.leftover_locks import explain_lock, explain_run_end
+from etcdtui.procedures.engine.locking.locks import release_leftover_locks
 from etcdtui.procedures.engine.procedure import HostJob
 from etcdtui.procedures.interruptions import Interruption
 from etcdtui.procedures.reports.run_text import format_run_details

@@ -9,8 +9,6 @@ import pytest
 from etcdtui import errors
 from etcdtui.lab.object_changes import apply_merge_patch, read_field
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, CSRS, HOST_SECRETS, MACHINES, NODES
-from etcdtui.lab.operators import csrs
-from etcdtui.lab.operators.machines import EXCLUDE_DRAINING_ANNOTATION, list_addresses
 from etcdtui.lab.operators.metal3 import manifests
 from etcdtui.lab.operators.metal3.host_operator import (
     DETACHED_ANNOTATION,
@@ -22,6 +20,8 @@ from etcdtui.lab.operators.metal3.host_operator import (
 )
 from etcdtui.lab.operators.metal3.provider import NO_HOST_MESSAGE
 from etcdtui.lab.operators.metal3.servers import ServerEvent
+from etcdtui.lab.operators.provisioning import csrs
+from etcdtui.lab.operators.provisioning.machines import EXCLUDE_DRAINING_ANNOTATION, list_addresses
 from tests.sim.api import ApiClient
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3, SimulatedCluster
 from tests.sim.fixtures import SHORT_DELAYS

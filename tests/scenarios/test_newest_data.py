@@ -6,7 +6,7 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.snapshot.bbolt import UnreadableDatabase
-from etcdtui.procedures.restore import databases
+from etcdtui.procedures.restore.surveying import databases
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.files import DATA, MANIFESTS

@@ -29,7 +29,7 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.repair import backup_first
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from etcdtui.procedures.restore import survey_data
+from etcdtui.procedures.restore.surveying import survey_data
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import MEMBER_FAULTS, SETTLE_SECONDS, start_node_update
 from tests.support.procedures.step_checks import find_step_refusals, list_checks

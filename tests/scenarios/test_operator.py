@@ -14,7 +14,7 @@ from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND, list_open_items
+from etcdtui.model.cluster.operators.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND, list_open_items
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.all_rules import collect_findings
@@ -30,7 +30,8 @@ from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import AWAITING_LEASE_MESSAGE, STEADY_SECONDS, OperatorWait
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK
-from etcdtui.procedures.restore.steps import etcd_only, final_checks, rollout, running_rollout
+from etcdtui.procedures.restore.steps import etcd_only, rollout, running_rollout
+from etcdtui.procedures.restore.steps.checks import final_checks
 from etcdtui.procedures.restore.steps.stop_hosts import make_stop_pod_step
 from etcdtui.procedures.restore.undo import undo_steps
 from etcdtui.procedures.states import Ending, StepState

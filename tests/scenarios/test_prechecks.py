@@ -11,7 +11,8 @@ from functools import partial
 import pytest
 
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.procedures.backup import fetch_plan, prune_plan, upload_plan
+from etcdtui.procedures.backup import prune_plan, upload_plan
+from etcdtui.procedures.backup.downloads import fetch_plan
 from etcdtui.procedures.engine.conditions import evaluate_check
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.replace import guard_reminder

@@ -4,9 +4,9 @@ import pytest
 
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import CSRS, NODES
-from etcdtui.lab.operators import csrs
+from etcdtui.lab.operators.provisioning import csrs
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.open_items import list_open_items
+from etcdtui.model.cluster.operators.open_items import list_open_items
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.replace.guard_reminder import GuardRequest

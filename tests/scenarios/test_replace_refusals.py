@@ -11,14 +11,14 @@ from etcdtui.errors import Forbidden, InvalidObject, NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import MACHINES
 from etcdtui.model.cluster.platform import OperatorMemberReport
-from etcdtui.model.cluster.probe import ConnectionAttempt, HealthResponse, MemberProbeResult, Port
+from etcdtui.model.cluster.probes.probe import ConnectionAttempt, HealthResponse, MemberProbeResult, Port
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.registry import rebuild_procedure
 from etcdtui.procedures.replace.checks import check_others_healthy
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from etcdtui.procedures.replace.stop_etcd import read_host_state
+from etcdtui.procedures.replace.steps.stop_etcd import read_host_state
 from etcdtui.procedures.replace.verdict import judge_removal
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.live.replacement_runs import plan_on_fresh_data

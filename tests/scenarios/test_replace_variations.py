@@ -8,8 +8,8 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR_COMMAND
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.monitoring.diagnoses import diagnose_members
-from etcdtui.procedures.replace.csr_steps import list_expected_nodes
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.replace.steps.csr_steps import list_expected_nodes
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import CRASH_LINES, inject

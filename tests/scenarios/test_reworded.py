@@ -8,14 +8,14 @@ import pytest
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.surviving_data import Survivor
+from etcdtui.model.cluster.storage.surviving_data import Survivor
 from etcdtui.model.sources.problems import Problem
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.procedure import Failure, Gate, Goal, JobStatus, Step
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.change_report import list_changes
-from etcdtui.procedures.restore.steps.final_checks import make_final_check_steps
+from etcdtui.procedures.restore.steps.checks.final_checks import make_final_check_steps
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending, GateKind, StepState
 from tests.sim.cluster import NODE_1, NODE_3

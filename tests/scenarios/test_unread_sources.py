@@ -21,16 +21,17 @@ from etcdtui.model.sources.unknown import UnknownReason
 from etcdtui.monitoring.first_view import wait_before_deciding
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.procedures.backup.backup_plan import BackupRequest
-from etcdtui.procedures.backup.download_plan import DownloadRequest
-from etcdtui.procedures.backup.fetch_plan import find_backup_by_stamp
+from etcdtui.procedures.backup.downloads.download_plan import DownloadRequest
+from etcdtui.procedures.backup.downloads.fetch_plan import find_backup_by_stamp
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup
 from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, WARNING_FACT
 from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
 from etcdtui.procedures.plan_lines import format_plan_lines
 from etcdtui.procedures.restore.selection import find_backup
-from etcdtui.procedures.restore.steps import final_checks, running_rollout
+from etcdtui.procedures.restore.steps import running_rollout
+from etcdtui.procedures.restore.steps.checks import final_checks
+from etcdtui.procedures.restore.steps.checks.stale_watches import describe_loss
 from etcdtui.procedures.restore.steps.running_rollout import WAIT_STEP_KEY
-from etcdtui.procedures.restore.steps.stale_watches import describe_loss
 from etcdtui.procedures.states import StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject, start_rollout

@@ -6,9 +6,9 @@ import pytest
 
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.retention import RetentionRule
-from etcdtui.model.cluster.backup_inventory import describe_searched_directories
+from etcdtui.model.cluster.storage.backup_inventory import describe_searched_directories
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.procedures.backup.download_plan import DownloadRequest
+from etcdtui.procedures.backup.downloads.download_plan import DownloadRequest
 from etcdtui.procedures.backup.prune_plan import PruneRequest
 from etcdtui.procedures.leftover_data import LeftoversRequest
 from etcdtui.procedures.repair.disk_steps import find_superseded_data

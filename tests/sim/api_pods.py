@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.model.cluster.api_server import ApiServerInspection, CertificateCheck, Readiness
-from etcdtui.model.cluster.host_evidence import PodContainer
 from etcdtui.model.cluster.platform import Certificate
+from etcdtui.model.cluster.probes.api_server import ApiServerInspection, CertificateCheck, Readiness
+from etcdtui.model.cluster.probes.host_evidence import PodContainer
 from tests.sim.files import LAYOUT, MANIFESTS
 from tests.sim.operators import DAY
 

@@ -23,7 +23,8 @@ from etcdtui.lab.object_store import (
     make_bad_request_error,
     make_not_found_error,
 )
-from etcdtui.lab.operators import machine_set, quorum_guard
+from etcdtui.lab.operators import quorum_guard
+from etcdtui.lab.operators.provisioning import machine_set
 from etcdtui.lab.releases import LAB_RELEASES
 from etcdtui.model.membership.members import EndpointStatus, Member
 from etcdtui.openshift import ovn

@@ -15,13 +15,13 @@ from itertools import permutations
 from etcdtui.errors import ConfigError, EtcdTuiError, Unreachable
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.lab.object_store import NODES
-from etcdtui.model.cluster.api_outage import list_members_to_ask_about_api
-from etcdtui.model.cluster.database_usage import KeyGroup, SpaceUsage
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PeerPortCheck, UnlistedEndpoint
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.platform_facts import ApiPart
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.api_outage import list_members_to_ask_about_api
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
+from etcdtui.model.cluster.storage.database_usage import KeyGroup, SpaceUsage
 from etcdtui.model.cluster.view import EndpointTransport
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList
@@ -31,9 +31,13 @@ from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.api_reader import ApiReadings
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.host_transport import HostTransport
-from etcdtui.monitoring.planned_size_file import get_planned_size_path, load_planned_size, save_planned_size
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.quorum_recheck import OBSERVATION_SECONDS
+from etcdtui.monitoring.state_directory.planned_size_file import (
+    get_planned_size_path,
+    load_planned_size,
+    save_planned_size,
+)
 from etcdtui.monitoring.watchers.api_watcher import FACTS_INTERVAL
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.openshift import etcd_pod

@@ -14,8 +14,8 @@ from cryptography.x509.oid import NameOID
 
 from etcdtui.lab.metadata import format_timestamp
 from etcdtui.lab.object_store import CSRS, NODES, PODS
-from etcdtui.lab.operators import csrs
-from etcdtui.lab.operators.node_joining import build_node_object
+from etcdtui.lab.operators.provisioning import csrs
+from etcdtui.lab.operators.provisioning.node_joining import build_node_object
 from etcdtui.openshift import ovn
 from etcdtui.openshift.csrs import BOOTSTRAPPER
 from tests.sim.api import OVN_PODS

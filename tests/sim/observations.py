@@ -7,10 +7,10 @@ from dataclasses import replace
 
 from etcdtui.lab.object_store import MACHINES
 from etcdtui.model.backups.host_files import ListedFile
-from etcdtui.model.cluster.host_evidence import DataMounts
 from etcdtui.model.cluster.invariants.observations import PortState
 from etcdtui.model.cluster.platform import Certificate, HostFacts
-from etcdtui.model.cluster.probe import (
+from etcdtui.model.cluster.probes.host_evidence import DataMounts
+from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     DataDirectoryInfo,
     HealthResponse,

@@ -8,10 +8,10 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.invariants.observations import MemberProgress, NetworkSurvey
 from etcdtui.model.cluster.platform_facts import ApiPart
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.host_evidence import HostEvidence
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.view import EndpointView
 from etcdtui.model.diagnosis.check_names import EVIDENCE_CHECK, MACHINE_CHECK, OWN_HOST_CHECK
 from etcdtui.model.membership.members import MemberList

@@ -9,8 +9,8 @@ from functools import partial
 
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import CSRS, ETCDS, MACHINES, NODES, qualify_operator_resource
-from etcdtui.lab.operators import csrs
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS
+from etcdtui.lab.operators.provisioning import csrs
 from etcdtui.openshift.operators import build_redeployment_patch
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.hosts import Host

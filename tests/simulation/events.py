@@ -12,8 +12,8 @@ from pathlib import Path
 
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, ETCDS, MACHINE_SETS, MACHINES, NODES
-from etcdtui.lab.operators import machine_set
-from etcdtui.lab.operators.machines import NAMESPACE
+from etcdtui.lab.operators.provisioning import machine_set
+from etcdtui.lab.operators.provisioning.machines import NAMESPACE
 from tests.sim.data import MemberData
 from tests.sim.etcd import EtcdError
 from tests.sim.faults import start_node_update

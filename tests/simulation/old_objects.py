@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from etcdtui.lab.object_changes import is_being_deleted
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, HOST_SECRETS, MACHINES, SECRETS
-from etcdtui.lab.operators.machines import get_node_name
 from etcdtui.lab.operators.member_machines import list_master_machines
+from etcdtui.lab.operators.provisioning.machines import get_node_name
 from etcdtui.openshift.json_values import text_at
 from tests.sim.nodes import find_not_ready_time
 from tests.simulation import truth

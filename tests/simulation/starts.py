@@ -10,8 +10,8 @@ from functools import partial
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.backup.backup_plan import BackupRequest
-from etcdtui.procedures.backup.download_plan import DownloadRequest
-from etcdtui.procedures.backup.fetch_plan import FetchRequest
+from etcdtui.procedures.backup.downloads.download_plan import DownloadRequest
+from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 from etcdtui.procedures.backup.prune_plan import PruneRequest
 from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.leftover_data import LeftoversRequest

@@ -14,7 +14,7 @@ from etcdtui.lab.operators.quorum_guard import OVERRIDE_KEY
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.bare_metal.hosts import HOSTS_PATH
 from etcdtui.openshift.operators import build_redeployment_patch
-from etcdtui.procedures.engine.locks import RunLocks
+from etcdtui.procedures.engine.locking.locks import RunLocks
 from etcdtui.procedures.engine.procedure import (
     Gate,
     Goal,

@@ -6,7 +6,7 @@ import pytest
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.conditions import CheckState
-from etcdtui.procedures.engine.locks import RunLocks
+from etcdtui.procedures.engine.locking.locks import RunLocks
 from tests.simulation.case import Case, Moment, parse_case
 from tests.simulation.command_line import main
 from tests.simulation.coverage import count_checks

@@ -11,7 +11,7 @@ import time
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from etcdtui.procedures.engine import locks
+from etcdtui.procedures.engine.locking import locks
 from etcdtui.procedures.journal import reader
 from tests.simulation.trial import Trials
 

@@ -7,7 +7,7 @@ from collections.abc import Mapping, Sequence
 
 from etcdtui.etcd.snapshot import key_inventory, space_usage
 from etcdtui.etcd.snapshot.revisions import REVISION_BYTES, TOMBSTONE_BYTES
-from etcdtui.model.cluster.database_usage import SpaceUsage
+from etcdtui.model.cluster.storage.database_usage import SpaceUsage
 from etcdtui.model.space.inventory import KeyInventory
 
 DELETED = -1

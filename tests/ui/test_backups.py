@@ -18,8 +18,8 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup import rehearsal
-from etcdtui.procedures.backup.download_plan import DownloadRequest
-from etcdtui.procedures.backup.fetch_plan import FetchRequest
+from etcdtui.procedures.backup.downloads.download_plan import DownloadRequest
+from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 from etcdtui.procedures.planning import PlanRequest
 from etcdtui.ui.commands import describe_unknown_command, parse_command_line
 from tests.support.clusters.api_facts import (

@@ -14,10 +14,10 @@ from textual.widget import Widget
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.listing import build_backup_copies
 from etcdtui.model.backups.locations import LOCAL_MACHINE, LocationView
-from etcdtui.model.cluster.backup_inventory import find_unavailable_locations
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import OperatorFacts, OperatorMemberReport
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
+from etcdtui.model.cluster.storage.backup_inventory import find_unavailable_locations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from etcdtui.model.cluster.database_growth import SECONDS_PER_DAY, DatabaseGrowth
+from etcdtui.model.cluster.storage.database_growth import SECONDS_PER_DAY, DatabaseGrowth
 from etcdtui.ui.members.database_chart import CHART_WIDTH, render_quota_bar, render_size_history
 from etcdtui.ui.rendering.styled_text import Role, to_plain_text
 

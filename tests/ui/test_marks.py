@@ -9,7 +9,7 @@ from textual import events
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.cluster.platform import OperatorMemberReport
-from etcdtui.model.cluster.probe import ContainerInfo, HostInspection, LogSignature, MemberProbeResult
+from etcdtui.model.cluster.probes.probe import ContainerInfo, HostInspection, LogSignature, MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.readings import Reading

@@ -6,7 +6,7 @@ import pytest
 
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.probe import ConnectionAttempt, MemberProbeResult, Port
+from etcdtui.model.cluster.probes.probe import ConnectionAttempt, MemberProbeResult, Port
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.engine.events import StepChanged

@@ -11,8 +11,8 @@ from hypothesis import strategies as st
 from rich.cells import cell_len
 
 from etcdtui.model.cluster.health import HealthLevel, MemberState
-from etcdtui.model.cluster.key_hashes import HashVerdict
 from etcdtui.model.cluster.measurements.latency import LatencySeries
+from etcdtui.model.cluster.storage.key_hashes import HashVerdict
 from etcdtui.model.diagnosis.causes import Confidence, RecommendedAction
 from etcdtui.model.diagnosis.layers import LayerStatus
 from etcdtui.model.findings.finding import Severity

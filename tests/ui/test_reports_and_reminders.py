@@ -13,8 +13,8 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import EtcdTuiError, Unreachable
-from etcdtui.model.cluster.key_hashes import HashResponse, compare_key_hashes
 from etcdtui.model.cluster.platform import OperatorCondition
+from etcdtui.model.cluster.storage.key_hashes import HashResponse, compare_key_hashes
 from etcdtui.procedures import registry
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.interruptions import UnclearRun

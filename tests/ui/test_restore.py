@@ -12,15 +12,15 @@ import pytest
 
 from etcdtui.errors import NotAllowed, Unreachable
 from etcdtui.model.backups.locations import Location, LocationKind
-from etcdtui.model.cluster.surviving_data import DataPosition, Survivor
+from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.journal.reader import JournalEntry, OperatorProcess, RunRecord
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
-from etcdtui.procedures.restore.survey import Survey
-from etcdtui.procedures.restore.survey_data import SurveyProgress
+from etcdtui.procedures.restore.surveying.survey import Survey
+from etcdtui.procedures.restore.surveying.survey_data import SurveyProgress
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
 from tests.support.clusters import views

@@ -110,7 +110,11 @@ NOT_NEEDED_BY_THE_APP = (
 )
 AFTER_THE_FIRST_VERDICT = (
     *("msgspec", "etcdtui.procedures.journal", "etcdtui.etcd.logs", "etcdtui.etcd.stderr_causes"),
-    *("etcdtui.monitoring.etcdctl", "etcdtui.model.cluster.surviving_data", "etcdtui.model.logs.episodes"),
+    *(
+        "etcdtui.monitoring.etcdctl",
+        "etcdtui.model.cluster.storage.surviving_data",
+        "etcdtui.model.logs.episodes",
+    ),
 )
 
 
@@ -122,7 +126,8 @@ AFTER_THE_FIRST_VERDICT = (
             (*HEAVY_MODULES, "yaml"),
         ),
         (
-            "import etcdtui.config.clusters, etcdtui.procedures.reports.run_text, etcdtui.cli.status_text\n"
+            "import etcdtui.config.clusters, etcdtui.procedures.reports.run_text, "
+            "etcdtui.cli.health.status_text\n"
             "import etcdtui.local_files, etcdtui.cli.main, etcdtui.monitoring, etcdtui.procedures.service",
             HEAVY_MODULES,
         ),

@@ -16,8 +16,8 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.parallel import BackgroundCall, Failure, Timeout, Value, call_for_each
 from etcdtui.procedures.doctor.checkup import CheckTask
 from etcdtui.procedures.doctor.results import DoctorCode, Topic
-from etcdtui.procedures.engine import locks
-from etcdtui.procedures.restore import survey, survey_data
+from etcdtui.procedures.engine.locking import locks
+from etcdtui.procedures.restore.surveying import survey, survey_data
 from etcdtui.remote.ssh import connection
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.runtime import THREADED_RUNTIME

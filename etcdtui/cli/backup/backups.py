@@ -177,7 +177,7 @@ def list_backups(config: ClusterConfig, *, as_json: bool, metrics_path: Path | N
     """
     from etcdtui.cli.backup import backups_text, prometheus_metrics
     from etcdtui.model.backups.locations import LocationKind
-    from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
+    from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
 
     with open_cluster(config) as (cluster, _):
         view = cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)

@@ -15,7 +15,10 @@ if TYPE_CHECKING:
 
 def format_backup_table(view: ClusterView) -> Iterator[str]:
     """Yield a line for each backup, newest first, and then for each location that could not be listed."""
-    from etcdtui.model.cluster.backup_inventory import describe_searched_directories, is_from_other_cluster
+    from etcdtui.model.cluster.storage.backup_inventory import (
+        describe_searched_directories,
+        is_from_other_cluster,
+    )
     from etcdtui.ui.backups.symbols import format_backup_status
     from etcdtui.ui.rendering.styled_text import Role
 
@@ -53,7 +56,7 @@ def format_backup_table(view: ClusterView) -> Iterator[str]:
 
 def iter_listing_errors(view: ClusterView) -> Iterator[tuple[Location, str]]:
     """Yield each location whose backups are currently unknown, with a message that says why."""
-    from etcdtui.model.cluster.unlisted_locations import find_unlisted_locations
+    from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
     from etcdtui.model.sources.unknown import UnknownReason
 
     for location, gap in find_unlisted_locations(view).items():
@@ -89,7 +92,7 @@ def backups_to_json(view: ClusterView) -> dict[str, Any]:
 
 def _backup_to_json(backup: Backup, view: ClusterView) -> dict[str, Any]:
     from etcdtui.model.backups.origin import identify_origin
-    from etcdtui.model.cluster.backup_inventory import get_cluster_identity
+    from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
 
     ownership = identify_origin(backup.manifest, get_cluster_identity(view))
     return {

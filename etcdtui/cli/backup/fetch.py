@@ -69,7 +69,7 @@ def fetch_backup(
 ) -> int:
     """Download a backup. Return 0 if it is on this machine and verified, otherwise 2."""
     from etcdtui.model.backups.locations import LOCAL_MACHINE
-    from etcdtui.procedures.backup.fetch_plan import FetchRequest
+    from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 
     if store is not None:
         check_names("store", [store], [configured_store.name for configured_store in config.stores])

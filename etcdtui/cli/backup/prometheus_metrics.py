@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.local_files import PART_SUFFIX, LocalFileError, translate_os_errors
 from etcdtui.model.backups.locations import Backup, Location, LocationKind
-from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.terminal_output import print_line
 from etcdtui.text import sanitize

@@ -11,7 +11,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX, Manifest
 from etcdtui.model.backups.origin import RunningCluster, identify_origin
 from etcdtui.model.membership.cluster_version import ClusterVersion
-from etcdtui.monitoring.saved_inventory import Inventory
+from etcdtui.monitoring.state_directory.saved_inventory import Inventory
 from etcdtui.procedures.backup import manifests
 from etcdtui.stores.search import SharedDirectory
 from etcdtui.terminal_output import print_warning

@@ -51,7 +51,7 @@ def print_lines(lines: Iterable[TextLine]) -> None:
 
 
 def refusal_to_json(refusal: NotAllowed, view: ClusterView) -> dict[str, Any]:
-    from etcdtui.cli.status_text import unread_to_json
+    from etcdtui.cli.health.status_text import unread_to_json
 
     return {
         "plan": None,
@@ -63,7 +63,7 @@ def refusal_to_json(refusal: NotAllowed, view: ClusterView) -> dict[str, Any]:
 
 
 def dry_run_to_json(procedure: Procedure, plan: dict[str, Any]) -> dict[str, Any]:
-    from etcdtui.cli.status_text import unread_sources_to_json
+    from etcdtui.cli.health.status_text import unread_sources_to_json
 
     return {"plan": plan, "refused": None, "not_read": unread_sources_to_json(procedure.unread)}
 

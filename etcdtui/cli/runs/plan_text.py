@@ -50,7 +50,7 @@ def print_plan(procedure: Procedure, *, as_json: bool) -> None:
 
 
 def make_plan_event(procedure: Procedure) -> dict[str, object]:
-    from etcdtui.cli.status_text import unread_sources_to_json
+    from etcdtui.cli.health.status_text import unread_sources_to_json
 
     steps = [
         {"step": step.key, "title": step.title, "host": step.host, "command": list(step.argv)}

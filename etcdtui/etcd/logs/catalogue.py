@@ -13,7 +13,7 @@ from typing import Generic, TypeVar
 
 from etcdtui.etcd.logs import categories
 from etcdtui.model.cluster.measurements.profile import LogEventKind
-from etcdtui.model.cluster.probe import FATAL_LOG_WEIGHT
+from etcdtui.model.cluster.probes.probe import FATAL_LOG_WEIGHT
 from etcdtui.model.logs.entries import LogEvent, WarningCategory
 
 _HARMFUL_WEIGHT = 40

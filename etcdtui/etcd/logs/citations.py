@@ -6,7 +6,7 @@ import re
 from collections.abc import Sequence
 
 from etcdtui.etcd.logs.line_formats import extract_message
-from etcdtui.model.cluster.probe import LogSignature
+from etcdtui.model.cluster.probes.probe import LogSignature
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.text import sanitize
 

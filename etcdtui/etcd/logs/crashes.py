@@ -14,7 +14,7 @@ from dataclasses import dataclass
 from etcdtui.etcd.logs import catalogue
 from etcdtui.etcd.logs.catalogue import Symptom
 from etcdtui.etcd.logs.go_stack import Stack, parse_stack
-from etcdtui.model.cluster.probe import CrashPhase, CrashSite
+from etcdtui.model.cluster.probes.probe import CrashPhase, CrashSite
 from etcdtui.text import sanitize
 
 MAX_OPENING_SECONDS = 900.0  # a run that lasted longer had opened its files

@@ -25,7 +25,7 @@ from etcdtui.etcd.snapshot.meta_buckets import (
     parse_text,
 )
 from etcdtui.etcd.snapshot.revisions import parse_revision
-from etcdtui.model.cluster.surviving_data import DataPosition
+from etcdtui.model.cluster.storage.surviving_data import DataPosition
 
 MAX_TREE_DEPTH = 16  # a database of 8 GiB has five levels
 MAX_SMALL_BUCKET_PAGES = 64

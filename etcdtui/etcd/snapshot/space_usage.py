@@ -17,7 +17,7 @@ from typing import Final
 from etcdtui.etcd.snapshot.contents import SnapshotReader
 from etcdtui.etcd.snapshot.revisions import REVISION_BYTES, parse_user_keys
 from etcdtui.model.backups.contents import KEY_ROOTS, parse_object_name
-from etcdtui.model.cluster.database_usage import KeyGroup, KeySize, SpaceUsage
+from etcdtui.model.cluster.storage.database_usage import KeyGroup, KeySize, SpaceUsage
 
 MAX_ENTRIES_PER_PASS: Final = 1 << 19  # about 100 MB at worst
 MAX_PREFIXES: Final = 100_000  # further prefixes count as "other keys"

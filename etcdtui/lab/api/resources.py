@@ -19,7 +19,7 @@ from etcdtui.lab.object_store import (
     MACHINES,
     make_invalid_error,
 )
-from etcdtui.lab.operators.machines import is_master
+from etcdtui.lab.operators.provisioning.machines import is_master
 from etcdtui.lab.releases import LabRelease
 
 _CORE, _CONFIG, _OPERATOR = "v1", "config.openshift.io/v1", "operator.openshift.io/v1"

@@ -13,7 +13,7 @@ from etcdtui.lab.faults.minor_faults import get_marker_path
 from etcdtui.lab.hosts.fleet import LabHost, PowerState
 from etcdtui.lab.metadata import Document, format_now
 from etcdtui.lab.object_store import CSRS, MACHINE_SETS, LabApiError
-from etcdtui.lab.operators import csrs, machine_set, machines
+from etcdtui.lab.operators.provisioning import csrs, machine_set, machines
 from etcdtui.lab.supervisor import LabSupervisor
 
 _PAGE_BYTES = 4096

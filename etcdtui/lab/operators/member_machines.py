@@ -16,7 +16,7 @@ from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_changes import is_being_deleted
 from etcdtui.lab.object_store import MACHINES
 from etcdtui.lab.operators.environment import NodeState, ObjectStore
-from etcdtui.lab.operators.machines import is_master
+from etcdtui.lab.operators.provisioning.machines import is_master
 from etcdtui.lab.paths import LOOPBACK
 
 HOOK = {"name": "EtcdQuorumOperator", "owner": "clusteroperator/etcd"}

@@ -11,8 +11,8 @@ from dataclasses import dataclass
 
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
-from etcdtui.model.cluster.surviving_data import (
+from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.storage.surviving_data import (
     BackupGap,
     Survivor,
     find_newest_survivor,
@@ -20,7 +20,7 @@ from etcdtui.model.cluster.surviving_data import (
     has_comparable_revisions,
     measure_backup_gap,
 )
-from etcdtui.model.cluster.unlisted_locations import find_unlisted_locations
+from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.text import sanitize
 

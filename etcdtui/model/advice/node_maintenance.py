@@ -28,7 +28,7 @@ from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.nodes import find_member_node
-from etcdtui.model.cluster.open_items import (
+from etcdtui.model.cluster.operators.open_items import (
     advise_enabling_quorum_guard,
     describe_restore_pod,
     find_restore_pods,
@@ -46,7 +46,7 @@ from etcdtui.model.cluster.unread_sources import list_late_locks, select_late
 from etcdtui.model.cluster.view import (
     ClusterView,
 )
-from etcdtui.model.diagnosis.next_leader import choose_next_leader
+from etcdtui.model.diagnosis.slowness.next_leader import choose_next_leader
 from etcdtui.model.obstacles.obstacle import Action, Obstacle, ObstacleKind
 from etcdtui.model.obstacles.table import list_obstacles
 from etcdtui.model.obstacles.votes import compute_dependable_quorum

@@ -8,7 +8,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.reasons import WeightedReason, make_blocker, make_ok_reason
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.view import (
     ClusterView,
 )

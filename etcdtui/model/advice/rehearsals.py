@@ -6,7 +6,7 @@ from enum import Enum, auto
 
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.verification import REHEARSAL_CHECK
-from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.view import ClusterView
 
 MAX_REHEARSED_AGE_SECONDS = 31 * 86400.0  # of the last backup that was rehearsed

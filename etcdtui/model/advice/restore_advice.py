@@ -14,11 +14,13 @@ from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.backup_inventory import describe_searched_directories, find_latest_verified_backup
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, describe_member_state
 from etcdtui.model.cluster.member_state import MemberState
-from etcdtui.model.cluster.surplus_member import is_surplus_member
-from etcdtui.model.cluster.surviving_data import (
+from etcdtui.model.cluster.storage.backup_inventory import (
+    describe_searched_directories,
+    find_latest_verified_backup,
+)
+from etcdtui.model.cluster.storage.surviving_data import (
     BackupGap,
     Survivor,
     describe_survivor,
@@ -26,8 +28,9 @@ from etcdtui.model.cluster.surviving_data import (
     has_comparable_revisions,
     rank_survivors,
 )
+from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
+from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
-from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.problems.quorum_outlook import (

@@ -6,9 +6,9 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.database_usage import KeyGroup, SpaceUsage
 from etcdtui.model.cluster.etcd_versions import can_delete_over_quota
 from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.cluster.storage.database_usage import KeyGroup, SpaceUsage
 from etcdtui.text import format_count, format_size, sanitize
 
 TARGET_QUOTA_RATIO = 0.9  # above this share of the quota, the alarm would soon return

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from etcdtui.model.advice.space_advice import SuggestedDeletion, describe_reclaimable_space
-from etcdtui.model.cluster.database_usage import GroupGrowth, KeyGroup, SpaceUsage, sum_groups
+from etcdtui.model.cluster.storage.database_usage import GroupGrowth, KeyGroup, SpaceUsage, sum_groups
 from etcdtui.text import format_count, format_duration, format_number, format_size, sanitize
 
 SECONDS_PER_DAY = 86400

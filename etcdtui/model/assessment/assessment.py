@@ -24,7 +24,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding
 
 if TYPE_CHECKING:
-    from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.cluster.probes.probe import MemberProbeResult
     from etcdtui.model.diagnosis.causes import Cause
     from etcdtui.model.diagnosis.report import DiagnosisReport, Layer
     from etcdtui.model.problems.problem import NodeProblem

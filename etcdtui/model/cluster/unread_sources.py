@@ -12,8 +12,8 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.member_state import MemberHealth, MemberState
-from etcdtui.model.cluster.restart_loop import may_be_in_restart_loop
-from etcdtui.model.cluster.stray_process import may_run_outside_pod
+from etcdtui.model.cluster.probes.restart_loop import may_be_in_restart_loop
+from etcdtui.model.cluster.probes.stray_process import may_run_outside_pod
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, list_unknown

@@ -35,7 +35,7 @@ from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
-    from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.cluster.probes.probe import MemberProbeResult
 
 READING_MAX_AGE_SECONDS = 3.5  # how long a reading from a 1 Hz source stays current
 ETCDCTL_MAX_AGE_SECONDS = 16.0  # the same for endpoints that etcdctl queries every 5 s

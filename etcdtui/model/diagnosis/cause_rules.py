@@ -13,22 +13,15 @@ from etcdtui.model.cluster.certificate_expiry import advise_signer_rotation
 from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.nodes import find_member_node
-from etcdtui.model.cluster.operator_progress import (
+from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR_COMMAND
+from etcdtui.model.cluster.operators.operator_progress import (
     count_quiet_seconds,
     count_seconds_without_change,
     list_condition_rows,
 )
-from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR_COMMAND
-from etcdtui.model.cluster.probe import ConnectionAttempt, Port
+from etcdtui.model.cluster.probes.probe import ConnectionAttempt, Port
 from etcdtui.model.cluster.surplus_member import is_surplus_member
-from etcdtui.model.diagnosis import (
-    exit_rules,
-    host_rules,
-    invariant_rules,
-    peer_url_rules,
-    slow_rules,
-    unreachable_rules,
-)
+from etcdtui.model.diagnosis import exit_rules, host_rules, invariant_rules, peer_url_rules, unreachable_rules
 from etcdtui.model.diagnosis.causes import (
     START_KUBELET_WITHOUT_API_STEP,
     Cause,
@@ -46,6 +39,7 @@ from etcdtui.model.diagnosis.routine_rules import (
     diagnose_routine_work,
     diagnose_shutdown,
 )
+from etcdtui.model.diagnosis.slowness import slow_rules
 from etcdtui.model.diagnosis.surroundings.stray_process import diagnose_stray_process
 from etcdtui.model.diagnosis.uninspected_host_rules import diagnose_uninspected_host
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors

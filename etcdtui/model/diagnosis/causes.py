@@ -7,7 +7,7 @@ from enum import Enum, Flag, StrEnum, auto
 
 from etcdtui.guidance.hints import HintStyle, ReadKey
 from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS
-from etcdtui.model.cluster.probe import LogSignature
+from etcdtui.model.cluster.probes.probe import LogSignature
 from etcdtui.model.sources.evidence_rows import EvidenceRows
 
 

@@ -7,10 +7,10 @@ from dataclasses import dataclass
 
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
-from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.platform import NodeFacts
-from etcdtui.model.cluster.probe import (
+from etcdtui.model.cluster.probes.host_evidence import HostEvidence
+from etcdtui.model.cluster.probes.probe import (
     FATAL_LOG_WEIGHT,
     ConnectionAttempt,
     ContainerInfo,

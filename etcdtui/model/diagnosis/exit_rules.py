@@ -5,8 +5,18 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.guidance.hints import ReadKey
-from etcdtui.model.cluster.probe import ContainerInfo, CrashPhase, CrashSite, LogSignature, StartupPhase
-from etcdtui.model.cluster.restart_loop import CLEAN_EXIT_CODES, MAX_LOOP_RUN_SECONDS, MIN_LOOP_RESTARTS
+from etcdtui.model.cluster.probes.probe import (
+    ContainerInfo,
+    CrashPhase,
+    CrashSite,
+    LogSignature,
+    StartupPhase,
+)
+from etcdtui.model.cluster.probes.restart_loop import (
+    CLEAN_EXIT_CODES,
+    MAX_LOOP_RUN_SECONDS,
+    MIN_LOOP_RESTARTS,
+)
 from etcdtui.model.diagnosis.causes import (
     START_KUBELET_COMMAND,
     Cause,

@@ -6,9 +6,9 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates, find_overdue_certificates
-from etcdtui.model.cluster.disk_forecast import DiskForecast, forecast_disk_space
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS, HostFacts, TimeSource
-from etcdtui.model.cluster.probe import HostInspection
+from etcdtui.model.cluster.probes.probe import HostInspection
+from etcdtui.model.cluster.storage.disk_forecast import DiskForecast, forecast_disk_space
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.host_evidence import HostMessage, PodContainer
+from etcdtui.model.cluster.probes.host_evidence import HostMessage, PodContainer
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.reversible_causes import (
     CheckOutcome,

@@ -5,7 +5,7 @@ They come before the rules that read etcd's log, because etcd only reports the c
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.host_evidence import PodContainer
+from etcdtui.model.cluster.probes.host_evidence import PodContainer
 from etcdtui.model.cluster.replaced_machine import is_default_hostname
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence

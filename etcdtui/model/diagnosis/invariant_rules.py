@@ -15,7 +15,7 @@ from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberState
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import Evidence
-from etcdtui.model.diagnosis.slow_rules import get_bottleneck
+from etcdtui.model.diagnosis.slowness.slow_rules import get_bottleneck
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
 
 _MTU_STEP = "Check that large packets pass between the hosts (MTU). Do not replace it"

@@ -16,11 +16,11 @@ from etcdtui.model.cluster.measurements.latency import (
 from etcdtui.model.cluster.measurements.slowness import has_slow_fsyncs, is_cpu_starved
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS
-from etcdtui.model.cluster.probe import FATAL_LOG_WEIGHT, ConnectionAttempt
+from etcdtui.model.cluster.probes.probe import FATAL_LOG_WEIGHT, ConnectionAttempt
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, METRICS_MAX_AGE_SECONDS
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
-from etcdtui.model.diagnosis.slow_rules import get_bottleneck
+from etcdtui.model.diagnosis.slowness.slow_rules import get_bottleneck
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import Unknown

@@ -12,7 +12,7 @@ from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.member_state import MemberHealth
-from etcdtui.model.cluster.probe import MemberProbeResult, StartupPhase
+from etcdtui.model.cluster.probes.probe import MemberProbeResult, StartupPhase
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.cause_rules import (
     determine_cause,
@@ -33,9 +33,9 @@ from etcdtui.model.diagnosis.check_names import describe_checks
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import list_host_observations
 from etcdtui.model.diagnosis.layers import Layer, LayerStatus, check_layers
-from etcdtui.model.diagnosis.next_leader import find_faster_leader
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import list_ruled_out_causes
+from etcdtui.model.diagnosis.slowness.next_leader import find_faster_leader
 from etcdtui.text import sanitize
 
 _CAUSES_A_PROFILE_MAY_CHANGE = {

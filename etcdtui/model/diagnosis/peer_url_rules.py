@@ -6,8 +6,8 @@ from dataclasses import replace
 
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.nodes import find_member_node
-from etcdtui.model.cluster.open_items import format_node_deletion_command
-from etcdtui.model.cluster.operator_progress import count_quiet_seconds
+from etcdtui.model.cluster.operators.open_items import format_node_deletion_command
+from etcdtui.model.cluster.operators.operator_progress import count_quiet_seconds
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.diagnosis.causes import (
     Cause,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.probe import LogSignature
+from etcdtui.model.cluster.probes.probe import LogSignature
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, RecommendedAction, capitalize_summary
 from etcdtui.model.diagnosis.host_evidence_text import HostObservation
 from etcdtui.model.diagnosis.layers import Layer, LayerStatus

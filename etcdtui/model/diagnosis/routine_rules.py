@@ -9,10 +9,10 @@ import math
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.member_state import MemberState
-from etcdtui.model.cluster.operator_progress import count_pod_unready_seconds
+from etcdtui.model.cluster.operators.operator_progress import count_pod_unready_seconds
 from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate
 from etcdtui.model.cluster.platform_facts import ApiPart, EtcdOperatorFacts, PlatformFacts
-from etcdtui.model.cluster.probe import StartupPhase
+from etcdtui.model.cluster.probes.probe import StartupPhase
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence

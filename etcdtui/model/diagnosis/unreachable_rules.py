@@ -11,12 +11,12 @@ from dataclasses import replace
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_member_state
 from etcdtui.model.cluster.measurements.expected_delays import MAX_DEFRAGMENTATION_SECONDS
-from etcdtui.model.cluster.operator_progress import (
+from etcdtui.model.cluster.operators.operator_progress import (
     count_pod_unready_seconds,
     count_quiet_seconds,
     list_condition_rows,
 )
-from etcdtui.model.cluster.probe import ConnectionAttempt, MachineInfo, StartupPhase
+from etcdtui.model.cluster.probes.probe import ConnectionAttempt, MachineInfo, StartupPhase
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows

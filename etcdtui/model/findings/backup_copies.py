@@ -9,13 +9,13 @@ from etcdtui import text
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.file_names import format_manifest_name
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
-from etcdtui.model.cluster.backup_inventory import (
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.identity_key import IdentityKey
+from etcdtui.model.cluster.storage.backup_inventory import (
     describe_searched_directories,
     find_all_pending_uploads,
     find_latest_verified_backup,
 )
-from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.unread_sources import SourceKind, has_late_source
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode

@@ -10,7 +10,6 @@ from etcdtui.model.cluster.measurements.harm import HarmLevel
 from etcdtui.model.cluster.measurements.slowness import is_cpu_starved
 from etcdtui.model.cluster.measurements.symptoms import SymptomKind
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks, find_shared_cause
 from etcdtui.model.diagnosis.causes import (
     Cause,
     Confidence,
@@ -20,7 +19,8 @@ from etcdtui.model.diagnosis.causes import (
     format_default_step,
     has_trait,
 )
-from etcdtui.model.diagnosis.profiled_member import ProfiledMember, list_profiled_members
+from etcdtui.model.diagnosis.slowness.bottlenecks import find_bottlenecks, find_shared_cause
+from etcdtui.model.diagnosis.slowness.profiled_member import ProfiledMember, list_profiled_members
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (

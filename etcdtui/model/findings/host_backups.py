@@ -7,8 +7,8 @@ from collections.abc import Iterator
 from etcdtui import text
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.time_taken import compute_backup_age
-from etcdtui.model.cluster.backup_inventory import describe_searched_directories
 from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.storage.backup_inventory import describe_searched_directories
 from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode

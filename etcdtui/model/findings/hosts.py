@@ -15,10 +15,10 @@ from etcdtui.model.cluster.certificate_expiry import (
     find_overdue_certificates,
     is_due_for_renewal,
 )
-from etcdtui.model.cluster.disk_forecast import DiskForecast
 from etcdtui.model.cluster.health import ClusterHealth, is_host_outside_cluster, is_local_clock_wrong
 from etcdtui.model.cluster.measurements.growth_rate import GrowthRate
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS, DiskSpace, HostFacts
+from etcdtui.model.cluster.storage.disk_forecast import DiskForecast
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Cause, Trait, capitalize_summary, format_default_step, has_trait
 from etcdtui.model.diagnosis.host_conditions import diagnose_host_conditions, format_skew

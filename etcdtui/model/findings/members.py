@@ -13,9 +13,12 @@ from etcdtui.model.cluster.etcd_versions import can_lose_data_spontaneously, lis
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES
-from etcdtui.model.cluster.open_items import ROLLOUT_OVERDUE_SECONDS
-from etcdtui.model.cluster.operator_progress import count_seconds_without_change, list_condition_rows
 from etcdtui.model.cluster.operators.degraded_conditions import format_log_command
+from etcdtui.model.cluster.operators.open_items import ROLLOUT_OVERDUE_SECONDS
+from etcdtui.model.cluster.operators.operator_progress import (
+    count_seconds_without_change,
+    list_condition_rows,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait
 from etcdtui.model.diagnosis.exchange_rules import is_exchange_running

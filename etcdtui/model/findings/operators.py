@@ -7,14 +7,6 @@ from collections.abc import Iterator, Sequence
 from etcdtui import text
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.nodes import join_nodes
-from etcdtui.model.cluster.open_items import (
-    ROLLOUT_OVERDUE_SECONDS,
-    advise_enabling_quorum_guard,
-    find_rollout_obstacle,
-    is_guard_blocking,
-)
-from etcdtui.model.cluster.operator_progress import make_condition_row
-from etcdtui.model.cluster.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.operators.degraded_conditions import (
     format_log_command,
     get_meaning,
@@ -22,6 +14,14 @@ from etcdtui.model.cluster.operators.degraded_conditions import (
     quote_condition,
 )
 from etcdtui.model.cluster.operators.messages import shorten_message
+from etcdtui.model.cluster.operators.open_items import (
+    ROLLOUT_OVERDUE_SECONDS,
+    advise_enabling_quorum_guard,
+    find_rollout_obstacle,
+    is_guard_blocking,
+)
+from etcdtui.model.cluster.operators.operator_progress import make_condition_row
+from etcdtui.model.cluster.operators.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.platform import (
     CONTROL_PLANE_OPERATORS,
     NodeUpdate,

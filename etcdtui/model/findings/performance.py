@@ -9,7 +9,6 @@ from itertools import pairwise
 from etcdtui import text
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.database_growth import estimate_growth
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.growth_rate import compute_growth_rate
 from etcdtui.model.cluster.measurements.harm import assess_harm, has_activity_since
@@ -25,7 +24,11 @@ from etcdtui.model.cluster.measurements.slowness import (
     has_slow_fsyncs,
     is_cpu_starved,
 )
-from etcdtui.model.cluster.operator_progress import count_seconds_without_change, list_condition_rows
+from etcdtui.model.cluster.operators.operator_progress import (
+    count_seconds_without_change,
+    list_condition_rows,
+)
+from etcdtui.model.cluster.storage.database_growth import estimate_growth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.alerts import Alert

@@ -9,11 +9,11 @@ from etcdtui import text
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
-from etcdtui.model.cluster.open_items import describe_blocked_rollout
-from etcdtui.model.cluster.operator_progress import count_pod_unready_seconds
 from etcdtui.model.cluster.operators.degraded_conditions import get_meaning, list_degraded
 from etcdtui.model.cluster.operators.messages import shorten_message
 from etcdtui.model.cluster.operators.node_faults import explain_unready_node, quote_unready_node
+from etcdtui.model.cluster.operators.open_items import describe_blocked_rollout
+from etcdtui.model.cluster.operators.operator_progress import count_pod_unready_seconds
 from etcdtui.model.cluster.platform import REBOOT_OVERDUE_SECONDS, NodeFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause

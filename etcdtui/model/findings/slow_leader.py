@@ -9,7 +9,7 @@ from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Trait, has_trait
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
-from etcdtui.model.diagnosis.next_leader import find_faster_leader
+from etcdtui.model.diagnosis.slowness.next_leader import find_faster_leader
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding
 

@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
-from etcdtui.model.cluster.open_items import (
+from etcdtui.model.cluster.operators.messages import shorten_message
+from etcdtui.model.cluster.operators.open_items import (
     ROLLOUT_OVERDUE_SECONDS,
     OpenItem,
     describe_blocked_rollout,
@@ -16,8 +17,7 @@ from etcdtui.model.cluster.open_items import (
     format_redeployment_command,
     is_rollout_due,
 )
-from etcdtui.model.cluster.operator_progress import find_last_member_start, list_condition_rows
-from etcdtui.model.cluster.operators.messages import shorten_message
+from etcdtui.model.cluster.operators.operator_progress import find_last_member_start, list_condition_rows
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.unread_sources import (

@@ -9,7 +9,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, MemberHealth, MemberState
 from etcdtui.model.cluster.unread_sources import find_unread_containers
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.diagnosis.next_leader import list_unreachable_followers
+from etcdtui.model.diagnosis.slowness.next_leader import list_unreachable_followers
 from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Acceptance, Obstacle, ObstacleKind
 from etcdtui.model.obstacles.situation import Situation, describe_states
 from etcdtui.model.obstacles.votes import find_imminent_failure

@@ -16,8 +16,8 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.nodes import ClusterNode, find_member_node, join_nodes
-from etcdtui.model.cluster.operator_progress import count_quiet_seconds
 from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR_COMMAND
+from etcdtui.model.cluster.operators.operator_progress import count_quiet_seconds
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait

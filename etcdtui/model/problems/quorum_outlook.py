@@ -19,7 +19,7 @@ from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.text import join_with_and
 
 if TYPE_CHECKING:
-    from etcdtui.model.cluster.surviving_data import Survivor
+    from etcdtui.model.cluster.storage.surviving_data import Survivor
 
 
 class Prospect(IntEnum):

@@ -10,7 +10,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.nodes import ClusterNode
-from etcdtui.model.cluster.open_items import (
+from etcdtui.model.cluster.operators.open_items import (
     NODE_STARTUP_SECONDS,
     ROLLOUT_OVERDUE_SECONDS,
     describe_overdue_rollout,

@@ -6,7 +6,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-from etcdtui.model.cluster.database_usage import SpaceUsage
+from etcdtui.model.cluster.storage.database_usage import SpaceUsage
 
 GroupId = tuple[str, str]
 """The kind and the namespace of a ``KeyGroup``."""

@@ -12,7 +12,7 @@ from itertools import chain, compress, islice, repeat
 from operator import and_, attrgetter, contains, getitem, indexOf, not_
 from typing import Final, NamedTuple
 
-from etcdtui.model.cluster.database_usage import KeyGroup
+from etcdtui.model.cluster.storage.database_usage import KeyGroup
 
 MIN_PRESORTED_NODES: Final = 2000  # sorting a longer list on a key press would be noticeable
 MAX_LARGEST_OBJECTS: Final = 60  # enough to fill a tall terminal

@@ -8,7 +8,7 @@ from dataclasses import dataclass, replace
 from enum import Enum
 from typing import Final
 
-from etcdtui.model.cluster.database_usage import KeyGroup
+from etcdtui.model.cluster.storage.database_usage import KeyGroup
 from etcdtui.model.space.inventory import GroupKeys, KeyInventory, KeyUsage
 from etcdtui.model.space.nodes import NodeList, NodeType, SpaceNode, make_node_list, make_parent
 from etcdtui.text import find_common_prefix

@@ -12,7 +12,7 @@ from itertools import chain
 from etcdtui.errors import EtcdTuiError, InternalError
 from etcdtui.etcd.logs.citations import find_cited_entry
 from etcdtui.etcd.logs.timeline import build_log_timeline
-from etcdtui.model.cluster.probe import LogSignature
+from etcdtui.model.cluster.probes.probe import LogSignature
 from etcdtui.model.logs.digest import LogDigest, build_digest
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.model.logs.request import LogNotice, LogRequest, NoticeKind

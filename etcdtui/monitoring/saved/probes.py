@@ -8,9 +8,9 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
-from etcdtui.model.cluster.host_evidence import HostEvidence
 from etcdtui.model.cluster.member_state import MemberHealth
-from etcdtui.model.cluster.probe import HostInspection, MemberProbeResult
+from etcdtui.model.cluster.probes.host_evidence import HostEvidence
+from etcdtui.model.cluster.probes.probe import HostInspection, MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.logs.request import LogSource
 from etcdtui.model.sources.problems import Fault, Problem

@@ -30,8 +30,8 @@ from etcdtui.model.backups.listing import (
 )
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.origin import identify_origin
-from etcdtui.model.cluster.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.platform import HostFacts
+from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.connections import is_local
 from etcdtui.monitoring.problems import make_problem

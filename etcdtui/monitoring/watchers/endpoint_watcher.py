@@ -29,7 +29,7 @@ from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.gateway_connection import get_client_port, list_gateway_ports, open_gateway_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost, QueryHostSelector
 from etcdtui.monitoring.problems import make_problem
-from etcdtui.monitoring.saved_inventory import SavedClusterState
+from etcdtui.monitoring.state_directory.saved_inventory import SavedClusterState
 from etcdtui.monitoring.watchers.late_read import LateRead
 from etcdtui.monitoring.watchers.member_metrics import MemberMetrics
 from etcdtui.monitoring.watchers.watcher import Watcher

@@ -20,7 +20,7 @@ from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.problems import make_problem
-from etcdtui.monitoring.trend_history import Samples, TrendHistory
+from etcdtui.monitoring.state_directory.trend_history import Samples, TrendHistory
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.etcd_pod import drop_host_only_facts, has_exec_prefix
 from etcdtui.openshift.host.host_clock import RequestTimes

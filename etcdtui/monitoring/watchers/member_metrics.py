@@ -14,8 +14,8 @@ from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
 from etcdtui.model.membership.members import DiskMetrics
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.problems import make_problem
-from etcdtui.monitoring.saved_inventory import SavedClusterState
-from etcdtui.monitoring.trend_history import Samples
+from etcdtui.monitoring.state_directory.saved_inventory import SavedClusterState
+from etcdtui.monitoring.state_directory.trend_history import Samples
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
 SCRAPE_INTERVAL = 10.0  # seconds between two scrapes

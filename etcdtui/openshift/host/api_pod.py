@@ -7,9 +7,9 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.model.cluster.api_server import ApiServerInspection, CertificateCheck, Readiness
-from etcdtui.model.cluster.host_evidence import PodContainer
 from etcdtui.model.cluster.platform import Certificate
+from etcdtui.model.cluster.probes.api_server import ApiServerInspection, CertificateCheck, Readiness
+from etcdtui.model.cluster.probes.host_evidence import PodContainer
 from etcdtui.openshift.host.failure_output import parse_container
 from etcdtui.openshift.host.printed_values import get_first_line, group_by_keyword, parse_openssl_date
 from etcdtui.openshift.host.probe_output import split_output

@@ -9,7 +9,7 @@ from etcdtui.etcd.log_signatures import LOG_WINDOW_SECONDS, find_signatures
 from etcdtui.etcd.logs.catalogue import SERVING
 from etcdtui.etcd.logs.go_stack import is_stack_line
 from etcdtui.etcd.logs.line_formats import extract_message
-from etcdtui.model.cluster.probe import FATAL_LOG_WEIGHT, ContainerInfo, StartupPhase
+from etcdtui.model.cluster.probes.probe import FATAL_LOG_WEIGHT, ContainerInfo, StartupPhase
 from etcdtui.openshift.host.etcd_startup import parse_own_peer_url, parse_startup_phase
 from etcdtui.text import sanitize
 

@@ -11,7 +11,7 @@ import re
 from collections.abc import Sequence
 
 from etcdtui.etcd.logs.catalogue import SYMPTOMS, WAITING_FOR_DATABASE
-from etcdtui.model.cluster.probe import StartupPhase
+from etcdtui.model.cluster.probes.probe import StartupPhase
 
 # This line is left unterminated during the wait, and may follow another one without a line break.
 _WAITING_FOR_PORTS = "Waiting for ports"

@@ -10,7 +10,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.etcd.logs.line_formats import extract_message
-from etcdtui.model.cluster.host_evidence import (
+from etcdtui.model.cluster.probes.host_evidence import (
     KERNEL_LOG_SECONDS,
     KUBELET_LOG_SECONDS,
     DataMounts,

@@ -6,8 +6,8 @@ import re
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
 
-from etcdtui.model.cluster.probe import ContainerInfo
-from etcdtui.model.cluster.restart_loop import CLEAN_EXIT_CODES, RECENT_KILLS_SECONDS
+from etcdtui.model.cluster.probes.probe import ContainerInfo
+from etcdtui.model.cluster.probes.restart_loop import CLEAN_EXIT_CODES, RECENT_KILLS_SECONDS
 
 _KILL_PATTERN = re.compile(r"(\d{1,12})\.\d+ (liveness|startup)\Z", re.ASCII)
 _TIME_PATTERN = re.compile(r"(\d{1,12})\.\d+\Z", re.ASCII)

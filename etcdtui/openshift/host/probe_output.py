@@ -10,7 +10,7 @@ from typing import Any
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd.stderr_causes import find_cause
 from etcdtui.model.cluster.platform import DiskSpace
-from etcdtui.model.cluster.probe import (
+from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     ContainerInfo,
     DataDirectoryInfo,

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from etcdtui.etcd.commands import format_host_port, is_ip_address
-from etcdtui.model.cluster.probe import Port
+from etcdtui.model.cluster.probes.probe import Port
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import load_script

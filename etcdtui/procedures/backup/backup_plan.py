@@ -21,9 +21,10 @@ from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.backups.locations import LocationKind
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.backup import checks, download, host_selection, verified_copies
+from etcdtui.procedures.backup import checks, host_selection, verified_copies
 from etcdtui.procedures.backup.decision import BackupDecision, Retention
-from etcdtui.procedures.backup.local_copy import make_local_copy_condition
+from etcdtui.procedures.backup.downloads import download
+from etcdtui.procedures.backup.downloads.local_copy import make_local_copy_condition
 from etcdtui.procedures.backup.prune_steps import BACKUPS_REMOVED, LISTING_TIMEOUT, Pruner
 from etcdtui.procedures.backup.script_errors import ETCDCTL_BUSY_ERROR, make_error_explainer
 from etcdtui.procedures.backup.second_node import (

@@ -15,10 +15,10 @@ from etcdtui.model.backups.verification import (
     ResourcesVerification,
     SnapshotVerification,
 )
-from etcdtui.model.cluster.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup.verify_download import combine_file_checks
+from etcdtui.procedures.backup.downloads.verify_download import combine_file_checks
 
 
 def write_first_manifest(

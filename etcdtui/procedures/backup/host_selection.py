@@ -20,11 +20,11 @@ from etcdtui.model.cluster.health import (
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
-from etcdtui.model.cluster.open_items import format_redeployment_command
+from etcdtui.model.cluster.operators.open_items import format_redeployment_command
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, DiskSpace, HostFacts
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView, HostView
-from etcdtui.model.diagnosis.next_leader import is_slow_or_overloaded
+from etcdtui.model.diagnosis.slowness.next_leader import is_slow_or_overloaded
 from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 from etcdtui.openshift.host.job_directory import JOB_DIRECTORY_REMEDY

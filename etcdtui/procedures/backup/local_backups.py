@@ -36,7 +36,7 @@ from etcdtui.model.backups.verification import (
     ResourcesVerification,
     SnapshotVerification,
 )
-from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.procedures.backup.manifests import correct_stored_manifest, invalidate_manifest

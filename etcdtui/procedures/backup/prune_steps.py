@@ -23,14 +23,14 @@ from etcdtui.model.backups.retention import (
     RetentionRule,
     apply_retention_rule,
 )
-from etcdtui.model.cluster.backup_inventory import get_cluster_identity
-from etcdtui.model.cluster.unlisted_locations import find_unlisted_locations
+from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, describe_unknown, list_unknown
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import Retention
-from etcdtui.procedures.backup.download import DOWNLOAD_RECORD_FILE
-from etcdtui.procedures.backup.fetch_steps import FETCHED_MANIFEST_FILE
+from etcdtui.procedures.backup.downloads.download import DOWNLOAD_RECORD_FILE
+from etcdtui.procedures.backup.downloads.fetch_steps import FETCHED_MANIFEST_FILE
 from etcdtui.procedures.backup.foreign_backups import describe_exempt_backups
 from etcdtui.procedures.backup.host_selection import MAX_CLOCK_OFFSET_SECONDS
 from etcdtui.procedures.engine.changes import StepChange

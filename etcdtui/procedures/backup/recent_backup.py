@@ -8,8 +8,8 @@ from dataclasses import replace
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
-from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
+from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Check, ClusterAccess, Condition, Gate, StepContext

@@ -19,7 +19,7 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import host_selection, manifests
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
 from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.backup.download import BackupPathsResolver
+from etcdtui.procedures.backup.downloads.download import BackupPathsResolver
 from etcdtui.procedures.engine import debug_pods
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work

@@ -11,7 +11,7 @@ from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX
 from etcdtui.model.backups.manifest import BadManifest, Manifest, ManifestFile, RecordedCopy
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import BackupPaths
-from etcdtui.procedures.backup.download import BackupPathsResolver
+from etcdtui.procedures.backup.downloads.download import BackupPathsResolver
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext

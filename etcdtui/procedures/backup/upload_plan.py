@@ -14,10 +14,10 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.file_names import make_safe_name
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup
-from etcdtui.model.cluster.backup_inventory import find_pending_uploads
+from etcdtui.model.cluster.storage.backup_inventory import find_pending_uploads
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import BackupPaths
-from etcdtui.procedures.backup.local_copy import make_local_copy_condition
+from etcdtui.procedures.backup.downloads.local_copy import make_local_copy_condition
 from etcdtui.procedures.backup.prune_steps import LISTING_TIMEOUT
 from etcdtui.procedures.backup.store_copies import make_upload_change, upload_to_store
 from etcdtui.procedures.backup.verified_copies import (

@@ -12,11 +12,11 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.host_files import parse_stamp
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Location, LocationKind
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX, BadManifest, Manifest, ManifestFile, RecordedCopy
-from etcdtui.model.cluster.backup_inventory import find_unavailable_locations
+from etcdtui.model.cluster.storage.backup_inventory import find_unavailable_locations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import BackupDecision
-from etcdtui.procedures.backup.download import BackupPathsResolver, resolve_backup_paths
+from etcdtui.procedures.backup.downloads.download import BackupPathsResolver, resolve_backup_paths
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext

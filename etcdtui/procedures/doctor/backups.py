@@ -5,7 +5,7 @@ from __future__ import annotations
 from etcdtui.model.advice.rehearsals import RehearsalState, assess_rehearsals, find_last_rehearsed_backup
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, LocationKind
-from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.backup_copies import check_latest_verified_backup
 from etcdtui.model.findings.finding import Finding, Severity

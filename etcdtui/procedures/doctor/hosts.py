@@ -20,7 +20,7 @@ from etcdtui.openshift.restore_scripts import HostReport, list_restore_obstacles
 from etcdtui.procedures.backup.checks import check_script_executable
 from etcdtui.procedures.backup.host_selection import UnsuitableHost, compute_required_bytes, find_backup_disk
 from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic, assign_subject
-from etcdtui.procedures.restore.survey import find_node_name, run_report_script
+from etcdtui.procedures.restore.surveying.survey import find_node_name, run_report_script
 from etcdtui.remote import background_jobs
 from etcdtui.remote.command_wrapping import LOGIN_SHELL_HINT
 from etcdtui.remote.runner import Runner

@@ -11,7 +11,7 @@ from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.local_files import LocalFileError, require_free_space, suggest_file_remedy, translate_os_errors
 from etcdtui.model.backups.file_names import make_safe_name
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationKind
-from etcdtui.model.cluster.backup_inventory import find_pending_uploads
+from etcdtui.model.cluster.storage.backup_inventory import find_pending_uploads
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.backup_copies import UPLOAD_GRACE_SECONDS
 from etcdtui.procedures.backup.host_selection import compute_required_bytes

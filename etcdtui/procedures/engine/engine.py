@@ -26,9 +26,9 @@ from etcdtui.procedures.engine.executor import Executor
 from etcdtui.procedures.engine.gates import confirm_gate
 from etcdtui.procedures.engine.history import StepHistory, build_history
 from etcdtui.procedures.engine.item_groups import read_item_groups
-from etcdtui.procedures.engine.job_cleanup import clean_up_job_records
-from etcdtui.procedures.engine.job_follower import CommandOutcome, JobBackend, describe_command_failure
-from etcdtui.procedures.engine.locks import RunLocks
+from etcdtui.procedures.engine.jobs.job_cleanup import clean_up_job_records
+from etcdtui.procedures.engine.jobs.job_follower import CommandOutcome, JobBackend, describe_command_failure
+from etcdtui.procedures.engine.locking.locks import RunLocks
 from etcdtui.procedures.engine.procedure import (
     ALREADY_DONE_FACT,
     NEXT_STEPS_FACT,

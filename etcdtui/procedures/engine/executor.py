@@ -9,7 +9,13 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.history import StepHistory
-from etcdtui.procedures.engine.job_follower import CommandOutcome, JobBackend, JobFollower, JobLost, make_job
+from etcdtui.procedures.engine.jobs.job_follower import (
+    CommandOutcome,
+    JobBackend,
+    JobFollower,
+    JobLost,
+    make_job,
+)
 from etcdtui.procedures.engine.local_work import ChecksOutdated, Worker
 from etcdtui.procedures.engine.procedure import Step, Work
 from etcdtui.procedures.engine.session import RunSession

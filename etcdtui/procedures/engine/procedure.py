@@ -33,8 +33,8 @@ from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import format_count
 
 if TYPE_CHECKING:
-    from etcdtui.model.cluster.database_usage import SpaceUsage
-    from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.cluster.probes.probe import MemberProbeResult
+    from etcdtui.model.cluster.storage.database_usage import SpaceUsage
     from etcdtui.model.cluster.unread_sources import UnreadSource
 
 

@@ -21,7 +21,7 @@ from etcdtui.procedures.engine.conditions import (
     refuse_as_unknown,
 )
 from etcdtui.procedures.engine.gates import confirm_gate
-from etcdtui.procedures.engine.locks import RunLocks
+from etcdtui.procedures.engine.locking.locks import RunLocks
 from etcdtui.procedures.engine.procedure import (
     TEMPORARY_REFUSAL_FACT,
     Condition,

@@ -10,7 +10,7 @@ from typing import Any
 
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.measurements.history import MetricHistory
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.host_evidence_text import format_observations
 from etcdtui.model.sources.evidence_rows import lay_out_evidence

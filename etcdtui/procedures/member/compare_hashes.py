@@ -7,7 +7,12 @@ from typing import Protocol
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.model.cluster.key_hashes import HashComparison, HashResponse, HashVerdict, compare_key_hashes
+from etcdtui.model.cluster.storage.key_hashes import (
+    HashComparison,
+    HashResponse,
+    HashVerdict,
+    compare_key_hashes,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed

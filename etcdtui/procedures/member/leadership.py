@@ -14,7 +14,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.next_leader import choose_next_leader
+from etcdtui.model.diagnosis.slowness.next_leader import choose_next_leader
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
 from etcdtui.procedures.cluster_checks import refuse_unconfirmed_member_list
 from etcdtui.procedures.engine.changes import StepChange

@@ -7,7 +7,7 @@ from typing import Any
 
 from etcdtui.errors import Forbidden, NotFound
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.cluster.open_items import find_restore_pods, is_revision_pending, list_open_items
+from etcdtui.model.cluster.operators.open_items import find_restore_pods, is_revision_pending, list_open_items
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, describe_unknown

@@ -14,8 +14,12 @@ from typing import Any
 from etcdtui.errors import EtcdTuiError, Forbidden, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.open_items import GUARD_OFF_COMMAND, describe_blocked_rollout, is_guard_blocking
-from etcdtui.model.cluster.operator_progress import quote_conditions
+from etcdtui.model.cluster.operators.open_items import (
+    GUARD_OFF_COMMAND,
+    describe_blocked_rollout,
+    is_guard_blocking,
+)
+from etcdtui.model.cluster.operators.operator_progress import quote_conditions
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.api_objects import ETCD_PATH, parse_conditions
 from etcdtui.openshift.operator_activity import LEASE_PATH, LOG_COMMAND, parse_lease_renewal_time

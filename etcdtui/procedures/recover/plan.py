@@ -17,8 +17,8 @@ from etcdtui.guidance.current_hints import (
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.locations import LOCAL_MACHINE
-from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
-from etcdtui.model.cluster.unlisted_locations import find_unlisted_locations
+from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import describe_unknown, list_unknown
 from etcdtui.procedures.engine.item_groups import NoItemToChange

@@ -7,7 +7,7 @@ from dataclasses import replace
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup
 from etcdtui.procedures.engine.procedure import Step
-from etcdtui.procedures.replace.backup_steps import make_optional_backup_steps
+from etcdtui.procedures.replace.steps.backup_steps import make_optional_backup_steps
 
 PHASE = "Take a backup first"
 

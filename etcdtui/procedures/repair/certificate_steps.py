@@ -11,7 +11,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
-from etcdtui.model.cluster.probe import MemberProbeResult, Port
+from etcdtui.model.cluster.probes.probe import MemberProbeResult, Port
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift import operators, quorum_guard
 from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH, parse_version
@@ -31,7 +31,7 @@ from etcdtui.procedures.operator.goals import check_etcd_settled
 from etcdtui.procedures.operator.wait import USUAL_ROLLOUT_SECONDS, OperatorWait
 from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
-from etcdtui.procedures.replace.operator_steps import (
+from etcdtui.procedures.replace.steps.operator_steps import (
     check_guard_still_off,
     check_secrets_deleted,
     fetch_uid,

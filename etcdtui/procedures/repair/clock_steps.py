@@ -9,7 +9,7 @@ from etcdtui.etcd.stderr_causes import find_last_error_line
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Trait, list_causes
 from etcdtui.openshift.host import chrony
 from etcdtui.procedures.engine.changes import StepChange

@@ -34,7 +34,7 @@ from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.repair.member_steps import get_repair_strategy, make_repair_steps
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
-from etcdtui.procedures.replace.operator_steps import GUARD_OFF_KEY
+from etcdtui.procedures.replace.steps.operator_steps import GUARD_OFF_KEY
 from etcdtui.text import join_with_and, sanitize
 
 KIND = "repair"

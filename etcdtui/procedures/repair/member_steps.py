@@ -6,7 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from etcdtui.guidance.current_hints import format_diagnosis_hint
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, RepairKind
 from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Goal, Step
 from etcdtui.procedures.repair import certificate_steps, clock_steps, disk_steps, member_checks, start_steps

@@ -17,8 +17,8 @@ from etcdtui.local_files import ProgressMeter
 from etcdtui.model.advice.defragmentation import get_database_size
 from etcdtui.model.advice.space_advice import advise_deletions, describe_reclaimable_space, find_lowest_quota
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.database_usage import SpaceUsage
 from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.cluster.storage.database_usage import SpaceUsage
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import (

@@ -31,8 +31,8 @@ from etcdtui.model.advice.risks import (
 )
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
 from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
@@ -69,7 +69,7 @@ from etcdtui.procedures.repair.nospace_gain import (
     predict_gain,
 )
 from etcdtui.procedures.repair.refusals import refuse_if_externally_managed
-from etcdtui.procedures.replace.backup_steps import (
+from etcdtui.procedures.replace.steps.backup_steps import (
     BACKUP_OFFER_SUMMARY,
     describe_reused_backup,
     has_backup_from_offer,

@@ -8,9 +8,9 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.open_items import format_redeployment_command
-from etcdtui.model.cluster.probe import MemberProbeResult
-from etcdtui.model.cluster.surviving_data import is_same_cluster
+from etcdtui.model.cluster.operators.open_items import format_redeployment_command
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
+from etcdtui.model.cluster.storage.surviving_data import is_same_cluster
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.host import repair_scripts
@@ -32,7 +32,11 @@ from etcdtui.procedures.host_query import describe_unreadable_host
 from etcdtui.procedures.repair import member_checks
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.repair.other_problems import UnlessOtherProblem
-from etcdtui.procedures.restore.databases import get_own_database_path, list_member_ids, read_database
+from etcdtui.procedures.restore.surveying.databases import (
+    get_own_database_path,
+    list_member_ids,
+    read_database,
+)
 from etcdtui.procedures.states import GateKind
 
 CONTAINER_START_TIMEOUT = 120.0  # seconds; long, because the host is slow to release etcd's ports

@@ -17,9 +17,9 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import assess_member_removal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.quorum import compute_quorum
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView

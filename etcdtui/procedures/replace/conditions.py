@@ -15,16 +15,17 @@ from etcdtui.procedures.obstacle_checks import (
     check_api_read,
     make_renewable_risk_condition,
 )
-from etcdtui.procedures.replace import checks, exchange, machine_checks, node_steps, stop_etcd
-from etcdtui.procedures.replace.backup_steps import has_required_backup
+from etcdtui.procedures.replace import checks, exchange, machine_checks
 from etcdtui.procedures.replace.decision import (
     MachineReplacement,
     ReplaceDecision,
     Replacement,
     ReplacementCase,
 )
-from etcdtui.procedures.replace.operator_steps import check_guard_still_off
 from etcdtui.procedures.replace.providers import get_provider
+from etcdtui.procedures.replace.steps import node_steps, stop_etcd
+from etcdtui.procedures.replace.steps.backup_steps import has_required_backup
+from etcdtui.procedures.replace.steps.operator_steps import check_guard_still_off
 
 _REMOVAL = (
     Effect.POWERS_OFF_HOST

@@ -32,11 +32,12 @@ from etcdtui.procedures.obstacle_checks import (
 )
 from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
-from etcdtui.procedures.replace import checks, machine_checks, machine_steps
+from etcdtui.procedures.replace import checks, machine_checks
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
 from etcdtui.procedures.replace.host_names import describe_kept_hosts, describe_old_host
-from etcdtui.procedures.replace.operator_steps import NEW_MEMBER_PHASE, list_if_supported
+from etcdtui.procedures.replace.steps import machine_steps
+from etcdtui.procedures.replace.steps.operator_steps import NEW_MEMBER_PHASE, list_if_supported
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
 

@@ -14,7 +14,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
 from etcdtui.model.cluster.platform_facts import PlatformFacts
-from etcdtui.model.cluster.probe import ConnectionAttempt, MemberProbeResult, Port
+from etcdtui.model.cluster.probes.probe import ConnectionAttempt, MemberProbeResult, Port
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault

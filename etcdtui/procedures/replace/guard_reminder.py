@@ -18,7 +18,11 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.registry import read_decision
-from etcdtui.procedures.replace.operator_steps import GUARD_OFF_KEY, GUARD_ON_KEY, make_enable_guard_step
+from etcdtui.procedures.replace.steps.operator_steps import (
+    GUARD_OFF_KEY,
+    GUARD_ON_KEY,
+    make_enable_guard_step,
+)
 from etcdtui.procedures.states import Ending, StepState
 from etcdtui.text import format_duration, sanitize
 

@@ -6,7 +6,7 @@ from etcdtui.errors import NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.open_items import advise_binding_claim
+from etcdtui.model.cluster.operators.open_items import advise_binding_claim
 from etcdtui.openshift import machine_api
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.openshift.json_values import text_at
@@ -16,7 +16,7 @@ from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, KubernetesApi, StepContext
 from etcdtui.procedures.replace.checks import advise_abandoning, check_not_rejoined
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
-from etcdtui.procedures.replace.operator_steps import list_if_supported
+from etcdtui.procedures.replace.steps.operator_steps import list_if_supported
 from etcdtui.text import join_with_and, sanitize
 
 OTHER_MACHINE_FACT = "other_machine"  # the planned Machine was not created, because another takes its place

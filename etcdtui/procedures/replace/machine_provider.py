@@ -11,11 +11,11 @@ from etcdtui.openshift import machine_api, machine_placement
 from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.openshift.machine_api import Machine
 from etcdtui.procedures.engine.procedure import KubernetesApi, Step
-from etcdtui.procedures.replace import join_steps, machine_steps
 from etcdtui.procedures.replace.decision import MachineReplacement, PlatformDecision
 from etcdtui.procedures.replace.inventory import NodeInventory
-from etcdtui.procedures.replace.operator_steps import fetch_uid, list_if_supported
 from etcdtui.procedures.replace.provider import HostProvider
+from etcdtui.procedures.replace.steps import join_steps, machine_steps
+from etcdtui.procedures.replace.steps.operator_steps import fetch_uid, list_if_supported
 from etcdtui.text import sanitize
 
 

@@ -6,10 +6,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdtui.procedures.engine.procedure import ManualCommand, ManualTask, Step
-from etcdtui.procedures.replace import join_steps
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.host_names import describe_kept_hosts, describe_old_host
 from etcdtui.procedures.replace.provider import HostProvider
+from etcdtui.procedures.replace.steps import join_steps
 
 
 class ManualProvider(HostProvider):

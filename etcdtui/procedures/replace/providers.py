@@ -5,12 +5,12 @@ from __future__ import annotations
 from collections.abc import Iterator, Mapping
 
 from etcdtui.procedures.engine.procedure import Step
-from etcdtui.procedures.replace import operator_steps
 from etcdtui.procedures.replace.bare_metal.provider import BareMetalProvider
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
 from etcdtui.procedures.replace.machine_provider import MachineProvider
 from etcdtui.procedures.replace.manual_provider import ManualProvider
 from etcdtui.procedures.replace.provider import HostProvider
+from etcdtui.procedures.replace.steps import operator_steps
 
 
 class KeptHostProvider(HostProvider):

@@ -15,11 +15,11 @@ from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.accept_steps import summarise_risks
 from etcdtui.procedures.engine.procedure import LabelledLines
 from etcdtui.procedures.replace import checks
-from etcdtui.procedures.replace.backup_steps import BACKUP_OFFER_SUMMARY, describe_reused_backup
 from etcdtui.procedures.replace.decision import ReplaceDecision, ReplacementCase
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence, describe_evidence
 from etcdtui.procedures.replace.inventory import count_node_members
 from etcdtui.procedures.replace.providers import get_provider
+from etcdtui.procedures.replace.steps.backup_steps import BACKUP_OFFER_SUMMARY, describe_reused_backup
 from etcdtui.text import format_count, join_with_and, sanitize
 
 _CAUSE_SUMMARIES = {

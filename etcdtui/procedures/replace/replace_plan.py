@@ -45,9 +45,6 @@ from etcdtui.procedures.obstacle_checks import (
     name_missing_probes,
 )
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.replace import (
-    node_steps,
-)
 from etcdtui.procedures.replace.bare_metal.secret_steps import supply_secrets
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerRequired
 from etcdtui.procedures.replace.checks import make_risk_intent
@@ -64,7 +61,6 @@ from etcdtui.procedures.replace.decision import (
 )
 from etcdtui.procedures.replace.inventory import NodeInventory
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
-from etcdtui.procedures.replace.operator_steps import fetch_uid
 from etcdtui.procedures.replace.reasons import (
     build_summary,
     describe_possible_successor,
@@ -72,7 +68,9 @@ from etcdtui.procedures.replace.reasons import (
     list_reasons,
 )
 from etcdtui.procedures.replace.step_order import list_steps
-from etcdtui.procedures.replace.stop_etcd import find_alias
+from etcdtui.procedures.replace.steps import node_steps
+from etcdtui.procedures.replace.steps.operator_steps import fetch_uid
+from etcdtui.procedures.replace.steps.stop_etcd import find_alias
 from etcdtui.procedures.replace.survey import determine_case, fetch_secret_uids, survey_platform
 from etcdtui.procedures.replace.verdict import judge_exchange, judge_node, judge_removal, refuse_retirement
 from etcdtui.text import join_with_and, sanitize

@@ -16,9 +16,9 @@ from etcdtui.procedures.move_aside import describe_mounted_data
 from etcdtui.procedures.operator.goals import build_open_item_facts
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.machine_checks import OTHER_MACHINE_FACT
-from etcdtui.procedures.replace.operator_steps import FINAL_PHASE
-from etcdtui.procedures.replace.rejoin_steps import list_new_members
-from etcdtui.procedures.replace.stop_etcd import apply_recorded_move
+from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE
+from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members
+from etcdtui.procedures.replace.steps.stop_etcd import apply_recorded_move
 from etcdtui.text import format_count, join_with_and
 
 REFRESH_TIMEOUT = 20.0  # seconds for querying the final state from every source

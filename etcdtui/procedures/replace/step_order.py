@@ -14,26 +14,25 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import StepSelector
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext, cover_gate
-from etcdtui.procedures.replace import (
-    backup_steps,
-    checks,
-    exchange,
-    join_steps,
-    machine_steps,
-    node_steps,
-    operator_steps,
-    rejoin_steps,
-)
+from etcdtui.procedures.replace import checks, exchange
 from etcdtui.procedures.replace.decision import (
     MachineReplacement,
     ReplaceDecision,
     Replacement,
     ReplacementCase,
 )
-from etcdtui.procedures.replace.operator_steps import FINAL_PHASE
 from etcdtui.procedures.replace.providers import get_provider
 from etcdtui.procedures.replace.report import make_report_step
-from etcdtui.procedures.replace.stop_etcd import make_leftover_data_step, make_stop_steps
+from etcdtui.procedures.replace.steps import (
+    backup_steps,
+    join_steps,
+    machine_steps,
+    node_steps,
+    operator_steps,
+    rejoin_steps,
+)
+from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE
+from etcdtui.procedures.replace.steps.stop_etcd import make_leftover_data_step, make_stop_steps
 from etcdtui.procedures.states import GateKind
 
 REMOVAL_VISIBLE_TIMEOUT = 30.0  # seconds until no remaining member lists the removed one

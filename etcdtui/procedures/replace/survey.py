@@ -53,7 +53,7 @@ from etcdtui.procedures.replace.inventory import (
     take_inventory,
 )
 from etcdtui.procedures.replace.machine_provider import decide_machine
-from etcdtui.procedures.replace.operator_steps import fetch_uid, list_if_supported
+from etcdtui.procedures.replace.steps.operator_steps import fetch_uid, list_if_supported
 from etcdtui.text import sanitize
 
 _API_WAIT_HINT = "Wait until the API answers. As long as quorum holds, waiting does no harm."

@@ -18,7 +18,7 @@ from etcdtui.model.cluster.health import (
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.nodes import ClusterNode, find_member_node
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView

@@ -9,9 +9,9 @@ from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.model.backups.verification import DATABASE_COPY_CAVEAT
-from etcdtui.model.cluster.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.model.cluster.surviving_data import (
+from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.storage.surviving_data import (
     format_backup_label,
 )
 from etcdtui.model.cluster.view import ClusterView

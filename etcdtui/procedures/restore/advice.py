@@ -7,7 +7,7 @@ from collections.abc import Sequence
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.restore_advice import RestoreAdvice, SurvivorOffer, advise_restore
 from etcdtui.model.backups.locations import Backup
-from etcdtui.procedures.restore.survey import Survey
+from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.survivor_route import choose_survivor_route, list_survivor_routes
 
 

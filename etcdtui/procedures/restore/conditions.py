@@ -21,19 +21,19 @@ from etcdtui.procedures.restore.decision import (
     RestoreDecision,
     RestoreTargets,
 )
-from etcdtui.procedures.restore.host_state import check_hosts_as_left, read_restore_host_state
 from etcdtui.procedures.restore.off_hosts import check_hosts_are_off
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
-from etcdtui.procedures.restore.steps.check_etcd import (
+from etcdtui.procedures.restore.steps.checks.check_etcd import (
     check_restored_etcd_runs,
     find_recovery_etcd_access,
     is_restored_member_list,
 )
-from etcdtui.procedures.restore.steps.check_hosts import check_recovery_host_ready
-from etcdtui.procedures.restore.steps.larger_loss import check_loss_accepted, make_larger_loss_gate
+from etcdtui.procedures.restore.steps.checks.check_hosts import check_recovery_host_ready
+from etcdtui.procedures.restore.steps.checks.larger_loss import check_loss_accepted, make_larger_loss_gate
 from etcdtui.procedures.restore.steps.quorum_script import check_survivor_has_data
 from etcdtui.procedures.restore.steps.run_script import DELIVER_STEP_KEY, check_restore_directory
-from etcdtui.procedures.restore.survey_data import is_host_reachable
+from etcdtui.procedures.restore.surveying.host_state import check_hosts_as_left, read_restore_host_state
+from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
 from etcdtui.procedures.restore.undo.undo_gate import make_undo_by_restore_gate
 from etcdtui.remote.etcdctl_client import EtcdctlClient
 from etcdtui.text import join_with_and, sanitize

@@ -15,7 +15,7 @@ from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
-from etcdtui.procedures.restore.host_state import HOST_QUERY_TIMEOUT
+from etcdtui.procedures.restore.surveying.host_state import HOST_QUERY_TIMEOUT
 
 RESPONDING_FAULTS = frozenset(
     {Fault.TLS, Fault.DROPPED, Fault.NO_LEADER, Fault.NO_QUORUM_READ, Fault.UNEXPECTED_RESPONSE}

@@ -9,12 +9,12 @@ from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.restore_advice import RestoreAdvice
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.surviving_data import BackupGap, Survivor
+from etcdtui.model.cluster.storage.surviving_data import BackupGap, Survivor
 from etcdtui.procedures.restore import selection
 from etcdtui.procedures.restore.acceptance import list_restore_risks
 from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.decision import NEWER_DATA_RISK
-from etcdtui.procedures.restore.survey import Survey
+from etcdtui.procedures.restore.surveying.survey import Survey
 
 
 @dataclass(frozen=True, slots=True)

@@ -12,7 +12,7 @@ from etcdtui.model.advice.data_inventory import list_hosts
 from etcdtui.model.advice.restore_advice import RestoreAdvice, describe_missing_ssh
 from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.cluster.etcd_versions import supports_revision_bump
-from etcdtui.model.cluster.surviving_data import has_comparable_revisions
+from etcdtui.model.cluster.storage.surviving_data import has_comparable_revisions
 from etcdtui.model.cluster.topology import PACEMAKER, find_external_manager
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.openshift import releases
@@ -32,16 +32,16 @@ from etcdtui.procedures.restore.decision import (
     RestoreDecision,
     RestoreTargets,
 )
-from etcdtui.procedures.restore.earlier_runs import (
+from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_restore_procedure
+from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_host
+from etcdtui.procedures.restore.surveying.earlier_runs import (
     add_former_client_urls,
     find_highest_recorded_revision,
     refuse_if_restore_unfinished,
 )
-from etcdtui.procedures.restore.foreign_pods import warn_about_foreign_pods
-from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_restore_procedure
-from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_host
-from etcdtui.procedures.restore.survey import Survey, find_client_url, find_node_name
-from etcdtui.procedures.restore.survey_data import is_host_reachable
+from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
+from etcdtui.procedures.restore.surveying.survey import Survey, find_client_url, find_node_name
+from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
 from etcdtui.text import format_number, join_with_and
 
 KIND = "restore"

@@ -8,7 +8,7 @@ from dataclasses import replace
 from etcdtui.procedures.engine.procedure import Gate, Step, cover_gate
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
-from etcdtui.procedures.restore.steps.larger_loss import ask_if_loss_grew
+from etcdtui.procedures.restore.steps.checks.larger_loss import ask_if_loss_grew
 from etcdtui.procedures.restore.steps.stop_hosts import format_affected_hosts
 
 

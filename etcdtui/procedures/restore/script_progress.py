@@ -12,10 +12,10 @@ from etcdtui.openshift import releases
 from etcdtui.openshift.containers import list_foreign_pods
 from etcdtui.procedures.engine.procedure import JobStatus, JobWatch, StepContext
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
-from etcdtui.procedures.restore.foreign_pods import describe_pods
-from etcdtui.procedures.restore.host_state import format_crictl_lines, read_restore_host_state
 from etcdtui.procedures.restore.script_output import ScriptProgress, advise_undo, parse_script_progress
 from etcdtui.procedures.restore.steps.stop_hosts import SLOW_STOP_ADVICE, get_usual_stop_seconds
+from etcdtui.procedures.restore.surveying.foreign_pods import describe_pods
+from etcdtui.procedures.restore.surveying.host_state import format_crictl_lines, read_restore_host_state
 from etcdtui.text import format_duration
 
 MAX_SILENCE_SECONDS = 120.0  # Longer silence is unusual, unless the script is waiting for a container.

@@ -19,16 +19,16 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, LocationKind
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.backups.revision_bump import format_revision_count
-from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, is_from_other_cluster
-from etcdtui.model.cluster.surviving_data import (
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup, is_from_other_cluster
+from etcdtui.model.cluster.storage.surviving_data import (
     Survivor,
     find_newest_survivor,
     format_backup_label,
     has_comparable_revisions,
 )
-from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
+from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.monitoring.saved_inventory import get_inventory_path
+from etcdtui.monitoring.state_directory.saved_inventory import get_inventory_path
 from etcdtui.openshift.restore_scripts import (
     HostReport,
     InstalledRestoreScript,
@@ -37,7 +37,7 @@ from etcdtui.openshift.restore_scripts import (
 )
 from etcdtui.procedures.backup.local_backups import read_cluster_version
 from etcdtui.procedures.restore.decision import ChosenBackup
-from etcdtui.procedures.restore.survey import Survey, find_client_url, find_node_name
+from etcdtui.procedures.restore.surveying.survey import Survey, find_client_url, find_node_name
 from etcdtui.text import format_number, format_size, join_with_and
 
 WAL_BYTES = 128 << 20  # what a restored member writes in addition to its database

@@ -17,8 +17,8 @@ if TYPE_CHECKING:
     from etcdtui.procedures.journal.ownership import ClusterJournal
     from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.restore.options import RestoreOptions
-    from etcdtui.procedures.restore.survey import Survey
-    from etcdtui.procedures.restore.survey_data import SurveyProgressCallback
+    from etcdtui.procedures.restore.surveying.survey import Survey
+    from etcdtui.procedures.restore.surveying.survey_data import SurveyProgressCallback
 
 BACKUP_LISTING_TIMEOUT = 20.0  # seconds to list the backups in all locations
 
@@ -41,8 +41,8 @@ class RestoreOperations:
 
         Blocks for up to a minute and changes nothing. ``on_progress`` may be called from any thread.
         """
-        from etcdtui.procedures.restore import survey
-        from etcdtui.procedures.restore.survey_data import SurveyProgress, ignore_progress
+        from etcdtui.procedures.restore.surveying import survey
+        from etcdtui.procedures.restore.surveying.survey_data import SurveyProgress, ignore_progress
 
         report_progress = on_progress or ignore_progress
         report_progress(SurveyProgress("", "Listing the backups in all locations."))
@@ -56,8 +56,8 @@ class RestoreOperations:
 
         Raises JournalError.
         """
-        from etcdtui.procedures.restore.earlier_runs import describe_unfinished_restore
         from etcdtui.procedures.restore.options import build_restore_options
+        from etcdtui.procedures.restore.surveying.earlier_runs import describe_unfinished_restore
 
         return build_restore_options(
             self.survey_for_restore(on_progress), describe_unfinished_restore(self._list_cluster_runs())
@@ -80,7 +80,7 @@ class RestoreOperations:
 
         Raises JournalError, and NotAllowed if that restore may belong to another cluster.
         """
-        from etcdtui.procedures.restore.earlier_runs import find_newest_restore_to_undo
+        from etcdtui.procedures.restore.surveying.earlier_runs import find_newest_restore_to_undo
 
         if run_id:
             return self._journal.read_run(run_id)

@@ -27,10 +27,13 @@ from etcdtui.procedures.restore.questions import merge_questions
 from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.bring_up_api import make_bring_up_steps
-from etcdtui.procedures.restore.steps.check_hosts import (
+from etcdtui.procedures.restore.steps.checks.check_hosts import (
     make_host_check_step,
 )
-from etcdtui.procedures.restore.steps.final_checks import describe_missing_nodes, make_final_check_steps
+from etcdtui.procedures.restore.steps.checks.final_checks import (
+    describe_missing_nodes,
+    make_final_check_steps,
+)
 from etcdtui.procedures.restore.steps.quorum_script import make_quorum_script_steps
 from etcdtui.procedures.restore.steps.report import make_backup_and_report_steps
 from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps, summarize_ovn_restart

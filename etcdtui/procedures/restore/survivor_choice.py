@@ -6,7 +6,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.backups.revision_bump import format_revision_count
-from etcdtui.model.cluster.surviving_data import (
+from etcdtui.model.cluster.storage.surviving_data import (
     Survivor,
     find_newest_survivor,
 )
@@ -18,7 +18,7 @@ from etcdtui.procedures.restore.decision import (
     UNREADABLE_DATA_RISK,
 )
 from etcdtui.procedures.restore.selection import RecoveryHostCandidate
-from etcdtui.procedures.restore.survey import Survey
+from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.text import format_number, join_with_and
 
 

@@ -12,7 +12,7 @@ from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, L
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.backups.origin import RunningCluster, identify_origin
 from etcdtui.model.backups.verification import DATABASE_COPY_CAVEAT, Check, all_passed, describe_revision_lag
-from etcdtui.model.cluster.backup_inventory import (
+from etcdtui.model.cluster.storage.backup_inventory import (
     choose_download_source,
     find_unavailable_locations,
     get_cluster_identity,

@@ -10,7 +10,7 @@ from textual import on
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.backup_inventory import choose_download_source
+from etcdtui.model.cluster.storage.backup_inventory import choose_download_source
 from etcdtui.ui import requests
 from etcdtui.ui.backups.symbols import format_backup_time
 from etcdtui.ui.base import BaseApp

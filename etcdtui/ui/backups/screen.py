@@ -13,7 +13,7 @@ from textual.containers import Horizontal
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.contents import ContentSummary
 from etcdtui.model.backups.locations import Backup, BackupCopy
-from etcdtui.model.cluster.backup_inventory import choose_download_source
+from etcdtui.model.cluster.storage.backup_inventory import choose_download_source
 from etcdtui.procedures.backup.local_backups import (
     Reverification,
     find_local_copy,

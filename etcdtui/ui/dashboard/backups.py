@@ -15,8 +15,8 @@ from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import Backup, BackupCopy, LocationKind
 from etcdtui.model.backups.origin import RunningCluster
-from etcdtui.model.cluster.backup_inventory import get_cluster_identity
-from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
+from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Problem
 from etcdtui.model.sources.readings import Reading

@@ -6,8 +6,8 @@ import time
 from collections.abc import Collection
 from dataclasses import dataclass, replace
 
-from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.measurements.metric_display import describe_event
+from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding, Severity

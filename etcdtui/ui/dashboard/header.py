@@ -10,7 +10,7 @@ from etcdtui.model.assessment.headline import (
 )
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.invariants.checks import Invariant
-from etcdtui.model.cluster.operator_status import count_operator_discrepancy
+from etcdtui.model.cluster.operators.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import ClusterView

@@ -15,10 +15,10 @@ from textual.reactive import Reactive
 from textual.widget import Widget
 from textual.widgets import Input
 
-from etcdtui.model.cluster.backup_inventory import find_all_pending_uploads
 from etcdtui.model.cluster.health import HealthLevel, MemberState
 from etcdtui.model.cluster.measurements.history import READ_STEP_SECONDS
 from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.cluster.storage.backup_inventory import find_all_pending_uploads
 from etcdtui.model.findings.finding import Finding, list_failed_members
 from etcdtui.text import format_count
 from etcdtui.ui import keys

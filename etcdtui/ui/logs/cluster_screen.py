@@ -6,7 +6,7 @@ from typing import ClassVar
 
 from textual.binding import Binding, BindingType
 
-from etcdtui.model.cluster.probe import LogSignature
+from etcdtui.model.cluster.probes.probe import LogSignature
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS, LogRequest

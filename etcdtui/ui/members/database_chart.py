@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from bisect import bisect_right
 
-from etcdtui.model.cluster.database_growth import SECONDS_PER_DAY, DatabaseGrowth
+from etcdtui.model.cluster.storage.database_growth import SECONDS_PER_DAY, DatabaseGrowth
 from etcdtui.text import format_size
 from etcdtui.ui.members.quota_meter import choose_quota_role
 from etcdtui.ui.rendering.styled_text import Line, Role

@@ -10,10 +10,10 @@ from etcdtui import text
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.certificate_expiry import is_due_for_renewal
-from etcdtui.model.cluster.database_growth import estimate_growth
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.platform import Certificate, DiskSpace
 from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.cluster.storage.database_growth import estimate_growth
 from etcdtui.model.cluster.view import (
     HOST_MAX_AGE_SECONDS,
     ClusterView,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
-from etcdtui.model.cluster.key_hashes import HashComparison, HashResponse, HashVerdict
+from etcdtui.model.cluster.storage.key_hashes import HashComparison, HashResponse, HashVerdict
 from etcdtui.text import format_duration, format_number, sanitize
 from etcdtui.ui.documents.query_screen import QueryScreen, render_waiting_note
 from etcdtui.ui.rendering.document_rows import make_heading, render_error

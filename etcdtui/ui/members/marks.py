@@ -20,7 +20,7 @@ from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, wrap_line
 from etcdtui.ui.screen_state import Mark, ScreenState
 
 if TYPE_CHECKING:
-    from etcdtui.model.cluster.probe import MemberProbeResult
+    from etcdtui.model.cluster.probes.probe import MemberProbeResult
     from etcdtui.ui.documents.document import Document
 
 MARK_SYMBOL = "x"  # before a marked member's name

@@ -15,7 +15,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.assessment.headline import format_collection_time
-from etcdtui.model.cluster.probe import LogSignature, MemberProbeResult
+from etcdtui.model.cluster.probes.probe import LogSignature, MemberProbeResult
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.text import format_duration

@@ -11,7 +11,7 @@ from textual.geometry import Size
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.advice.restore_advice import Alternative, AlternativeKind, SurvivorOffer
 from etcdtui.procedures.restore.options import RestoreOptions
-from etcdtui.procedures.restore.survey_data import SurveyProgress
+from etcdtui.procedures.restore.surveying.survey_data import SurveyProgress
 from etcdtui.procedures.restore.text import format_advice_lines
 from etcdtui.ui import keys, requests
 from etcdtui.ui.background import run_in_background

@@ -23,7 +23,7 @@ from etcdtui.ui.widgets.member_status import MemberStatusBar
 
 if TYPE_CHECKING:
     from etcdtui.procedures.planning import PlanRequest
-    from etcdtui.procedures.restore.survey import Survey
+    from etcdtui.procedures.restore.surveying.survey import Survey
 
 
 MAX_SURVEY_AGE_SECONDS = 600.0  # no plan is made from an older survey

@@ -11,7 +11,7 @@ from textual.binding import Binding, BindingType
 
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.restore.options import BackupOption, HostOption, list_host_options
-from etcdtui.procedures.restore.survey import Survey
+from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.text import format_full_plan_lines
 from etcdtui.text import sanitize
 from etcdtui.ui import keys, requests

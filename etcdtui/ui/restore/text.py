@@ -13,12 +13,12 @@ from etcdtui.model.advice.restore_advice import (
     RestoreNeed,
 )
 from etcdtui.model.backups.revision_bump import includes_revision_bump
-from etcdtui.model.cluster.surviving_data import Survivor
-from etcdtui.model.cluster.unlisted_locations import qualify_missing_backup
+from etcdtui.model.cluster.storage.surviving_data import Survivor
+from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.procedures.plan_lines import TextLine
 from etcdtui.procedures.restore.decision import NEWER_DATA_RISK
 from etcdtui.procedures.restore.options import BackupOption, HostOption, RestoreOptions
-from etcdtui.procedures.restore.survey_data import SurveyProgress, is_host_reachable
+from etcdtui.procedures.restore.surveying.survey_data import SurveyProgress, is_host_reachable
 from etcdtui.text import (
     format_count,
     format_duration,

@@ -7,7 +7,7 @@ from dataclasses import dataclass
 
 from rich.cells import cell_len
 
-from etcdtui.model.cluster.database_usage import KeyGroup
+from etcdtui.model.cluster.storage.database_usage import KeyGroup
 from etcdtui.model.space.nodes import NodeSelection, NodeType, SortOrder, SpaceNode
 from etcdtui.model.space.position import TreePosition
 from etcdtui.model.space.tree import Grouping

@@ -20,7 +20,8 @@ from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
-from etcdtui.procedures.backup import backup_plan, download, download_plan
+from etcdtui.procedures.backup import backup_plan
+from etcdtui.procedures.backup.downloads import download, download_plan
 from etcdtui.procedures.backup.rehearsal import RehearsalResult, _save_result
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Finished, UserAnswer

@@ -33,5 +33,5 @@ LIMITS = {
         "SLOW_RESPONSE_SECONDS",
         "FSYNC_STALL_SECONDS",
     ),
-    "etcdtui.model.diagnosis.resource_rules": ("HIGH_CPU_WAIT_RATIO", "HIGH_STEAL_FRACTION"),
+    "etcdtui.model.diagnosis.slowness.resource_rules": ("HIGH_CPU_WAIT_RATIO", "HIGH_STEAL_FRACTION"),
 }

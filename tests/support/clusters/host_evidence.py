@@ -1,6 +1,6 @@
 """Evidence from a host on which every reversible cause of a failure is ruled out."""
 
-from etcdtui.model.cluster.host_evidence import DataMounts, HostEvidence
+from etcdtui.model.cluster.probes.host_evidence import DataMounts, HostEvidence
 
 SOUND_HOST_EVIDENCE = HostEvidence(
     failed_units=(),

@@ -12,7 +12,7 @@ from etcdtui.model.cluster.measurements.profile import (
     MemberProfile,
     Profile,
 )
-from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
+from etcdtui.model.diagnosis.slowness.bottlenecks import find_bottlenecks
 from etcdtui.model.membership.members import DiskMetrics, Timing, Traffic
 from tests.support.clusters.views import MIB, NOW, make_healthy_view
 

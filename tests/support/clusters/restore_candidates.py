@@ -10,7 +10,7 @@ from etcdtui.model.backups.host_files import BackupSet, ListedFile
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
-from etcdtui.model.cluster.surviving_data import (
+from etcdtui.model.cluster.storage.surviving_data import (
     DataPosition,
     Survivor,
 )

@@ -15,7 +15,7 @@ from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserA
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore import plan
-from etcdtui.procedures.restore.survey import survey_hosts
+from etcdtui.procedures.restore.surveying.survey import survey_hosts
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.live.lab_monitor import LabMonitor

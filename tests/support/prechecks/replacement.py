@@ -3,7 +3,7 @@
 from dataclasses import replace
 
 from etcdtui.lab.object_store import ETCDS, MACHINES, NODES, PODS
-from etcdtui.model.cluster.probe import HealthResponse
+from etcdtui.model.cluster.probes.probe import HealthResponse
 from etcdtui.model.membership.members import Member
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import StepState

@@ -8,7 +8,7 @@ from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
 from etcdtui.procedures.backup.backup_plan import BackupRequest
-from etcdtui.procedures.backup.download_plan import DownloadRequest
+from etcdtui.procedures.backup.downloads.download_plan import DownloadRequest
 from etcdtui.procedures.leftover_data import LeftoversRequest
 from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.member.maintenance import MaintenanceRequest

@@ -12,8 +12,8 @@ from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, Unreachable
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.model.cluster.database_usage import SpaceUsage
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
+from etcdtui.model.cluster.storage.database_usage import SpaceUsage
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.paths import Layout

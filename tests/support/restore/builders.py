@@ -14,8 +14,8 @@ from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import MemberState, build_member_rows
-from etcdtui.model.cluster.probe import HostInspection, MemberProbeResult
-from etcdtui.model.cluster.surviving_data import DataPosition, Survivor
+from etcdtui.model.cluster.probes.probe import HostInspection, MemberProbeResult
+from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.readings import Reading
@@ -24,7 +24,7 @@ from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.restore import plan
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.survey import Survey
+from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.undo import undo_plan
 from etcdtui.procedures.restore.undo.undo_files import UndoParameters
 from tests.support.clusters.views import (

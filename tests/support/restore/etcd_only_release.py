@@ -12,7 +12,7 @@ from etcdtui.lab.releases import LAB_RELEASES
 from etcdtui.procedures.engine.procedure import (
     Procedure,
 )
-from etcdtui.procedures.restore.survey import Survey
+from etcdtui.procedures.restore.surveying.survey import Survey
 from tests.support.restore.builders import (
     make_backup_copy,
     make_host_report,

@@ -8,7 +8,7 @@ from typing import cast
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.procedure import Gate, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.procedures.restore.steps import final_checks
+from etcdtui.procedures.restore.steps.checks import final_checks
 from tests.support.clusters.views import make_healthy_view
 from tests.support.procedures.fakes import FakeContext
 

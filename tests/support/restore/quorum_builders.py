@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.surviving_data import Survivor
+from etcdtui.model.cluster.storage.surviving_data import Survivor
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.restore import quorum_plan
 from etcdtui.procedures.restore.decision import QuorumDecision
-from etcdtui.procedures.restore.survey import Survey
+from etcdtui.procedures.restore.surveying.survey import Survey
 from tests.support.restore.builders import make_host_report, make_restore_survey, make_survivors
 from tests.support.restore.etcd_only_release import RELATED_FILES, SCRIPT
 

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.model.cluster.platform import DiskSpace
-from etcdtui.model.cluster.probe import (
+from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     ContainerInfo,
     DataDirectoryInfo,

@@ -10,9 +10,7 @@ from pathlib import Path
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import EtcdTuiError, HostKeyUnknown, NotAllowed
 from etcdtui.model.backups.host_files import ListedFile
-from etcdtui.model.cluster.database_usage import SpaceUsage
 from etcdtui.model.cluster.invariants.observations import MemberProgress, RaftPosition
-from etcdtui.model.cluster.key_hashes import HashComparison, compare_key_hashes
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.platform import (
     Certificate,
@@ -23,7 +21,9 @@ from etcdtui.model.cluster.platform import (
     PodFacts,
 )
 from etcdtui.model.cluster.platform_facts import PlatformFacts
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
+from etcdtui.model.cluster.storage.database_usage import SpaceUsage
+from etcdtui.model.cluster.storage.key_hashes import HashComparison, compare_key_hashes
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport, EndpointView, HostView
 from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList, Timing
 from etcdtui.model.sources.problems import Fault, Problem
@@ -45,8 +45,8 @@ from etcdtui.procedures.restore import plan, quorum_plan
 from etcdtui.procedures.restore.options import RestoreOptions, build_restore_options
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
-from etcdtui.procedures.restore.survey import Survey
-from etcdtui.procedures.restore.survey_data import SurveyProgress, SurveyProgressCallback
+from etcdtui.procedures.restore.surveying.survey import Survey
+from etcdtui.procedures.restore.surveying.survey_data import SurveyProgress, SurveyProgressCallback
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.support.clusters.api_facts import (
     change_facts,

@@ -16,7 +16,7 @@ from etcdtui.cli import main
 from etcdtui.cli.backup import backups
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.dashboard import open_dashboard
-from etcdtui.cli.status_text import format_status, status_to_json
+from etcdtui.cli.health.status_text import format_status, status_to_json
 from etcdtui.config import clusters
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.retention import RetentionRule
@@ -192,7 +192,7 @@ def test_internal_error_is_reported_as_a_bug_with_exit_code_70(monkeypatch, caps
     def broken(options: object) -> int:
         raise ZeroDivisionError("oops \x1b[2J")
 
-    monkeypatch.setattr("etcdtui.cli.status._run_status_command", broken)
+    monkeypatch.setattr("etcdtui.cli.health.status._run_status_command", broken)
     assert run_cli("status") == 70
     output = capsys.readouterr().err
     assert "This is a bug" in output and "\x1b" not in output

@@ -13,7 +13,7 @@ from etcdtui.cli.contexts import Contexts
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.config.user import get_backups_directory, get_state_directory
 from etcdtui.model.backups.retention import RetentionRule
-from etcdtui.monitoring.saved_inventory import (
+from etcdtui.monitoring.state_directory.saved_inventory import (
     Inventory,
     SavedClusterState,
     get_inventory_path,

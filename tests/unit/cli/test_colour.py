@@ -13,10 +13,10 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.cli.health.status_text import format_status
 from etcdtui.cli.main import main
 from etcdtui.cli.runs.plan_text import print_plan
 from etcdtui.cli.runs.run_lines import RunPrinter
-from etcdtui.cli.status_text import format_status
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.findings import all_rules
 from etcdtui.model.findings.codes import FindingCode

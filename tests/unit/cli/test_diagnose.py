@@ -9,7 +9,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.cli import diagnose
+from etcdtui.cli.health import diagnose
 from etcdtui.model.cluster.measurements.profile import Profile
 from etcdtui.model.membership.members import MemberList, Traffic
 from tests.sim.still import StillCluster

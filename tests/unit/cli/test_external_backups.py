@@ -23,7 +23,7 @@ from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.backups.grouping import group_copies_into_backups
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup
 from etcdtui.model.backups.origin import Origin, identify_origin
-from etcdtui.model.cluster.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.watchers.backup_watchers import list_backup_directory
 from etcdtui.procedures.backup.adopt import adopt_backup

@@ -10,7 +10,7 @@ from etcdtui.config.user import get_backups_directory, get_state_directory
 from etcdtui.errors import ConfigError
 from etcdtui.model.backups.verification import CheckOutcome
 from etcdtui.model.membership.members import Member, MemberList
-from etcdtui.monitoring.saved_inventory import Inventory, get_inventory_path, save_inventory
+from etcdtui.monitoring.state_directory.saved_inventory import Inventory, get_inventory_path, save_inventory
 from etcdtui.procedures.backup import rehearsal
 from etcdtui.stores.search import find_local_backups
 from tests.support.backups.local_backups import write_local_copy

@@ -16,7 +16,7 @@ import pytest
 
 from etcdtui.cli import main
 from etcdtui.cli.backup.prometheus_metrics import _BACKUP_METRIC_HELP, _REHEARSAL_METRICS
-from etcdtui.cli.status_text import status_to_json
+from etcdtui.cli.health.status_text import status_to_json
 from etcdtui.config import clusters
 from etcdtui.drill.catalogue import DRILLS
 from etcdtui.errors import ConfigError

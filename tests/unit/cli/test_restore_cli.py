@@ -17,9 +17,9 @@ from etcdtui.errors import NotAllowed
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore import survey
 from etcdtui.procedures.restore.plan import RestoreRequest
-from etcdtui.procedures.restore.survey import Survey
+from etcdtui.procedures.restore.surveying import survey
+from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from tests.support.clusters.views import make_healthy_view

@@ -11,7 +11,7 @@ from etcdtui.cli import cluster
 from etcdtui.cli.main import main
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost
 from etcdtui.errors import ConfigError
-from etcdtui.monitoring.saved_inventory import Inventory
+from etcdtui.monitoring.state_directory.saved_inventory import Inventory
 from tests.support.clusters.kubeconfig_home import PROD_API_URL, home, write_kubeconfig  # noqa: F401
 
 pytestmark = pytest.mark.tier("ci")  # the Kubernetes library is slow to import

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from etcdtui.lab import runaway
-from etcdtui.model.diagnosis.client_rules import FLOOD_WRITES_PER_SECOND
+from etcdtui.model.diagnosis.slowness.client_rules import FLOOD_WRITES_PER_SECOND
 
 
 def test_runaway_has_enough_workers_for_a_flood_when_each_write_takes_200_ms():

@@ -20,14 +20,14 @@ from etcdtui.local_files import LocalFileError
 from etcdtui.model.backups.grouping import group_copies_into_backups
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.origin import RunningCluster, identify_origin
-from etcdtui.model.cluster.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
-from etcdtui.monitoring.saved_inventory import Inventory, get_inventory_path, save_inventory
+from etcdtui.monitoring.state_directory.saved_inventory import Inventory, get_inventory_path, save_inventory
 from etcdtui.monitoring.watchers.stored_version import StoredVersionWatcher
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.procedures.backup import manifests

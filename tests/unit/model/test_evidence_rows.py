@@ -1,6 +1,6 @@
 """Evidence has one layout, and outside text in it is sanitized."""
 
-from etcdtui.cli.status_text import format_evidence
+from etcdtui.cli.health.status_text import format_evidence
 from etcdtui.model.sources.evidence_rows import format_evidence_inline, make_latency_row, make_rows
 from etcdtui.procedures.reports.findings_json import evidence_to_json
 from etcdtui.ui.finding_text import render_evidence

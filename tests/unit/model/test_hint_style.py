@@ -6,7 +6,7 @@ from dataclasses import replace
 
 from etcdtui.guidance.current_hints import use_hint_style
 from etcdtui.guidance.hints import DASHBOARD_HINTS, HintStyle
-from etcdtui.model.cluster.open_items import advise_on_unready_node
+from etcdtui.model.cluster.operators.open_items import advise_on_unready_node
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from tests.support.clusters.views import make_healthy_view
 

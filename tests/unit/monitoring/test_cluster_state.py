@@ -24,7 +24,7 @@ from etcdtui.monitoring.first_view import wait_for_sources
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.quorum_recheck import QuorumRecheck
 from etcdtui.monitoring.readiness import are_locations_listed, is_view_complete
-from etcdtui.monitoring.saved_inventory import (
+from etcdtui.monitoring.state_directory.saved_inventory import (
     Inventory,
     SavedClusterState,
     get_inventory_path,

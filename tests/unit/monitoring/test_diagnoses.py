@@ -8,10 +8,10 @@ from types import SimpleNamespace
 
 import pytest
 
-from etcdtui.cli.status_text import status_to_json
+from etcdtui.cli.health.status_text import status_to_json
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.finding import Severity

@@ -15,7 +15,7 @@ from etcdtui.config.clusters import ClusterConfig, ConfiguredHost, SshOptions
 from etcdtui.errors import ConfigError, ConnectionRefused
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.membership.members import MemberList
-from etcdtui.monitoring import Cluster, saved_inventory
+from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.hosts.discovery import (
     HostIdentity,
     KnownHost,
@@ -23,7 +23,8 @@ from etcdtui.monitoring.hosts.discovery import (
     make_discovered_host,
     make_provisional_member_list,
 )
-from etcdtui.monitoring.saved_inventory import Inventory, get_inventory_path, load_inventory
+from etcdtui.monitoring.state_directory import saved_inventory
+from etcdtui.monitoring.state_directory.saved_inventory import Inventory, get_inventory_path, load_inventory
 from etcdtui.openshift.host.host_output import HostAccess, parse_access
 from etcdtui.remote.runner import CommandResult, Runner, Stream
 from tests.support.clusters.api_facts import (

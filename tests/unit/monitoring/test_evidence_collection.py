@@ -2,7 +2,7 @@
 
 from unittest.mock import Mock
 
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.monitoring import evidence_collection
 from etcdtui.monitoring.evidence_collection import EvidenceCollection
 from tests.support.clusters.profiles import LEADER_ID, SECOND_ID, THIRD_ID, add_profile, make_member_profile

@@ -9,7 +9,7 @@ from etcdtui.etcd.metrics import LEADER_CHANGES_METRIC, START_TIME_METRIC, parse
 from etcdtui.model.cluster.view import EndpointView
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
-from etcdtui.monitoring.saved_inventory import SavedClusterState
+from etcdtui.monitoring.state_directory.saved_inventory import SavedClusterState
 from etcdtui.monitoring.watchers.member_metrics import MemberMetrics
 from tests.support.clusters.views import NOW, make_member_status
 

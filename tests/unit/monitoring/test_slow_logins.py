@@ -10,7 +10,7 @@ import pytest
 from etcdtui.errors import TimedOut
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.view import HostView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.diagnosis.member_rules import diagnose_member
@@ -19,7 +19,7 @@ from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.readiness import are_hosts_inspected
-from etcdtui.procedures.restore import survey_data
+from etcdtui.procedures.restore.surveying import survey_data
 from tests.support.clusters.views import (
     make_down_endpoint,
     make_endpoint,

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
-from etcdtui.monitoring.trend_history import DEFAULT_RETENTION_SECONDS, DEFAULT_SAMPLE_INTERVAL, TrendHistory
+from etcdtui.monitoring.state_directory.trend_history import (
+    DEFAULT_RETENTION_SECONDS,
+    DEFAULT_SAMPLE_INTERVAL,
+    TrendHistory,
+)
 
 
 def test_samples_are_rate_limited_shared_between_instances_and_expire(tmp_path):

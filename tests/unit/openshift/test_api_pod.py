@@ -11,7 +11,7 @@ import pytest
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.lab.hosts.certificates import CertificateAuthority
-from etcdtui.model.cluster.api_server import Readiness
+from etcdtui.model.cluster.probes.api_server import Readiness
 from etcdtui.openshift.host.api_pod import build_api_pod_script, parse_api_pod
 from etcdtui.openshift.paths import Layout
 from tests.support.waiting import WAIT_TIMEOUT

@@ -13,7 +13,7 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from etcdtui.model.cluster.host_evidence import HostEvidence, PodContainer
+from etcdtui.model.cluster.probes.host_evidence import HostEvidence, PodContainer
 from etcdtui.openshift.host.failure_output import parse_host_evidence
 from etcdtui.openshift.host.probe_scripts import build_failure_script
 from etcdtui.openshift.paths import Layout

@@ -15,7 +15,7 @@ from hypothesis import strategies as st
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.etcd.logs.line_formats import extract_message
-from etcdtui.model.cluster.probe import ContainerInfo, Port, StartupPhase
+from etcdtui.model.cluster.probes.probe import ContainerInfo, Port, StartupPhase
 from etcdtui.model.sources.problems import Fault
 from etcdtui.openshift.host.etcd_startup import parse_startup_phase
 from etcdtui.openshift.host.host_clock import RequestTimes

@@ -12,7 +12,8 @@ from etcdtui.etcd.commands import ClientAccess
 from etcdtui.openshift import ovn, releases
 from etcdtui.procedures.engine.procedure import LocalWork, ManualTask, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.steps import check_etcd, restart_ovn
+from etcdtui.procedures.restore.steps import restart_ovn
+from etcdtui.procedures.restore.steps.checks import check_etcd
 from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
 from etcdtui.procedures.states import GateKind
 from tests.support.clusters.views import make_healthy_view

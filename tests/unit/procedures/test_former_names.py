@@ -16,7 +16,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.readings import Reading
-from etcdtui.monitoring.saved_inventory import Inventory, get_inventory_path, save_inventory
+from etcdtui.monitoring.state_directory.saved_inventory import Inventory, get_inventory_path, save_inventory
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.reports.run_text import format_journal
 from etcdtui.procedures.service import Operations

@@ -16,7 +16,7 @@ from typing import Any
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_changes import get_annotations, get_name, read_field
 from etcdtui.lab.object_store import LabApiError, make_bad_request_error, make_invalid_error
-from etcdtui.lab.operators.machines import FINALIZER, NAMESPACE
+from etcdtui.lab.operators.provisioning.machines import FINALIZER, NAMESPACE
 
 WEBHOOK = "baremetalhost.metal3.io"
 _NAME_PATTERN = r"(?=.{1,253}$)[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*"

@@ -30,8 +30,6 @@ from etcdtui.lab.object_changes import (
 )
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, HARDWARE_DATA, HOST_SECRETS
 from etcdtui.lab.operators.environment import Clock
-from etcdtui.lab.operators.hardware import Hardware
-from etcdtui.lab.operators.machines import NAMESPACE
 from etcdtui.lab.operators.metal3.admission import explain_webhook_denial
 from etcdtui.lab.operators.metal3.host_secrets import (
     SECRET_FINALIZER,
@@ -43,6 +41,8 @@ from etcdtui.lab.operators.metal3.host_secrets import (
 )
 from etcdtui.lab.operators.metal3.manifests import MASTER_USER_DATA, build_hardware
 from etcdtui.lab.operators.metal3.servers import Server, ServerRoom
+from etcdtui.lab.operators.provisioning.hardware import Hardware
+from etcdtui.lab.operators.provisioning.machines import NAMESPACE
 from etcdtui.lab.releases import LabRelease
 from etcdtui.lab.timing import LabDelays
 

@@ -6,9 +6,9 @@ import base64
 from typing import Any
 
 from etcdtui.lab.metadata import Document
-from etcdtui.lab.operators import machines
-from etcdtui.lab.operators.machines import NAMESPACE
 from etcdtui.lab.operators.metal3.servers import Server
+from etcdtui.lab.operators.provisioning import machines
+from etcdtui.lab.operators.provisioning.machines import NAMESPACE
 
 API_VERSION, KIND = "metal3.io/v1alpha1", "BareMetalHost"
 HOST_ANNOTATION = "metal3.io/BareMetalHost"

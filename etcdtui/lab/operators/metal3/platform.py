@@ -8,11 +8,11 @@ from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_changes import ChangeableStore
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, HOST_SECRETS, MACHINES
 from etcdtui.lab.operators.environment import Clock
-from etcdtui.lab.operators.hardware import Hardware, InstalledHost
 from etcdtui.lab.operators.metal3 import admission, host_secrets, manifests
 from etcdtui.lab.operators.metal3.host_operator import EXTERNAL, NO_ERROR, HostOperator
 from etcdtui.lab.operators.metal3.provider import BareMetalProvider, build_deployment
 from etcdtui.lab.operators.metal3.servers import EventKind, Server, ServerRoom
+from etcdtui.lab.operators.provisioning.hardware import Hardware, InstalledHost
 from etcdtui.lab.releases import LabRelease
 from etcdtui.lab.timing import LabDelays
 

@@ -25,10 +25,10 @@ from etcdtui.lab.object_changes import (
 )
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES
 from etcdtui.lab.operators.environment import Clock
-from etcdtui.lab.operators.machines import NAMESPACE, fail_machine
 from etcdtui.lab.operators.metal3.host_operator import AVAILABLE_STATES, EXTERNAL, get_state, has_image
 from etcdtui.lab.operators.metal3.manifests import HOST_ANNOTATION, build_consumer_reference
 from etcdtui.lab.operators.metal3.servers import Server, ServerRoom
+from etcdtui.lab.operators.provisioning.machines import NAMESPACE, fail_machine
 from etcdtui.lab.timing import LabDelays
 
 NO_HOST_MESSAGE = "No available BareMetalHost found"

@@ -6,7 +6,7 @@ from dataclasses import dataclass
 from typing import Literal
 
 from etcdtui.lab.hosts.fleet import PowerState
-from etcdtui.lab.operators.hardware import Hardware, InstalledHost, change_power, find_host
+from etcdtui.lab.operators.provisioning.hardware import Hardware, InstalledHost, change_power, find_host
 
 EventKind = Literal["taken", "erased", "installed", "deprovisioned", "switched off", "address conflict"]
 

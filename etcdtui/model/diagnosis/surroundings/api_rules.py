@@ -6,10 +6,10 @@ import shlex
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from etcdtui.model.cluster.api_outage import is_api_down_beside_etcd
-from etcdtui.model.cluster.api_server import ApiServerInspection, Readiness
-from etcdtui.model.cluster.host_evidence import PodContainer
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.api_outage import is_api_down_beside_etcd
+from etcdtui.model.cluster.probes.api_server import ApiServerInspection, Readiness
+from etcdtui.model.cluster.probes.host_evidence import PodContainer
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.unread_sources import find_running_lock
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Diagnosis

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.probe import ContainerInfo, StartupPhase
+from etcdtui.model.cluster.probes.probe import ContainerInfo, StartupPhase
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, format_default_step
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.sources.evidence_rows import EvidenceRow

@@ -41,7 +41,6 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
     Write,
 )
-from etcdtui.procedures.replace import join_steps
 from etcdtui.procedures.replace.bare_metal.checks import MACHINE_LOG_COMMAND, advise_planning_again, get_hosts
 from etcdtui.procedures.replace.bare_metal.decision import NewHost
 from etcdtui.procedures.replace.bare_metal.reading import describe_host, fetch_fleet, fetch_host, fetch_object
@@ -53,6 +52,7 @@ from etcdtui.procedures.replace.bare_metal.writes import (
 )
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.manual_provider import ManualProvider
+from etcdtui.procedures.replace.steps import join_steps
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and, sanitize
 

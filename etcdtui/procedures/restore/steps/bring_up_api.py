@@ -9,12 +9,12 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Goal, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.host_state import make_host_identity_check, read_restore_host_state
-from etcdtui.procedures.restore.steps.check_etcd import REQUEST_TIMEOUT, check_backup_restored
-from etcdtui.procedures.restore.steps.check_keys import make_compare_keys_step
+from etcdtui.procedures.restore.steps.checks.check_etcd import REQUEST_TIMEOUT, check_backup_restored
+from etcdtui.procedures.restore.steps.checks.check_keys import make_compare_keys_step
 from etcdtui.procedures.restore.steps.missing_manifests import list_unstarted_pods, make_start_pods_step
 from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
 from etcdtui.procedures.restore.steps.pod_start import USUAL_START_SECONDS, make_etcd_start_goal
+from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check, read_restore_host_state
 from etcdtui.text import sanitize
 
 API_START_TIMEOUT = 900.0  # seconds

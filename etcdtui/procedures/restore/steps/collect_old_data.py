@@ -23,11 +23,15 @@ from etcdtui.procedures.restore.chosen_backup import (
     VERIFY_STEP_KEY,
     locate_local_backup,
 )
-from etcdtui.procedures.restore.databases import get_own_database_path, read_database, read_moved_databases
 from etcdtui.procedures.restore.decision import OldData, OldFile, RestoreDecision
 from etcdtui.procedures.restore.revision_bump import MIN_REVISION_MARGIN
 from etcdtui.procedures.restore.steps import database_copies
 from etcdtui.procedures.restore.steps.save_resources import save_resources
+from etcdtui.procedures.restore.surveying.databases import (
+    get_own_database_path,
+    read_database,
+    read_moved_databases,
+)
 from etcdtui.text import format_number, join_with_and
 
 T = TypeVar("T")

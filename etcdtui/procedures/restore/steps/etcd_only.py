@@ -12,7 +12,7 @@ from typing import Any
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster import platform
-from etcdtui.model.cluster.open_items import find_restore_pods
+from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.openshift import oc_command, operators
 from etcdtui.openshift.api_objects import ETCD_PATH, OPERATORS_PATH, parse_operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
@@ -33,10 +33,9 @@ from etcdtui.procedures.operator.joining_pods import watch_joining_pods
 from etcdtui.procedures.operator.wait import ROLLOUT_TIMEOUT, OperatorWait
 from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.host_state import check_pod_stopped, make_host_identity_check
 from etcdtui.procedures.restore.script_progress import make_script_watcher
 from etcdtui.procedures.restore.steps.bring_up_api import make_wait_for_api_step, make_wait_for_etcd_step
-from etcdtui.procedures.restore.steps.check_keys import make_compare_keys_step
+from etcdtui.procedures.restore.steps.checks.check_keys import make_compare_keys_step
 from etcdtui.procedures.restore.steps.moved_files import make_disable_etcd_reporter, make_manifest_move_change
 from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
 from etcdtui.procedures.restore.steps.rollout import (
@@ -61,6 +60,7 @@ from etcdtui.procedures.restore.steps.stop_hosts import (
     make_move_data_step,
     make_stop_pod_step,
 )
+from etcdtui.procedures.restore.surveying.host_state import check_pod_stopped, make_host_identity_check
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration, join_with_and, sanitize
 

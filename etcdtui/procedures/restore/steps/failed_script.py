@@ -12,16 +12,16 @@ from etcdtui.openshift import releases
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Failure, FailureDiagnoser, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.procedures.restore.host_state import (
-    RestoreHostState,
-    format_crictl_lines,
-    read_restore_host_state,
-)
 from etcdtui.procedures.restore.script_output import (
     SCRIPT_STEP_KEY,
     advise_undo,
     describe_script_exit,
     parse_script_progress,
+)
+from etcdtui.procedures.restore.surveying.host_state import (
+    RestoreHostState,
+    format_crictl_lines,
+    read_restore_host_state,
 )
 from etcdtui.text import join_with_and
 

@@ -11,7 +11,7 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.procedures.restore.host_state import (
+from etcdtui.procedures.restore.surveying.host_state import (
     RestoreHostState,
     make_host_identity_check,
     read_restore_host_state,

@@ -17,8 +17,8 @@ from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
-from etcdtui.procedures.restore.host_state import HOST_QUERY_TIMEOUT, make_host_identity_check
 from etcdtui.procedures.restore.steps.raise_revision import check_script_started
+from etcdtui.procedures.restore.surveying.host_state import HOST_QUERY_TIMEOUT, make_host_identity_check
 from etcdtui.shell import load_script
 
 LABEL_STEP_KEY: Final = "label"

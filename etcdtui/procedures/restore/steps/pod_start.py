@@ -13,8 +13,8 @@ from etcdtui.openshift.json_values import parse_timestamp
 from etcdtui.procedures.engine.procedure import Check, Goal, StepContext
 from etcdtui.procedures.host_query import query_host_state
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
-from etcdtui.procedures.restore.host_state import HOST_QUERY_TIMEOUT
 from etcdtui.procedures.restore.script_output import advise_undo
+from etcdtui.procedures.restore.surveying.host_state import HOST_QUERY_TIMEOUT
 from etcdtui.shell import load_script
 
 ETCD_START_TIMEOUT = 300.0  # seconds

@@ -12,22 +12,19 @@ from etcdtui.openshift import releases
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
-from etcdtui.procedures.restore.host_state import (
-    read_restore_host_state,
-)
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan
 from etcdtui.procedures.restore.script_progress import make_script_watcher
-from etcdtui.procedures.restore.steps.check_etcd import (
+from etcdtui.procedures.restore.steps.checks.check_etcd import (
     find_recovery_etcd_access,
     make_start_facts,
     read_restored_status,
 )
+from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.failed_script import (
     check_restored_etcd_started,
     make_failure_diagnoser,
     report_state_after_cancel,
 )
-from etcdtui.procedures.restore.steps.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.pod_label import make_pod_label_steps
 from etcdtui.procedures.restore.steps.pod_start import USUAL_START_SECONDS, make_etcd_start_goal
 from etcdtui.procedures.restore.steps.raise_revision import make_raise_revision_step
@@ -43,6 +40,9 @@ from etcdtui.procedures.restore.steps.script_changes import (
     make_script_change_reporter,
 )
 from etcdtui.procedures.restore.steps.usual_pod import make_usual_pod_step
+from etcdtui.procedures.restore.surveying.host_state import (
+    read_restore_host_state,
+)
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.remote.etcd_data import read_database_position

@@ -22,10 +22,10 @@ from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
 from etcdtui.procedures.restore import revision_bump
 from etcdtui.procedures.restore.chosen_backup import get_backup
-from etcdtui.procedures.restore.databases import read_database, read_stopped_data
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan, may_have_started_etcd
-from etcdtui.procedures.restore.survey import fetch_host_report, find_host_view
+from etcdtui.procedures.restore.surveying.databases import read_database, read_stopped_data
+from etcdtui.procedures.restore.surveying.survey import fetch_host_report, find_host_view
 from etcdtui.remote.host_download import compute_digest_on_host
 from etcdtui.shell import load_script
 from etcdtui.text import format_number, join_with_and

@@ -17,14 +17,14 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.journal import report_files
-from etcdtui.procedures.replace import backup_steps
+from etcdtui.procedures.replace.steps import backup_steps
 from etcdtui.procedures.restore.chosen_backup import get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.steps.final_checks import list_remaining_tasks, report_remaining_tasks
-from etcdtui.procedures.restore.steps.larger_loss import describe_accepted_loss
+from etcdtui.procedures.restore.steps.checks.final_checks import list_remaining_tasks, report_remaining_tasks
+from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepted_loss
+from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_watches, describe_current_loss
 from etcdtui.procedures.restore.steps.rollout import REFRESH_TIMEOUT
 from etcdtui.procedures.restore.steps.run_script import READ_BYTES_PER_SECOND, UPLOAD_BYTES_PER_SECOND
-from etcdtui.procedures.restore.steps.stale_watches import assess_stale_watches, describe_current_loss
 from etcdtui.text import format_number, join_with_and, sanitize
 
 APPLICATION_OWNER_CHECKLIST = (

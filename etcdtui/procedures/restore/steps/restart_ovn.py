@@ -32,9 +32,9 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.host_state import make_host_identity_check
-from etcdtui.procedures.restore.steps.check_etcd import find_recovery_etcd_access
+from etcdtui.procedures.restore.steps.checks.check_etcd import find_recovery_etcd_access
 from etcdtui.procedures.restore.steps.rollout import get_expected_node_names
+from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient
 from etcdtui.remote.runner import CommandResult

@@ -14,7 +14,7 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel, describe_member_state
-from etcdtui.model.cluster.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND
+from etcdtui.model.cluster.operators.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.openshift import oc_command, operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
@@ -33,7 +33,7 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.operator.joining_pods import watch_joining_pods
 from etcdtui.procedures.operator.wait import OperatorWait
-from etcdtui.procedures.replace.operator_steps import make_disable_guard_step, make_enable_guard_step
+from etcdtui.procedures.replace.steps.operator_steps import make_disable_guard_step, make_enable_guard_step
 from etcdtui.procedures.restore.decision import RESTORED_OVERRIDES_PLACEHOLDER, RestoreTargets
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and

@@ -31,13 +31,11 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.host_query import describe_unreadable_host
 from etcdtui.procedures.restore.chosen_backup import get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.host_state import (
-    make_host_identity_check,
-    read_restore_host_state,
-)
 from etcdtui.procedures.restore.revision_bump import build_restore_command
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan, parse_script_progress
 from etcdtui.procedures.restore.script_progress import make_script_watcher
+from etcdtui.procedures.restore.steps.checks.stale_watches import describe_current_loss, describe_loss
+from etcdtui.procedures.restore.steps.checks.verify_backup import make_verify_backup_step
 from etcdtui.procedures.restore.steps.collect_old_data import make_collect_old_data_step
 from etcdtui.procedures.restore.steps.failed_script import (
     check_restored_etcd_started,
@@ -60,8 +58,10 @@ from etcdtui.procedures.restore.steps.script_changes import (
     list_script_changes,
     make_script_change_reporter,
 )
-from etcdtui.procedures.restore.steps.stale_watches import describe_current_loss, describe_loss
-from etcdtui.procedures.restore.steps.verify_backup import make_verify_backup_step
+from etcdtui.procedures.restore.surveying.host_state import (
+    make_host_identity_check,
+    read_restore_host_state,
+)
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.remote.etcd_data import read_database_position

@@ -23,7 +23,7 @@ from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Goal, Step, StepContext, refuse_during_rollout
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.host_state import read_restore_host_state
+from etcdtui.procedures.restore.surveying.host_state import read_restore_host_state
 from etcdtui.text import join_with_and, sanitize
 
 WAIT_STEP_KEY = "no rollout"

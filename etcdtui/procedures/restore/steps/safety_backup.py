@@ -13,7 +13,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import stderr_causes
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.surviving_data import find_newest_survivor
+from etcdtui.model.cluster.storage.surviving_data import find_newest_survivor
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.backup import verify_on_host
 from etcdtui.procedures.backup.script_errors import ETCDCTL_BUSY_ERROR
@@ -22,9 +22,9 @@ from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, ProgressFiles, Step, StepContext
 from etcdtui.procedures.restore.decision import ControlPlaneNode, FreshBackup, RestoreDecision
-from etcdtui.procedures.restore.host_state import make_host_identity_check
-from etcdtui.procedures.restore.survey import Survey, fetch_host_report
-from etcdtui.procedures.restore.survey_data import is_host_reachable
+from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check
+from etcdtui.procedures.restore.surveying.survey import Survey, fetch_host_report
+from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
 from etcdtui.procedures.states import GateKind
 from etcdtui.shell import load_script
 from etcdtui.text import format_size, sanitize

@@ -8,15 +8,15 @@ from etcdtui.procedures.restore.decision import (
     ControlPlaneNode,
     RestoreTargets,
 )
-from etcdtui.procedures.restore.host_state import (
+from etcdtui.procedures.restore.steps.moved_files import make_data_move_change, make_manifest_move_change
+from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
+from etcdtui.procedures.restore.surveying.host_state import (
     check_pod_stopped,
     check_same_filesystem,
     list_pod_containers,
     make_data_moved_check,
     make_host_identity_check,
 )
-from etcdtui.procedures.restore.steps.moved_files import make_data_move_change, make_manifest_move_change
-from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
 

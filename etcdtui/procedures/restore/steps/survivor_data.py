@@ -37,19 +37,19 @@ from etcdtui.procedures.restore.chosen_backup import (
     get_backup,
     locate_local_backup,
 )
-from etcdtui.procedures.restore.databases import get_database_path
 from etcdtui.procedures.restore.decision import OldFile, RestoreDecision
-from etcdtui.procedures.restore.host_state import make_host_identity_check
 from etcdtui.procedures.restore.revision_bump import build_restore_command
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan
 from etcdtui.procedures.restore.steps import database_copies
-from etcdtui.procedures.restore.steps.larger_loss import describe_accepted_loss
+from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.run_script import (
     estimate_verification_seconds,
     make_deliver_step,
     make_restore_script_steps,
 )
 from etcdtui.procedures.restore.steps.save_resources import save_resources
+from etcdtui.procedures.restore.surveying.databases import get_database_path
+from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.remote.host_download import compute_digest_on_host

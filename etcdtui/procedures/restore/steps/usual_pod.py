@@ -16,8 +16,8 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Goal, HostCommand, Step, StepContext, refuse_during_rollout
 from etcdtui.procedures.restore.decision import QuorumDecision
-from etcdtui.procedures.restore.host_state import make_host_identity_check, read_restore_host_state
-from etcdtui.procedures.restore.steps.check_etcd import find_recovery_etcd_access, read_restored_status
+from etcdtui.procedures.restore.steps.checks.check_etcd import find_recovery_etcd_access, read_restored_status
+from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check, read_restore_host_state
 from etcdtui.shell import load_script
 
 RESTART_TIMEOUT = 600.0  # seconds; without the API, the kubelet can take minutes to start a pod

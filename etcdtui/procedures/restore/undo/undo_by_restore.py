@@ -14,7 +14,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.data_inventory import list_hosts
 from etcdtui.model.backups.manifest import ManifestFile
-from etcdtui.model.cluster.surviving_data import Survivor, is_same_cluster
+from etcdtui.model.cluster.storage.surviving_data import Survivor, is_same_cluster
 from etcdtui.procedures.backup.verify_on_host import list_backup_directory
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.history import RunHistory
@@ -22,7 +22,6 @@ from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.restore import selection
-from etcdtui.procedures.restore.databases import get_database_path, read_database
 from etcdtui.procedures.restore.decision import (
     ChosenBackup,
     ControlPlaneNode,
@@ -31,14 +30,18 @@ from etcdtui.procedures.restore.decision import (
     RestoreDecision,
     RestoreTargets,
 )
-from etcdtui.procedures.restore.earlier_runs import add_former_client_urls, find_highest_recorded_revision
 from etcdtui.procedures.restore.plan import (
     make_restore_decision,
     require_client_url,
     require_restore_possible,
 )
 from etcdtui.procedures.restore.steps.raise_revision import RAISE_STEP_KEY, START_FACT
-from etcdtui.procedures.restore.survey import Survey
+from etcdtui.procedures.restore.surveying.databases import get_database_path, read_database
+from etcdtui.procedures.restore.surveying.earlier_runs import (
+    add_former_client_urls,
+    find_highest_recorded_revision,
+)
+from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.text import join_with_and
 
 

@@ -10,19 +10,19 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.cluster.surviving_data import DataPosition, Survivor, is_same_cluster
+from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor, is_same_cluster
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
+from etcdtui.procedures.engine.jobs.unfinished_jobs import UnfinishedJob
 from etcdtui.procedures.engine.procedure import ClusterAccess
-from etcdtui.procedures.engine.unfinished_jobs import UnfinishedJob
-from etcdtui.procedures.restore.databases import (
-    get_database_path,
-    read_current_database,
-    read_database,
-)
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
 from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.restore.steps.move_back import find_first_complete_path
+from etcdtui.procedures.restore.surveying.databases import (
+    get_database_path,
+    read_current_database,
+    read_database,
+)
 from etcdtui.procedures.restore.undo.undo_gate import UndoOutlook, describe_move_back
 from etcdtui.text import join_with_and
 

@@ -17,13 +17,13 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.history import RunHistory, build_history
-from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Gate, Procedure, Step
-from etcdtui.procedures.engine.run_ids import format_name_timestamp
-from etcdtui.procedures.engine.unfinished_jobs import (
+from etcdtui.procedures.engine.jobs.unfinished_jobs import (
     check_no_job_running,
     describe_known_running_job,
     list_unfinished_jobs,
 )
+from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Gate, Procedure, Step
+from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.move_aside import can_move_data_out
@@ -38,19 +38,19 @@ from etcdtui.procedures.restore.decision import (
     RestoreDecision,
     RestoreTargets,
 )
-from etcdtui.procedures.restore.earlier_runs import (
+from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
+from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_steps_for_decision
+from etcdtui.procedures.restore.steps.checks.final_checks import describe_missing_nodes
+from etcdtui.procedures.restore.steps.move_back import check_manifest_usable
+from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
+from etcdtui.procedures.restore.surveying.earlier_runs import (
     list_abandoned_predecessors,
     list_related_runs,
     require_undoable_restore,
 )
-from etcdtui.procedures.restore.foreign_pods import warn_about_foreign_pods
-from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
-from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_steps_for_decision
-from etcdtui.procedures.restore.steps.final_checks import describe_missing_nodes
-from etcdtui.procedures.restore.steps.move_back import check_manifest_usable
-from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
-from etcdtui.procedures.restore.survey import survey_hosts
+from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
+from etcdtui.procedures.restore.surveying.survey import survey_hosts
 from etcdtui.procedures.restore.undo.undo_by_restore import (
     decide_second_restore,
     find_old_data,

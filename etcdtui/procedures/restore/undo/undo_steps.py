@@ -19,7 +19,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.member_state import MemberState
-from etcdtui.model.cluster.open_items import describe_blocked_rollout
+from etcdtui.model.cluster.operators.open_items import describe_blocked_rollout
 from etcdtui.openshift.containers import ETCD_POD_FILTER
 from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.deferred import precheck
@@ -28,13 +28,8 @@ from etcdtui.procedures.operator.goals import build_open_item_facts, check_contr
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.restore.conditions import check_quorum_as_accepted
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
-from etcdtui.procedures.restore.host_state import (
-    check_hosts_as_left,
-    make_host_identity_check,
-    read_restore_host_state,
-)
 from etcdtui.procedures.restore.phases import assign_phase
-from etcdtui.procedures.restore.steps.final_checks import list_clients_to_restart
+from etcdtui.procedures.restore.steps.checks.final_checks import list_clients_to_restart
 from etcdtui.procedures.restore.steps.move_back import (
     check_manifest_usable,
     check_path_complete,
@@ -44,6 +39,11 @@ from etcdtui.procedures.restore.steps.move_back import (
 )
 from etcdtui.procedures.restore.steps.running_rollout import make_wait_for_rollout_step
 from etcdtui.procedures.restore.steps.stop_hosts import make_start_confirmation_step, make_stop_host_steps
+from etcdtui.procedures.restore.surveying.host_state import (
+    check_hosts_as_left,
+    make_host_identity_check,
+    read_restore_host_state,
+)
 from etcdtui.procedures.restore.undo.undo_files import (
     MovedFiles,
     check_data_is_of_one_cluster,

@@ -16,7 +16,7 @@ from etcdtui.etcd.snapshot import space_usage
 from etcdtui.etcd.snapshot.contents import SnapshotReader
 from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.etcd.snapshot_stream import decode_snapshot
-from etcdtui.model.cluster.database_usage import SpaceUsage
+from etcdtui.model.cluster.storage.database_usage import SpaceUsage
 from tests.support.backups.snapshot_files import BUMPED_SNAPSHOT, REAL_SNAPSHOTS, write_snapshot_file
 from tests.support.recorded_output import RECORDED_VERSIONS
 

@@ -14,7 +14,7 @@ from etcdtui.lab.faults.actions import ACTIONS
 from etcdtui.lab.metadata import build_condition
 from etcdtui.lab.object_store import NODES, POOLS, LabObjectStore
 from etcdtui.lab.operators import machine_config_pools as pools
-from etcdtui.lab.operators.node_joining import register_node
+from etcdtui.lab.operators.provisioning.node_joining import register_node
 from etcdtui.model.cluster.platform import NodeUpdate, PoolFacts
 from etcdtui.openshift.api_objects import parse_nodes, parse_pools
 

@@ -5,8 +5,8 @@ import time
 import pytest
 
 from etcdtui.lab.object_store import MACHINE_SETS, MACHINES, NODES, LabObjectStore
-from etcdtui.lab.operators import machine_set
-from etcdtui.lab.operators.node_joining import build_node_object
+from etcdtui.lab.operators.provisioning import machine_set
+from etcdtui.lab.operators.provisioning.node_joining import build_node_object
 from tests.sim.machines import build_machine
 
 

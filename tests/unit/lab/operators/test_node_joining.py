@@ -11,7 +11,7 @@ from etcdtui.lab.hosts.fleet import LabHost
 from etcdtui.lab.hosts.kubelet import Kubelet
 from etcdtui.lab.object_store import NODES, LabObjectStore
 from etcdtui.lab.operators.machine_config_pools import create_pools
-from etcdtui.lab.operators.node_joining import NodeJoiner, register_node
+from etcdtui.lab.operators.provisioning.node_joining import NodeJoiner, register_node
 from etcdtui.lab.timing import LabDelays
 
 NAME = "masternode3"

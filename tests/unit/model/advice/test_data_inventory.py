@@ -6,7 +6,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.model.advice.data_inventory import DataInventory
-from etcdtui.model.cluster.surviving_data import (
+from etcdtui.model.cluster.storage.surviving_data import (
     DataPosition,
     Survivor,
     find_newest_survivor,

@@ -7,8 +7,8 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.model.backups.host_files import ListedFile
-from etcdtui.model.cluster.database_growth import SECONDS_PER_DAY, DatabaseGrowth, estimate_growth
 from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.storage.database_growth import SECONDS_PER_DAY, DatabaseGrowth, estimate_growth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.sources.readings import Reading

@@ -28,7 +28,7 @@ from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate, PodFacts, Pool
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
-from etcdtui.model.diagnosis.next_leader import choose_next_leader
+from etcdtui.model.diagnosis.slowness.next_leader import choose_next_leader
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem

@@ -20,15 +20,15 @@ from etcdtui.model.advice.restore_advice import (
     describe_missing_ssh,
 )
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.probe import HostInspection, MemberProbeResult
-from etcdtui.model.cluster.surviving_data import DataPosition, find_newest_survivor
+from etcdtui.model.cluster.probes.probe import HostInspection, MemberProbeResult
+from etcdtui.model.cluster.storage.surviving_data import DataPosition, find_newest_survivor
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.restore import databases, survey, survey_data
-from etcdtui.procedures.restore.survey import survey_hosts
-from etcdtui.procedures.restore.survey_data import find_member_on_host, find_survivors
+from etcdtui.procedures.restore.surveying import databases, survey, survey_data
+from etcdtui.procedures.restore.surveying.survey import survey_hosts
+from etcdtui.procedures.restore.surveying.survey_data import find_member_on_host, find_survivors
 from etcdtui.remote.etcd_data import DatabaseOnDisk
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.restore_candidates import make_aged_backup, make_survivor

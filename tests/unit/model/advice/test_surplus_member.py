@@ -10,7 +10,7 @@ from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.advice.restore_advice import advise_restore
 from etcdtui.model.cluster.platform import NodeFacts, OperatorMemberReport
-from etcdtui.model.cluster.probe import ConnectionAttempt, MemberProbeResult, Port
+from etcdtui.model.cluster.probes.probe import ConnectionAttempt, MemberProbeResult, Port
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member, MemberList

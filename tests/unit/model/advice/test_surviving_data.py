@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.model.cluster.surviving_data import (
+from etcdtui.model.cluster.storage.surviving_data import (
     DataPosition,
     describe_survivor,
     find_newest_survivor,

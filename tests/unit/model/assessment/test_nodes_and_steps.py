@@ -4,13 +4,13 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.cli.status_text import status_to_json
+from etcdtui.cli.health.status_text import status_to_json
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.platform import Certificate, MachineFacts, NodeFacts, NodeUpdate, OperatorFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, Confidence
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import Member, MemberList

@@ -4,14 +4,14 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.cli.status_text import status_to_json
+from etcdtui.cli.health.status_text import status_to_json
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.platform import NodeFacts, OperatorCondition, OperatorMemberReport, PodFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.unread_sources import find_running_lock
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode

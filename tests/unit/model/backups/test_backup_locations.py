@@ -19,7 +19,7 @@ from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy
 from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.backups.verification import Check, CheckOutcome
-from etcdtui.model.cluster.backup_inventory import find_latest_verified_backup, find_pending_uploads
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup, find_pending_uploads
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList

@@ -15,7 +15,7 @@ from etcdtui.model.backups.listing import build_backup_copies
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Location, LocationKind, LocationView
 from etcdtui.model.backups.time_taken import UTC_OFFSETS, HostClock, resolve_backup_time
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.surviving_data import Survivor, measure_backup_gap
+from etcdtui.model.cluster.storage.surviving_data import Survivor, measure_backup_gap
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.sources.readings import Reading

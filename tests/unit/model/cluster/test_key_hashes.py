@@ -8,7 +8,7 @@ from collections.abc import Callable
 import pytest
 
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.model.cluster.key_hashes import HashResponse, HashVerdict, compare_key_hashes
+from etcdtui.model.cluster.storage.key_hashes import HashResponse, HashVerdict, compare_key_hashes
 from etcdtui.procedures.member.compare_hashes import compare_hashes
 from etcdtui.remote.runner import CommandResult
 from tests.support.clusters.views import make_healthy_view

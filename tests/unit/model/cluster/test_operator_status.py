@@ -8,7 +8,7 @@ import pytest
 
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.operator_status import count_operator_discrepancy
+from etcdtui.model.cluster.operators.operator_status import count_operator_discrepancy
 from etcdtui.model.cluster.platform import OperatorMemberReport
 from etcdtui.model.cluster.view import ClusterView, EndpointView
 from etcdtui.model.findings.all_rules import collect_findings

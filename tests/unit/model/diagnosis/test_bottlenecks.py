@@ -18,10 +18,10 @@ from etcdtui.model.cluster.measurements.profile import (
     WriteSample,
 )
 from etcdtui.model.cluster.measurements.slowness import needs_profiling
-from etcdtui.model.cluster.probe import MemberProbeResult
-from etcdtui.model.diagnosis.bottlenecks import find_bottlenecks
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, Confidence
 from etcdtui.model.diagnosis.member_rules import diagnose_member
+from etcdtui.model.diagnosis.slowness.bottlenecks import find_bottlenecks
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.codes import FindingCode

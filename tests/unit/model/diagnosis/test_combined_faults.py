@@ -8,7 +8,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PortState
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.profile import AccountRequests, AuditSample, PeerLink, ResourceScope
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, Confidence
 from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.membership.members import Traffic

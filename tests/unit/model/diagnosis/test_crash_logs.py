@@ -16,7 +16,7 @@ from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.etcd.logs.line_formats import split_line
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.probe import (
+from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     CrashPhase,
     CrashSite,

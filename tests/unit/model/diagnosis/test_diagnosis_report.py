@@ -19,7 +19,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import Certificate, DiskSpace, NodeFacts, OperatorMemberReport, TimeSource
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts
-from etcdtui.model.cluster.probe import (
+from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     ContainerInfo,
     DataDirectoryInfo,
@@ -47,7 +47,7 @@ from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.backup import host_selection
-from etcdtui.procedures.restore.survey_data import find_member_on_host
+from etcdtui.procedures.restore.surveying.survey_data import find_member_on_host
 from etcdtui.ui.members.diagnosis_text import render_conclusion
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from tests.support.clusters.duplicate_names import (

@@ -12,7 +12,7 @@ from etcdtui.model.cluster.measurements.history import FAILED_READ
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.profile import LogEventKind
 from etcdtui.model.cluster.measurements.slowness import has_any_slow_read
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, Confidence, RecommendedAction
 from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.findings.all_rules import collect_findings

@@ -11,9 +11,9 @@ from hypothesis import strategies as st
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.host_evidence import DataMounts, HostEvidence, HostMessage, PodContainer
 from etcdtui.model.cluster.platform import PodFacts
-from etcdtui.model.cluster.probe import (
+from etcdtui.model.cluster.probes.host_evidence import DataMounts, HostEvidence, HostMessage, PodContainer
+from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     ContainerInfo,
     DataDirectoryInfo,
@@ -23,7 +23,7 @@ from etcdtui.model.cluster.probe import (
     Port,
 )
 from etcdtui.model.cluster.restore_pod import RestorePod
-from etcdtui.model.cluster.surviving_data import Survivor
+from etcdtui.model.cluster.storage.surviving_data import Survivor
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import format_observations, list_host_observations
 from etcdtui.model.diagnosis.member_rules import diagnose_member

@@ -10,7 +10,7 @@ from typing import Any
 import pytest
 
 from etcdtui.errors import EtcdTuiError, NotFound, TimedOut
-from etcdtui.model.cluster.probe import MemberProbeResult, Port
+from etcdtui.model.cluster.probes.probe import MemberProbeResult, Port
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.diagnosis.report import Cause, RecommendedAction

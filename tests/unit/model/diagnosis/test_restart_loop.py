@@ -9,8 +9,8 @@ import pytest
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
-from etcdtui.model.cluster.probe import ContainerInfo, HostInspection, MemberProbeResult
-from etcdtui.model.cluster.restart_loop import may_be_in_restart_loop
+from etcdtui.model.cluster.probes.probe import ContainerInfo, HostInspection, MemberProbeResult
+from etcdtui.model.cluster.probes.restart_loop import may_be_in_restart_loop
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.membership.members import DiskMetrics

@@ -7,10 +7,10 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.api_server import ApiServerInspection, CertificateCheck, Readiness
-from etcdtui.model.cluster.host_evidence import PodContainer
 from etcdtui.model.cluster.platform import Certificate
-from etcdtui.model.cluster.probe import (
+from etcdtui.model.cluster.probes.api_server import ApiServerInspection, CertificateCheck, Readiness
+from etcdtui.model.cluster.probes.host_evidence import PodContainer
+from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     ContainerInfo,
     HostInspection,

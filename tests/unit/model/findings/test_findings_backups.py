@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 
 import pytest
 
-from etcdtui.cli.status_text import status_to_json
+from etcdtui.cli.health.status_text import status_to_json
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationView
 from etcdtui.model.backups.manifest import Manifest

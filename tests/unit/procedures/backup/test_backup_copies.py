@@ -31,9 +31,10 @@ from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.model.backups.origin import Origin, OriginVerdict
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.backup import download, manifests, upload_plan
+from etcdtui.procedures.backup import manifests, upload_plan
 from etcdtui.procedures.backup.decision import BackupPaths
-from etcdtui.procedures.backup.download import _estimate_time_taken, verify_local_backup
+from etcdtui.procedures.backup.downloads import download
+from etcdtui.procedures.backup.downloads.download import _estimate_time_taken, verify_local_backup
 from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.backup.verified_copies import describe_copy_locations
 from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer

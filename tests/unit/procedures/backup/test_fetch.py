@@ -21,7 +21,8 @@ from etcdtui.model.backups.locations import LOCAL_MACHINE, Location, LocationKin
 from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.backup import fetch_plan, manifests
+from etcdtui.procedures.backup import manifests
+from etcdtui.procedures.backup.downloads import fetch_plan
 from etcdtui.procedures.engine.events import Finished, UserAnswer
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import rebuild_for_resume

@@ -14,7 +14,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Progress, StepChanged, UserAnswer
-from etcdtui.procedures.engine.job_follower import NO_STATUS
+from etcdtui.procedures.engine.jobs.job_follower import NO_STATUS
 from etcdtui.procedures.engine.procedure import (
     NEXT_STEPS_FACT,
     Failure,

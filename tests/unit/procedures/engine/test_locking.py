@@ -22,8 +22,8 @@ from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers.host_watchers import HostWatcher
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.events import UserAnswer
-from etcdtui.procedures.engine.leftover_locks import explain_lock, explain_run_end
-from etcdtui.procedures.engine.locks import release_leftover_locks
+from etcdtui.procedures.engine.locking.leftover_locks import explain_lock, explain_run_end
+from etcdtui.procedures.engine.locking.locks import release_leftover_locks
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, UserChoice

@@ -9,7 +9,7 @@ import pytest
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, Unreachable
 from etcdtui.procedures.engine.events import UserAnswer
-from etcdtui.procedures.engine.job_cleanup import clean_up_job_records
+from etcdtui.procedures.engine.jobs.job_cleanup import clean_up_job_records
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, UserChoice
 from etcdtui.remote.background_jobs import Job

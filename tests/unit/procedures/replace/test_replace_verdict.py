@@ -7,7 +7,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.model.cluster.platform import NodeFacts, OperatorMemberReport, PodFacts
-from etcdtui.model.cluster.probe import (
+from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     ContainerInfo,
     HostInspection,

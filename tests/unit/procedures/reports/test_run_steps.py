@@ -10,7 +10,7 @@ from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT
 from etcdtui.procedures.journal.reader import JournalEntry, PlannedStep
 from etcdtui.procedures.replace.guard_reminder import find_guard_reminders
-from etcdtui.procedures.replace.operator_steps import GUARD_OFF_KEY
+from etcdtui.procedures.replace.steps.operator_steps import GUARD_OFF_KEY
 from etcdtui.procedures.reports.durations import find_earlier_durations, format_elapsed, measure_step_seconds
 from etcdtui.procedures.reports.run_steps import describe_incompleteness, list_step_results
 from etcdtui.procedures.reports.run_text import format_raw_records, format_run_details

@@ -26,7 +26,7 @@ from etcdtui.procedures.restore.change_report import (
     summarise_changes,
 )
 from etcdtui.procedures.restore.decision import FreshBackup
-from etcdtui.procedures.restore.host_state import NO_MANIFEST_CLAUSE
+from etcdtui.procedures.restore.surveying.host_state import NO_MANIFEST_CLAUSE
 from etcdtui.procedures.states import Ending, UserChoice
 from tests.support.procedures import fakes
 from tests.support.procedures.fakes import FakeContext, FakeRunner, make_command_step, make_passing_check

@@ -9,7 +9,10 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import read_decision
-from etcdtui.procedures.restore.earlier_runs import find_newest_restore_to_undo, require_undoable_restore
+from etcdtui.procedures.restore.surveying.earlier_runs import (
+    find_newest_restore_to_undo,
+    require_undoable_restore,
+)
 from tests.support.procedures.restore_variants import RESTORE_VARIANTS
 from tests.support.records import read_released_headers
 from tests.support.restore.builders import make_move_back_plan

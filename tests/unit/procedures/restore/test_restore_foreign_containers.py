@@ -6,8 +6,8 @@ import pytest
 
 from etcdtui.openshift.containers import RunningContainer
 from etcdtui.openshift.restore_scripts import build_report_script, parse_report
-from etcdtui.procedures.restore.host_state import read_restore_host_state
 from etcdtui.procedures.restore.script_progress import make_script_watcher
+from etcdtui.procedures.restore.surveying.host_state import read_restore_host_state
 from tests.support.containers import ContainerHost
 from tests.support.restore import etcd_only_release, quorum_builders
 from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey

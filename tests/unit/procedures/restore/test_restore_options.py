@@ -9,10 +9,10 @@ import pytest
 
 from etcdtui.errors import Unreachable
 from etcdtui.model.backups.locations import Location, LocationKind
-from etcdtui.model.cluster.surviving_data import DataPosition
-from etcdtui.procedures.restore import databases, survey, survey_data
+from etcdtui.model.cluster.storage.surviving_data import DataPosition
 from etcdtui.procedures.restore.options import RestoreOptions, build_restore_options, list_host_options
-from etcdtui.procedures.restore.survey_data import SurveyProgress
+from etcdtui.procedures.restore.surveying import databases, survey, survey_data
+from etcdtui.procedures.restore.surveying.survey_data import SurveyProgress
 from etcdtui.procedures.service import Operations
 from etcdtui.remote.etcd_data import DatabaseOnDisk
 from etcdtui.ui.restore.text import format_distinct_time, format_restorability_cell

@@ -10,7 +10,7 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationKind
 from etcdtui.model.backups.verification import Check, CheckOutcome
-from etcdtui.model.cluster.surviving_data import DataPosition, Survivor
+from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import HostView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading

@@ -10,7 +10,7 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.advice.restore_advice import advise_restore
-from etcdtui.model.cluster.surviving_data import DataPosition, Survivor
+from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.procedure import HostJob, StepContext

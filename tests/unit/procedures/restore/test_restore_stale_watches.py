@@ -12,7 +12,8 @@ from etcdtui.openshift import watches
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.procedures.restore.steps import final_checks, report, run_script, stale_watches
+from etcdtui.procedures.restore.steps import report, run_script
+from etcdtui.procedures.restore.steps.checks import final_checks, stale_watches
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_number
 from tests.support.restore.etcdctl_responses import make_decision_for_first_node

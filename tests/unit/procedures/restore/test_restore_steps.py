@@ -25,12 +25,12 @@ from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter
-from etcdtui.procedures.restore import host_state
 from etcdtui.procedures.restore.off_hosts import check_hosts_are_off
 from etcdtui.procedures.restore.steps import run_script
 from etcdtui.procedures.restore.steps.run_script import (
     check_restore_directory,
 )
+from etcdtui.procedures.restore.surveying import host_state
 from tests.support.backups.local_backups import make_reproducible_resources_archive
 from tests.support.backups.snapshot_files import OPENSHIFT_SNAPSHOT, REAL_SNAPSHOTS, SNAPSHOT_OPENSHIFT_ID
 from tests.support.clusters.views import (

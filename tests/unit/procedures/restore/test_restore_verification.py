@@ -11,7 +11,8 @@ from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.steps import bring_up_api, check_etcd, final_checks
+from etcdtui.procedures.restore.steps import bring_up_api
+from etcdtui.procedures.restore.steps.checks import check_etcd, final_checks
 from tests.support.clusters.views import NOW, make_down_endpoint, make_endpoint, make_healthy_view
 from tests.support.procedures.fakes import FakeContext, FakeRunner
 from tests.support.restore.builders import make_view_without_quorum

@@ -10,7 +10,7 @@ from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.api_caches import CacheCheck, CacheState, CacheSurvey, ObjectVersions
 from etcdtui.model.cluster.invariants.checks import InvariantState
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.diagnosis.report import Cause
 from etcdtui.model.findings.all_rules import collect_findings

@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.cli.status_text import format_status
+from etcdtui.cli.health.status_text import format_status
 from etcdtui.model.advice.node_maintenance import check_take_down_any
 from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -15,7 +15,7 @@ from etcdtui.model.cluster.health import HealthLevel, MemberState
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PortState
-from etcdtui.model.cluster.probe import MemberProbeResult
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
 from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.diagnosis.report import Cause, RecommendedAction

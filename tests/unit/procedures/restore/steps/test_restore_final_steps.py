@@ -17,7 +17,8 @@ from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFact
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.steps import check_etcd, check_keys, final_checks, report, stale_watches
+from etcdtui.procedures.restore.steps import report
+from etcdtui.procedures.restore.steps.checks import check_etcd, check_keys, final_checks, stale_watches
 from etcdtui.procedures.states import GateKind
 from tests.support.backups.snapshot_files import REAL_SNAPSHOTS
 from tests.support.clusters.views import (

@@ -1,0 +1,1 @@
+"""The simulated controllers that turn a Machine into a Node."""

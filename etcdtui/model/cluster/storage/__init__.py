@@ -1,0 +1,1 @@
+"""The cluster's data: its size, its growth, its copies and its backups."""

@@ -1,0 +1,1 @@
+"""The rules that explain why a member is slow."""

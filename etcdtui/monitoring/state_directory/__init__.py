@@ -1,0 +1,1 @@
+"""What monitoring keeps on this machine between runs."""

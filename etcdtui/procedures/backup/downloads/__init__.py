@@ -1,0 +1,1 @@
+"""Copies a backup to this machine, from a host or from a store."""

@@ -1,0 +1,1 @@
+"""Follows the detached jobs on the hosts, and cleans up after them."""

@@ -1,0 +1,1 @@
+"""The lock on the hosts that keeps two users apart."""

@@ -1,0 +1,56 @@
+"""Determine whether the run behind a leftover lock can still be active, using this machine's journal."""
+
+from __future__ import annotations
+
+import socket
+from contextlib import suppress
+from dataclasses import replace
+
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.lock import Lock
+from etcdtui.procedures.engine.jobs.unfinished_jobs import list_unfinished_jobs
+from etcdtui.procedures.journal.reader import JournalError, RunRecord
+from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.kinds import RESTORE_KINDS
+from etcdtui.procedures.states import Ending
+from etcdtui.text import sanitize
+
+
+def explain_run_end(journal: Journal, run_id: str) -> str:
+    """Explain why the run is over, and say where one of its commands may still be running.
+
+    Return "" if the run may be active, or if that is unknown because it belongs to another machine or user.
+    """
+    with suppress(JournalError):
+        return _describe_run_end(journal.read_run(run_id))
+    return ""
+
+
+def explain_lock(journal: Journal, lock: Lock) -> Lock:
+    """Return ``lock`` with what this machine's journal knows about its run."""
+    with suppress(JournalError):
+        run = journal.read_run(lock.run)
+        recovery_key: WriteKey | None = None
+        if run.is_resumable or run.is_retriable:
+            recovery_key = WriteKey.RESUME
+        elif run.kind in RESTORE_KINDS and run.abandon_reason:
+            recovery_key = WriteKey.UNDO_RESTORE
+        return replace(lock, end_reason=_describe_run_end(run), recovery_key=recovery_key)
+    return lock
+
+
+def _describe_run_end(run: RunRecord) -> str:
+    """Return a clause that says why the run is over, or "" if it may still be active."""
+    if run.abandon_reason:
+        reason = "it was abandoned"
+    elif run.ending is not None:
+        reason = "it was stopped" if run.ending is Ending.STOPPED else f"it has ended ({run.ending.value})"
+    elif run.who.host == socket.gethostname() and not run.is_alive:
+        reason = "its process is gone"
+    else:
+        return ""
+    jobs = list_unfinished_jobs(run.entries)
+    if not jobs:
+        return reason
+    last_job = jobs[-1]
+    return f"{reason}; one of its commands may still be running on {sanitize(last_job.host)}"

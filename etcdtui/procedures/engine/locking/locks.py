@@ -1,0 +1,401 @@
+"""A procedure's locks on the hosts: taken before its first change, refreshed, and released at its end.
+
+A run that is stopped or killed halfway, or that fails and leaves the cluster half changed, keeps its lock as
+a warning to others. A resumed run recognises its own lock. All runs take the locks in the same order, so that
+one of two competing runs gets them all. Unreachable hosts are skipped, because a failed host must not prevent
+the repair of the others.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
+
+from etcdtui.config.operator_process import get_current_process
+from etcdtui.errors import EtcdTuiError, Unreachable
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS
+from etcdtui.parallel import Failure, call_for_each
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
+from etcdtui.procedures.engine.effects import Effect
+from etcdtui.procedures.engine.events import Finished
+from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.engine.jobs.job_follower import is_job_of_run
+from etcdtui.procedures.engine.jobs.unfinished_jobs import describe_known_running_job, list_unfinished_jobs
+from etcdtui.procedures.engine.locking.leftover_locks import explain_run_end
+from etcdtui.procedures.engine.procedure import ClusterAccess, ManualTask, Procedure, Step
+from etcdtui.procedures.engine.session import RunSession
+from etcdtui.procedures.engine.step_outcome import EndRun, Retry
+from etcdtui.procedures.journal.reader import JournalError, RunRecord
+from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.kinds import get_kind
+from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.remote import lock
+from etcdtui.remote.lock import LockClaim, LockReply, LockResult
+from etcdtui.text import join_with_and, sanitize
+
+RELEASE_TIMEOUT = 5.0  # seconds to release the lock on one host
+
+
+def release_leftover_locks(run: RunRecord, cluster: ClusterAccess) -> dict[str, str]:
+    """Release the locks of a run that is over. Return the reason for each host on which that failed.
+
+    Blocks for a few seconds at most. A lock that remains is released by the next run from this journal that
+    needs it.
+    """
+    return _release_in_parallel(cluster, run.id, sorted(build_history(run.entries).locked_hosts))
+
+
+@dataclass(frozen=True, slots=True)
+class _LockAttempt:
+    """The result of trying to lock all hosts.
+
+    ``other_lock`` is another run's lock on ``host``. ``failures`` gives the reason for each host that could
+    not be locked. ``newly_locked`` is true if any host was not locked by this run before.
+    """
+
+    host: str = ""
+    other_lock: Lock | None = None
+    failures: dict[str, str] = field(default_factory=dict)
+    hint: str = ""  # what to do about a failure
+    newly_locked: bool = False
+    is_confirmed: bool = False  # whether any host answered that this run has its lock
+    unreachable_hosts: frozenset[str] = frozenset()
+
+
+def _judge_attempt(attempt: _LockAttempt, step: Step) -> CheckResult:
+    """Decide whether the locks suffice. Only those that were confirmed just now count."""
+    if step.is_protective:
+        return CheckResult(True, "")
+    if not attempt.is_confirmed:
+        reasons = " ".join(attempt.failures.values()) or "No hosts are known."
+        message = f"No host could be locked against other runs. {reasons} {attempt.hint}".strip()
+        if attempt.unreachable_hosts:
+            return refuse_as_unknown(message, Refusal.LOCKED)
+        return CheckResult(False, message, code=Refusal.LOCKED)
+    if step.host in attempt.unreachable_hosts:
+        message = f"The lock on {step.host} could not be confirmed. {attempt.failures[step.host]}"
+        advice = "Try again when it is back, or abandon this run and plan again."
+        return refuse_as_unknown(f"{message} {advice}", Refusal.LOCKED)
+    return CheckResult(True, "")
+
+
+class RunLocks:
+    """The locks of one run. Does nothing for a procedure without locks."""
+
+    def __init__(
+        self, procedure: Procedure, cluster: ClusterAccess, session: RunSession, journal: Journal
+    ) -> None:
+        self._procedure, self._cluster, self._session, self._journal = procedure, cluster, session, journal
+        self._held_hosts: set[str] = set()
+        self._reported_failures: dict[str, str] = {}
+        self._is_displaced = False  # whether another run has locked a host
+        self._request_lock = session.runtime.make_lock()  # serialises requests to the hosts
+        self._run_finished = session.runtime.make_flag()
+        self._is_refreshing = False
+        if session.history.has_side_effects:  # a resumed run must show others that it is active
+            self._start_refreshing()
+
+    def acquire(self, step: Step, on_new_lock: Callable[[], None]) -> CheckResult:
+        """Take or confirm the locks before a step that changes something.
+
+        Raises a StepOutcome if another run holds a lock.
+        """
+        if not self._needs_locks(step):
+            return CheckResult(True, "")
+        session = self._session
+        # The view may still show the step's host as unreachable when its command already gets through.
+        host_names = sorted({*self._list_lockable_hosts(), *({step.host} & session.history.locked_hosts)})
+        if set(host_names) - session.history.locked_hosts:
+            session.write_entry("lock", hosts=sorted(host_names))  # recorded before the lock exists on a host
+        attempt = session.run_with_progress(
+            step, lambda: self._lock_all_hosts(host_names), "Locking the hosts", interruptible=False
+        )
+        self._is_displaced = attempt.other_lock is not None
+        if attempt.other_lock is not None:
+            self._handle_other_lock(step, attempt.host, attempt.other_lock)
+        if attempt.newly_locked:
+            on_new_lock()
+        if self._held_hosts:
+            self._start_refreshing()
+        result = _judge_attempt(attempt, step)
+        if not result.allowed:
+            return result
+        if attempt.failures != self._reported_failures:
+            self._reported_failures = attempt.failures
+            for host, reason in attempt.failures.items():
+                session.report_output(step, f"{sanitize(host)} is not locked: {reason}\n", stderr=True)
+        return result
+
+    def are_still_held(self, step: Step) -> bool:
+        """Confirm the locks without recording or asking anything."""
+        if not self._needs_locks(step):
+            return True
+        recorded_hosts = self._session.history.locked_hosts
+        attempt = self._lock_all_hosts(
+            [name for name in self._list_lockable_hosts() if name in recorded_hosts]
+        )
+        return attempt.other_lock is None and _judge_attempt(attempt, step).allowed
+
+    def _needs_locks(self, step: Step) -> bool:
+        # A transient step opens access to a host, so it has to run before that host can be locked.
+        action = step.action
+        takes_host_down = Effect.POWERS_OFF_HOST in step.effects
+        changes_nothing = action is None or (isinstance(action, ManualTask) and not takes_host_down)
+        return self._procedure.needs_locks and not changes_nothing and not step.transient
+
+    def _start_refreshing(self) -> None:
+        """Refresh the locks from now until the end of the run."""
+        if not self._is_refreshing and self._procedure.needs_locks:
+            self._is_refreshing = True
+            self._session.runtime.start_thread("lock", self._refresh_lock_loop)
+
+    def stop_refreshing(self) -> None:
+        """Neither take nor refresh a lock from now on. Locks that stay on the hosts become stale."""
+        self._run_finished.set()
+
+    def release(self, finished: Finished) -> Finished:
+        """Release the locks, unless the run ended halfway and can be resumed.
+
+        Return ``finished``, with a note in its message if any lock remains.
+        """
+        self.stop_refreshing()
+        hosts = sorted(self._held_hosts | self._session.history.locked_hosts)
+        if not hosts:
+            return finished
+        is_half_done = finished.ending is Ending.FAILED and get_kind(self._procedure.kind).attended
+        can_be_resumed = is_half_done or finished.ending is Ending.STOPPED
+        if can_be_resumed and self._session.history.has_side_effects:
+            if self._is_displaced:
+                return finished
+            lock_note = "Its lock stays on the hosts until it is resumed or abandoned."
+            return replace(finished, message=f"{finished.message} {lock_note}")
+        retired_hosts = self._list_retired_hosts() if finished.ending is Ending.DONE else set()
+        failures = self._release_hosts(hosts)
+        runtime, timeout = self._session.runtime, self._session.intervals.lock_release_timeout
+        retry_interval = min(1.0, timeout / 4)
+        deadline = runtime.monotonic() + timeout
+        while failures.keys() - retired_hosts and runtime.monotonic() < deadline:
+            runtime.sleep(retry_interval)
+            failures = self._release_hosts(sorted(failures))
+        with suppress(JournalError):
+            self._session.write_entry("unlock", left=failures)
+        if failures.keys() <= retired_hosts:
+            return finished
+        warning = (
+            f"The lock on {join_with_and(sorted(failures))} could not be released: "
+            f"{' '.join(failures.values())}"
+        )
+        return replace(finished, message=f"{finished.message} {warning}")
+
+    def _list_retired_hosts(self) -> set[str]:
+        """Leave out a host whose successor has the same name."""
+        nodes = assess_cluster(self._cluster.view()).nodes if self._procedure.retired_hosts else ()
+        return set(self._procedure.retired_hosts) - {node.host.name for node in nodes if node.host}
+
+    # -- Requests to the hosts
+
+    def _list_lockable_hosts(self) -> list[str]:
+        """List the hosts to lock: the reachable ones on which commands can run outside the etcd pod.
+
+        That leaves out a host that joined during the run, because it has no debug pod. If no host qualifies,
+        all reachable hosts are listed, or else all hosts.
+        """
+        hosts = self._cluster.view().hosts
+        reachable = [host for host in hosts if host.link.problem is None]
+        fully_accessible = [host for host in reachable if host.access_method.has_host_access]
+        lockable = fully_accessible or reachable or hosts
+        return sorted(host.name for host in lockable)
+
+    def _lock_all_hosts(self, host_names: Sequence[str]) -> _LockAttempt:
+        """Lock the hosts in order. If another run holds one of them, release those just taken and stop."""
+        newly_locked: list[str] = []
+        failures: dict[str, str] = {}
+        unreachable_hosts: set[str] = set()
+        hint = ""
+        for host_name in host_names:
+            try:
+                reply = self._lock_host(host_name)
+            except EtcdTuiError as exc:
+                failures[host_name] = exc.message
+                hint = exc.hint or hint
+                if isinstance(exc, Unreachable):
+                    unreachable_hosts.add(host_name)
+                continue
+            if reply.result is LockResult.HELD:  # by another run
+                self._release_hosts(newly_locked)
+                self._held_hosts.difference_update(newly_locked)
+                self._held_hosts.discard(host_name)
+                unknown_lock = Lock("", "", "", "", 0.0, 0.0)
+                return _LockAttempt(host_name, reply.lock or unknown_lock)
+            if reply.result is LockResult.TAKEN:
+                newly_locked.append(host_name)
+            self._held_hosts.add(host_name)
+        return _LockAttempt(
+            failures=failures,
+            hint=hint,
+            newly_locked=bool(newly_locked),
+            is_confirmed=len(failures) < len(host_names),
+            unreachable_hosts=frozenset(unreachable_hosts),
+        )
+
+    def _lock_host(self, host_name: str) -> LockReply:
+        """Take the lock on one host, replacing a leftover lock of a finished run."""
+        with self._request_lock:
+            if self._run_finished.is_set():  # the user left while the hosts were being locked
+                raise EtcdTuiError("This run has ended.")
+            timeout = self._session.intervals.request_timeout
+            runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
+            reply = lock.acquire_lock(runner, layout, self._claim, timeout)
+            if reply.result is LockResult.HELD and reply.lock and self._is_leftover_lock(reply.lock):
+                reply = lock.take_over_lock(runner, layout, self._claim, reply.lock.run, timeout)
+            return reply
+
+    def _is_leftover_lock(self, other_lock: Lock) -> bool:
+        """Return whether the lock belongs to a finished run from this journal that could not release it.
+
+        It does not count as leftover while a command of that run is known to be running.
+        """
+        with suppress(JournalError):
+            run = self._journal.read_run(other_lock.run)
+            can_continue = run.ending in {None, Ending.STOPPED} or run.is_half_done
+            if run.abandon_reason or not can_continue:
+                return not describe_known_running_job(self._cluster.runner, list_unfinished_jobs(run.entries))
+        return False
+
+    def _refresh_lock_loop(self) -> None:
+        while not self._run_finished.wait(self._session.intervals.lock_refresh_interval):
+            for host_name in sorted(self._held_hosts or self._list_previously_locked_hosts()):
+                with suppress(EtcdTuiError), self._request_lock:
+                    self._refresh_lock(host_name)
+
+    def _list_previously_locked_hosts(self) -> set[str]:
+        """Return the hosts that this run locked before an interruption and that can run commands now."""
+        fully_accessible = {
+            host.name for host in self._cluster.view().hosts if host.access_method.has_host_access
+        }
+        return self._session.history.locked_hosts & fully_accessible
+
+    def _refresh_lock(self, host_name: str) -> None:
+        # A displaced run lets its remaining locks go stale, or it would block the run that took over.
+        if self._run_finished.is_set() or self._is_displaced:
+            return
+        runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
+        timeout = self._session.intervals.request_timeout
+        result = lock.refresh_lock(runner, layout, self._procedure.id, timeout).result
+        if result is LockResult.HELD:
+            self._is_displaced = True
+        elif result is LockResult.GONE:
+            # Someone removed the lock by hand while this run is still active.
+            lock.acquire_lock(runner, layout, self._claim, timeout)
+
+    def _release_hosts(self, host_names: Sequence[str]) -> dict[str, str]:
+        with self._request_lock:
+            return _release_in_parallel(self._cluster, self._procedure.id, host_names)
+
+    @property
+    def _claim(self) -> LockClaim:
+        procedure = self._procedure
+        return LockClaim(procedure.id, str(get_current_process()), procedure.title, procedure.cluster)
+
+    # -- When another run holds the lock
+
+    def _handle_other_lock(self, step: Step, host: str, other_lock: Lock) -> None:
+        """Show whose lock it is, and offer to break it if it is stale. Always raises a StepOutcome."""
+        end_reason = explain_run_end(self._journal, other_lock.run) if other_lock.run else ""
+        other_lock = replace(other_lock, end_reason=end_reason)
+        busy_host = ""
+        if other_lock.is_stale:
+            busy_host = self._session.run_with_progress(
+                step, lambda: self._find_host_running_job(other_lock.run), "Looking for its commands"
+            )
+        message = (
+            f"{other_lock.description} Its lock is on {sanitize(host)}. "
+            f"{self._advise_on_lock(other_lock, busy_host)}"
+        )
+        # Even if its owner is gone, its command may still be running.
+        if busy_host or not other_lock.is_stale:
+            self._refuse_or_prompt(step, message, (UserChoice.RETRY, UserChoice.STOP))
+        answer = self._session.prompt(
+            step, StepState.FAILED, message, (UserChoice.BREAK_LOCK, UserChoice.RETRY, UserChoice.STOP)
+        )
+        if answer.choice is UserChoice.BREAK_LOCK:
+            self._break_lock(step, other_lock, answer.text.strip())
+        if answer.choice is UserChoice.STOP:
+            raise self._make_locked_ending(step, message)
+        raise Retry
+
+    def _refuse_or_prompt(self, step: Step, message: str, choices: tuple[UserChoice, ...]) -> None:
+        """Refuse the run if it has not run a command yet. Otherwise, ask the user whether to retry or stop.
+
+        Always raises a StepOutcome.
+        """
+        if not self._session.history.has_side_effects:
+            self._session.set_step_state(step, StepState.FAILED, message)
+            raise EndRun(Ending.REFUSED, message, Refusal.LOCKED)
+        if self._session.prompt(step, StepState.FAILED, message, choices).choice is UserChoice.STOP:
+            raise self._make_locked_ending(step, message)
+        raise Retry
+
+    def _make_locked_ending(self, step: Step, message: str) -> EndRun:
+        ending = Ending.STOPPED if self._session.history.has_side_effects else Ending.REFUSED
+        return EndRun(ending, f"Stopped before “{step.title}”: {message}", Refusal.LOCKED)
+
+    def _find_host_running_job(self, run_id: str) -> str:
+        """Return the host on which a command of that run is still running, or "" if none is known."""
+        with suppress(EtcdTuiError):
+            view = self._cluster.refresh_view(self._session.intervals.refresh_timeout)
+            for host in view.hosts:
+                facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
+                running_jobs = facts.running_jobs if facts is not None else ()
+                if run_id and any(is_job_of_run(job, run_id) for job in running_jobs):
+                    return host.name
+        return ""
+
+    def _advise_on_lock(self, other_lock: Lock, busy_host: str) -> str:
+        """Say what to do about another run's lock. ``busy_host`` still runs a command of that run."""
+        with suppress(JournalError):
+            run = self._journal.read_run(other_lock.run)
+            if run.is_resumable or run.is_retriable:
+                return "It belongs to an interrupted run of your own. Resume that run, or abandon it."
+        if busy_host:
+            return f"One of its commands is still running on {sanitize(busy_host)}. Wait for it to finish."
+        if other_lock.is_stale:
+            return "Two procedures at once can break quorum. Break the lock only if no other one is running."
+        return "Two procedures at once can break quorum. Wait for it to finish."
+
+    def _break_lock(self, step: Step, other_lock: Lock, reason: str) -> None:
+        """Replace the other run's stale locks on all hosts. The next attempt reports any that remain."""
+        session = self._session
+        message = f"Broke the lock of {other_lock.owner or 'somebody'} (“{other_lock.title}”): {reason}"
+        session.write_entry(
+            "lock broken", run=other_lock.run, who=other_lock.owner, reason=reason, sentence=message
+        )
+
+        def break_on_all_hosts() -> None:
+            for host_name in self._list_lockable_hosts():
+                with suppress(EtcdTuiError), self._request_lock:
+                    runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
+                    lock.break_stale_lock(
+                        runner, layout, self._claim, other_lock.run, reason, session.intervals.request_timeout
+                    )
+
+        session.run_with_progress(step, break_on_all_hosts, "Locking the hosts", interruptible=False)
+
+
+def _release_in_parallel(cluster: ClusterAccess, run_id: str, host_names: Sequence[str]) -> dict[str, str]:
+    """Release the locks in parallel, so that a failed host delays no other. Return the errors by host."""
+
+    def release_host(host_name: str) -> None:
+        lock.release_lock(cluster.runner(host_name), cluster.get_layout(host_name), run_id, RELEASE_TIMEOUT)
+
+    outcomes = call_for_each("releasing the lock", release_host, host_names, runtime=cluster.runtime)
+    return {
+        host_name: outcome.error.message
+        for host_name, outcome in outcomes.items()
+        if isinstance(outcome, Failure)
+    }

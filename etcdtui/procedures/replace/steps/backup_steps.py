@@ -1,0 +1,148 @@
+"""Backup before a replacement: taken within the procedure, or by the user."""
+
+from __future__ import annotations
+
+import time
+from dataclasses import replace
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.procedures.backup import backup_plan
+from etcdtui.procedures.backup.decision import BackupDecision
+from etcdtui.procedures.backup.recent_backup import MAX_BACKUP_AGE_SECONDS, check_fresh_backup
+from etcdtui.procedures.engine.conditions import evaluate_check
+from etcdtui.procedures.engine.effects import Effect
+from etcdtui.procedures.engine.procedure import (
+    Check,
+    Gate,
+    Goal,
+    ManualCommand,
+    ManualTask,
+    Procedure,
+    Step,
+    StepContext,
+)
+from etcdtui.procedures.states import GateKind
+from etcdtui.text import format_duration
+
+BACKUP_PHASE = "Take a backup"
+BACKUP_OFFER_SUMMARY = "offered first"  # in the summary of a plan
+REMINDER_INTERVAL = 300.0  # seconds between reminders of a step that waits for the user
+_BACKUP_STEP_KEYS = ("take", "verify", "bring", "prove", "manifest")  # and every "store …"
+
+
+def describe_reused_backup(view: ClusterView) -> str:
+    """Describe the recent backup that makes a new one unnecessary. Return "" if there is none."""
+    newest = find_latest_verified_backup(view, off_cluster=True)
+    if newest is None or newest.taken_at is None or view.now - newest.taken_at > MAX_BACKUP_AGE_SECONDS:
+        return ""
+    clock_time = time.strftime("%H:%M", time.localtime(newest.taken_at))
+    return f"using the one from {clock_time} ({format_duration(view.now - newest.taken_at)} old)"
+
+
+def make_backup_steps(procedure_id: str, cluster: str, decision: BackupDecision | None) -> tuple[Step, ...]:
+    """Build the optional steps that take a backup, followed by the step that requires a fresh one.
+
+    Without ``decision`` no backup can be taken from here, and only the last step is built.
+    """
+    prompt = "Take a backup first? Without one, a failed replacement cannot be undone."
+    optional_steps: tuple[Step, ...] = ()
+    if decision:
+        optional_steps = make_optional_backup_steps(
+            procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup
+        )
+    last_step = _make_fresh_backup_step(is_possible=decision is not None)
+    return (
+        *(
+            replace(step, phase=BACKUP_PHASE, effects=Effect.WRITES_BACKUP if step.changes else Effect.NONE)
+            for step in optional_steps
+        ),
+        last_step,
+    )
+
+
+def make_optional_backup_steps(
+    procedure_id: str, cluster: str, decision: BackupDecision, prompt: str, *, has_backup: Check | None
+) -> tuple[Step, ...]:
+    """Build the steps of a backup that the user may decline.
+
+    ``prompt`` offers the backup, unless the check ``has_backup`` finds one.
+    """
+    procedure = backup_plan.build(procedure_id, cluster, decision)
+    selected = [
+        step for step in procedure.steps if step.key in _BACKUP_STEP_KEYS or step.key.startswith("store ")
+    ]
+    return tuple(
+        _make_offer_step(procedure, step, prompt, has_backup)
+        if step.key == "take"
+        else _skip_unless_backup_taken(step)
+        for step in selected
+    )
+
+
+def _make_offer_step(backup: Procedure, step: Step, offer: str, has_backup: Check | None) -> Step:
+    """Turn the step into an offer to take a backup.
+
+    If no backup is possible now, the prompt says so instead of blocking the procedure. If that changes
+    while the question is open, it is asked again.
+    """
+    checks = (*(condition.check for condition in backup.list_conditions(step)), *step.prechecks)
+
+    def build_gate(context: StepContext) -> Gate:
+        results = [evaluate_check(check, context) for check in checks]
+        refusals = [result.reason for result in results if not result.allowed]
+        step_prompt = step.make_gate(context).prompt if step.make_gate else ""
+        preamble = " ".join(("A backup is not possible now:", *refusals)) if refusals else step_prompt
+        return Gate(
+            GateKind.CONFIRM,
+            prompt=f"{preamble} {offer}".strip(),
+            optional=True,
+            action="Take it",
+            accepts={"is_backup_possible": not refusals},
+        )
+
+    gate = Gate(GateKind.CONFIRM, prompt=offer, optional=True, action="Take it")
+    return replace(step, prechecks=(), gate=gate, make_gate=build_gate, skip_if=has_backup, skippable=True)
+
+
+def _skip_unless_backup_taken(step: Step) -> Step:
+    """Return the step, changed so that it is skipped unless the step "take" has taken a backup."""
+
+    def check_no_backup_taken(context: StepContext) -> CheckResult:
+        # A failed attempt also leaves output behind.
+        refused = any(
+            context.get_fact("take", name) is True for name in ("skipped", "declined", "not_needed")
+        )
+        if context.get_step_output("take") and not refused:
+            return CheckResult(False, "A backup was taken.")
+        return CheckResult(True, "no backup was taken.")
+
+    return replace(step, skip_if=check_no_backup_taken, skippable=True)
+
+
+def _make_fresh_backup_step(*, is_possible: bool) -> Step:
+    explanation = "The next steps cannot be undone. They require a verified backup from the last hour."
+    if not is_possible:  # as after a restore, until the other members have joined
+        explanation += " None could be taken when this was planned. If that is still so, skip this step."
+    return Step(
+        key="backup",
+        title="Take a fresh backup",
+        explanation=explanation,
+        phase=BACKUP_PHASE,
+        action=ManualTask((ManualCommand(format_cli_command("backup"), "this machine"),)),
+        already_done=check_fresh_backup,
+        may_need_no_input=True,
+        goal=Goal(check_fresh_backup, REMINDER_INTERVAL),
+    )
+
+
+def has_required_backup(context: StepContext) -> bool:
+    """Return whether the step that requires a fresh backup has found one, and was not skipped."""
+    return context.get_step_history("backup").succeeded
+
+
+def has_backup_from_offer(context: StepContext) -> bool:
+    """Return whether the optional steps have verified a new backup, or found a recent one."""
+    return context.get_step_history("prove").succeeded or context.get_fact("take", "not_needed") is True

@@ -1,0 +1,462 @@
+"""Steps from adding the new member until it votes, and the final health checks."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Collection
+from functools import partial
+
+from etcdtui.errors import EtcdTuiError, Unreachable
+from etcdtui.etcd import stderr_causes
+from etcdtui.etcd.commands import make_member_promote_command
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.advice.member_removal import check_member_addition
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
+from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
+from etcdtui.model.cluster.storage.key_hashes import HashVerdict
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.obstacles.obstacle import Action
+from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.openshift.operator_activity import LOG_COMMAND
+from etcdtui.procedures.cluster_checks import describe_api_wait
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
+from etcdtui.procedures.engine.effects import Effect
+from etcdtui.procedures.engine.procedure import (
+    Gate,
+    Goal,
+    HostCommand,
+    LocalWork,
+    ManualTask,
+    Reporter,
+    Step,
+    StepContext,
+)
+from etcdtui.procedures.member.compare_hashes import compare_hashes
+from etcdtui.procedures.obstacle_checks import (
+    Intent,
+)
+from etcdtui.procedures.operator.goals import check_control_plane_settled
+from etcdtui.procedures.operator.joining_pods import watch_joining_pods
+from etcdtui.procedures.operator.wait import OperatorWait
+from etcdtui.procedures.replace import checks
+from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision, ReplacementCase
+from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, NEW_MEMBER_PHASE
+from etcdtui.procedures.states import GateKind
+from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
+from etcdtui.text import format_count, join_with_and, sanitize
+
+# Seconds for an image pull, a snapshot over the network, and a rollout on every host.
+SCALE_UP_TIMEOUT = 900.0
+CLUSTER_HEALTH_TIMEOUT = 900.0
+CATCH_UP_TIMEOUT = 300.0  # seconds for a member that the user starts to catch up
+PROMOTION_TIMEOUT = 120.0  # seconds for a promoted learner to show as a healthy voter
+MAX_HASH_ATTEMPTS = 3
+RETRY_INTERVAL = 1.0  # seconds between two attempts
+
+
+def list_new_members(decision: ReplaceDecision, view: ClusterView) -> list[MemberHealth]:
+    """Return the members added since the plan was made, except for earlier replacements in this run."""
+    known_ids = {member.id for member in (*decision.members, *decision.together)}
+    rows = [
+        row
+        for row in assess_cluster(view).health.members
+        if row.member.listed
+        and row.member.id not in known_ids
+        and row.member.name not in decision.platform.unrelated_nodes
+    ]
+    # The earlier replacements are voters by now, so they sort first.
+    voters_first = sorted(rows, key=lambda row: not row.is_voting or row.member.learner)
+    return voters_first[len(decision.replaced_earlier) :]
+
+
+def make_scale_up_step(decision: ReplaceDecision) -> Step:
+    """Build the step that waits for the operator to add the member."""
+    goal = Goal(
+        OperatorWait(members=check_new_voter(decision)),
+        SCALE_UP_TIMEOUT,
+        alternatives=f"If there is no progress, read the operator's log: {LOG_COMMAND}",
+    )
+    return Step(
+        key="scale",
+        title=NEW_MEMBER_PHASE,
+        phase=NEW_MEMBER_PHASE,
+        explanation="The etcd operator adds it and rolls out to every host. "
+        "Do not change anything in the meantime.",
+        action=LocalWork(checks.do_nothing),
+        goal=watch_joining_pods(lambda node: node not in decision.other_node_names, goal),
+        changes=(),
+        cancel_note="The operator continues.",
+    )
+
+
+def make_manual_join_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
+    """Build the steps for a cluster without an operator.
+
+    They add the member, let the user start it, wait until it has caught up, and promote it.
+    """
+    learner_note = " and starts as a learner, without a vote" if decision.learner else ""
+    check_added = _check_member_added(decision)
+    steps = [
+        Step(
+            key="add",
+            title=f"Add {decision.name} as a member",
+            explanation=f"It gets a new ID{learner_note}. Do not start it before it has been added.",
+            action=HostCommand(decision.add.argv, explain=_make_add_error_explainer(decision)),
+            effects=Effect.ADDS_MEMBER,
+            host=decision.add.host,
+            gate=Gate(
+                GateKind.CONFIRM,
+                prompt=f"Add {decision.name} as a new member?",
+                facts=(("Address", join_with_and(decision.target.peer_urls)),),
+                action="Add",
+            ),
+            prechecks=(_check_addition_allowed(decision),),
+            already_done=check_added,
+            goal=Goal(check_added),
+            cancel_note=f"Once added, {decision.name} must be started, or removed again.",
+            changes=(
+                StepChange(
+                    f"{decision.name} is added as a new member", "etcdctl member remove, with its new ID"
+                ),
+            ),
+            skippable=False,
+        ),
+        Step(
+            key="start",
+            title=f"Start etcd on {decision.name}",
+            explanation=f"Start it with an empty {decision.layout.resolve(decision.layout.data)} and with "
+            f"ETCD_INITIAL_CLUSTER={decision.initial_cluster} ETCD_INITIAL_CLUSTER_STATE=existing "
+            f"ETCD_NAME={decision.target.name} (or the flags --initial-cluster, --initial-cluster-state and "
+            f"--name in its static pod).{_describe_manifest_reuse(decision)}",
+            action=ManualTask(),
+            host=decision.host,
+            goal=Goal(_check_member_caught_up(decision), CATCH_UP_TIMEOUT),
+            cancel_note=f"{decision.name} is a member but is not running. Start it or remove it soon.",
+        ),
+    ]
+    if decision.learner:
+        steps.append(
+            Step(
+                key="promote",
+                title=f"Promote {decision.name} to voting member",
+                explanation="A learner has no vote. It is promoted once it has caught up with the leader.",
+                action=LocalWork(_promote_learner(decision)),
+                effects=Effect.ADDS_MEMBER,
+                already_done=check_new_voter(decision),
+                goal=Goal(check_new_voter(decision), PROMOTION_TIMEOUT),
+                cancel_note="It stays a learner.",
+                changes=(StepChange(f"{decision.name} becomes a voting member"),),
+                skippable=False,
+            )
+        )
+    return tuple(steps)
+
+
+def _describe_manifest_reuse(decision: ReplaceDecision) -> str:
+    if decision.case is not ReplacementCase.CRASHING:
+        return ""
+    return (
+        f" Its manifest was kept as {decision.moved_manifest_path}. "
+        f"Add these settings and move it back to {decision.manifest_path}."
+    )
+
+
+def make_health_steps(decision: ReplaceDecision, deleted_secrets: Collection[str] = ()) -> tuple[Step, ...]:
+    """Build the final health checks. The operator cannot finish a rollout while another member is down."""
+    health_goal = Goal(_check_cluster_healthy(decision), CLUSTER_HEALTH_TIMEOUT)
+    if decision.platform.operator and not decision.ailing:
+        settled = partial(check_control_plane_settled, deleted_secrets=deleted_secrets)
+        health_goal = OperatorWait(settled, members=_check_cluster_healthy(decision), steady=True).as_goal()
+    return (
+        Step(
+            key="whole",
+            title="Verify cluster health",
+            explanation="All members healthy, no rollout pending, no alarm, "
+            f"failure tolerance {decision.final_failure_tolerance}.",
+            phase=FINAL_PHASE,
+            action=LocalWork(checks.do_nothing),
+            goal=health_goal,
+            changes=(),
+        ),
+        Step(
+            key="hash",
+            title="Compare the keys of all members",
+            explanation="Every member must have the same hash at one revision.",
+            phase=FINAL_PHASE,
+            action=LocalWork(_verify_key_hashes(decision)),
+            changes=(),
+        ),
+    )
+
+
+@deferred
+def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that a new voter exists, is healthy and has caught up.
+
+    Until then, the reason shows its progress.
+    """
+    view = context.view()
+    rows = list_new_members(decision, view)
+    if not rows:
+        obstacles = (
+            _describe_blocking_members(decision, view),
+            _describe_api_progress(decision, view),
+            _advise_on_old_disk(decision),
+        )
+        return CheckResult(False, " ".join(["No new member yet.", *filter(None, obstacles)]))
+    if len(rows) > 1 + len(decision.replaced_later) + decision.missing_voter_count:
+        names = join_with_and([f"{new_row.member.label} ({new_row.member.hex_id})" for new_row in rows])
+        return CheckResult(False, f"{names} are new, but only one was expected. Find out who added them.")
+    row = rows[0]
+    name = f"{row.member.label} ({row.member.hex_id})"
+    if not row.member.started:
+        message = f"{name} was added but has not started. {_describe_api_progress(decision, view)}"
+        return CheckResult(False, message.strip())
+    if row.member.learner and row.state in {MemberState.DOWN, MemberState.UNRESPONSIVE}:
+        message = (
+            f"{name} is a learner that {describe_member_state(row.state)}. If that lasts, abandon this run "
+            f"({format_key(WriteKey.ABANDON)}) and diagnose it ({format_diagnosis_hint('its row')})."
+        )
+        return CheckResult(False, f"{message} {_describe_api_progress(decision, view)}".strip())
+    if row.member.learner or row.state is MemberState.LEARNER:
+        return CheckResult(
+            False, f"{name} is a learner{_format_lag(row)}. {_describe_api_progress(decision, view)}".strip()
+        )
+    if not row.is_voting:
+        return CheckResult(
+            False,
+            f"{name} {describe_member_state(row.state)}. {_describe_api_progress(decision, view)}".strip(),
+        )
+    if row.lag is None or row.lag > MAX_LAG_ENTRIES:
+        return CheckResult(False, f"{name} is voting{_format_lag(row)}.")
+    return CheckResult(
+        True, f"{name} is voting, {format_count(row.lag, 'entry', 'entries')} behind the leader."
+    )
+
+
+def _describe_blocking_members(decision: ReplaceDecision, view: ClusterView) -> str:
+    """Describe the unhealthy members that keep the operator from adding a new one."""
+    obstacles = Intent(Action.ROLL_OUT).list_obstacles(view)
+    names = [obstacle.reason for obstacle in obstacles if obstacle.is_blocking and obstacle.member_ids]
+    if not names or not decision.platform.operator:
+        return ""
+    return f"The etcd operator adds no member while one is unhealthy: {join_with_and(names)}."
+
+
+def _advise_on_old_disk(decision: ReplaceDecision) -> str:
+    """Return advice for a rebuilt host whose old data may prevent the operator from adding it."""
+    if (
+        not decision.platform.operator
+        or decision.platform.rebuild is not MachineReplacement.BY_HAND
+        or not decision.reusable_name
+    ):
+        return ""
+    return (
+        f"If {decision.name} came back with its old disk, the old data keeps it from joining. "
+        f"On that host, run: sudo mv -T {decision.data_path} {decision.moved_data_path}"
+    )
+
+
+def _format_lag(row: MemberHealth) -> str:
+    return "" if row.lag is None else f", {format_count(row.lag, 'entry', 'entries')} behind the leader"
+
+
+def _describe_api_progress(decision: ReplaceDecision, view: ClusterView) -> str:
+    """Describe the new member's progress according to the API: its pod and the rollout."""
+    facts = view.platform
+    if isinstance(facts.pods, Unknown):
+        expects_api = decision.platform.operator and view.api_configured
+        return describe_api_wait(facts.pods) if expects_api else ""
+    messages = []
+    remaining_names = decision.other_node_names
+    for pod in facts.pods:
+        # With an operator, the step itself describes the pods that are not ready.
+        if pod.node not in remaining_names and (pod.is_ready or not decision.platform.operator):
+            waiting = f", {pod.waiting}" if pod.waiting else ""
+            messages.append(f"Pod {pod.name} {pod.ready}/{pod.containers}{waiting}.")
+    rollout = facts.seen_etcd_operator.find_condition("NodeInstallerProgressing")
+    if rollout is not None and rollout.status == "True":
+        messages.append(f"Rollout: {sanitize(rollout.message, 120)}.")
+    return " ".join(messages)
+
+
+@precheck(Refusal.QUORUM_AT_RISK)
+def _check_addition_allowed(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    return check_member_addition(context.view(), learner=decision.learner, now=context.now())
+
+
+@deferred
+def _check_member_added(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    rows = list_new_members(decision, context.view())
+    same_address = [row for row in rows if set(row.member.peer_urls) & set(decision.target.peer_urls)]
+    if not same_address:
+        return CheckResult(False, f"{decision.name} is not in the member list yet.")
+    return CheckResult(
+        True, f"{decision.name} is in the member list again, as {same_address[0].member.hex_id}."
+    )
+
+
+def _make_add_error_explainer(decision: ReplaceDecision) -> Callable[[int, str], str]:
+    """Return a function that turns etcd's known errors about adding a member into messages."""
+
+    def explain_error(status: int, output: str) -> str:
+        if "unhealthy cluster" in output:
+            return (
+                "etcd refused the new member because another member has been connected for less than 5 s. "
+                "Nothing was changed."
+            )
+        if "Peer URLs already exists" in output:
+            urls = join_with_and(decision.target.peer_urls)
+            return f"{urls} is already in the member list. Try again; the retry checks the list first."
+        problem = stderr_causes.find_cause(output)
+        return f"{decision.name} was not added: {problem.message}." if problem else ""
+
+    return explain_error
+
+
+@deferred
+def _check_member_caught_up(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check that the new member has started and caught up. Whether it votes is checked later."""
+    verdict = check_new_voter(decision)(context)
+    rows = list_new_members(decision, context.view())
+    if rows and rows[0].member.started and rows[0].is_current:
+        return CheckResult(True, verdict.reason)
+    return verdict
+
+
+@deferred_work
+def _promote_learner(context: StepContext, report: Reporter, decision: ReplaceDecision) -> CheckResult:
+    """Promote the new learner. Retries until it has caught up, an unknown error occurs, or the user stops."""
+    last_message = ""
+    while not report.cancelled.wait(RETRY_INTERVAL):
+        rows = list_new_members(decision, context.view())
+        if not rows:
+            return CheckResult(False, f"{decision.name} is not in the member list any more.")
+        member = rows[0].member
+        if not member.learner:
+            return CheckResult(True, f"{member.label} is voting.")
+        try:
+            host, access = context.find_etcdctl(decision.host)
+            argv = make_member_promote_command(access, member.id)
+            report.check_before_change()
+            EtcdctlClient(context.runner(host), access).run(f"promote {member.label}", argv)
+        except Unreachable as exc:
+            message = f"{exc.message} Waiting for a host that can run etcdctl."
+        except EtcdctlFailed as error:
+            # A learner that lags and a known problem of access or quorum are both worth waiting for.
+            if "in sync" not in error.reason and error.cause is None:
+                return CheckResult(False, error.message)
+            message = f"Not yet: {error.reason}{_format_lag(rows[0])}."
+        else:
+            return CheckResult(True, f"{member.label} ({member.hex_id}) was promoted via {host}.")
+        last_message = _report_if_changed(report, last_message, message)
+    return CheckResult(False, f"{decision.name} is still a learner.")
+
+
+def _report_if_changed(report: Reporter, previous: str, message: str) -> str:
+    if message != previous:
+        report.log(message)
+    return message
+
+
+@deferred
+def _check_cluster_healthy(context: StepContext, decision: ReplaceDecision) -> CheckResult:
+    """Check the final state: healthy members, enough voters, no alarm, a current API, and ready pods.
+
+    Members that had already failed when the plan was made are not expected to be healthy.
+    """
+    view = context.view()
+    health = assess_cluster(view).health
+    voters = [row for row in health.members if not row.member.learner]
+    checked = [row for row in health.members if row.member.id not in decision.ailing]
+    unhealthy = [
+        f"{row.member.label} {describe_member_state(row.state)}" for row in checked if not row.is_healthy
+    ]
+    if unhealthy:
+        return CheckResult(False, f"Not yet: {join_with_and(unhealthy)}.")
+    # After a removal without a replacement, the operator may add a member again.
+    too_many = (
+        len(voters) > max(decision.final_voter_count, decision.platform.size) and not decision.is_removal_only
+    )
+    if len(voters) < decision.final_voter_count or too_many:
+        return CheckResult(
+            False, f"{format_count(len(voters), 'voting member')}, {decision.final_voter_count} are needed."
+        )
+    alarms = [
+        f"{row.member.label} {' '.join(row.status.alarms)}"
+        for row in voters
+        if row.status and row.status.alarms
+    ]
+    if alarms:
+        return CheckResult(False, f"Alarms: {join_with_and(alarms)}.")
+    for finding in assess_cluster(view).findings:
+        if finding.code is FindingCode.API_STALE:
+            return CheckResult(False, f"{finding.summary} {finding.next_step}")
+    tolerance = decision.final_failure_tolerance
+    if health.quorum.fault_tolerance < tolerance:
+        return CheckResult(
+            False, f"Failure tolerance is {health.quorum.fault_tolerance}, {tolerance} is needed."
+        )
+    unready = _describe_unready_pods(
+        decision, view, [row.member.name for row in checked if not row.member.learner]
+    )
+    if unready:
+        return CheckResult(False, unready)
+    tolerance_text = f"tolerates {format_count(health.quorum.fault_tolerance, 'failure')}"
+    if decision.ailing:
+        earlier_failures = f"{format_count(len(decision.ailing), 'other member')} had already failed"
+        return CheckResult(
+            True, f"The new member is healthy, no alarm, {tolerance_text}; {earlier_failures}."
+        )
+    return CheckResult(True, f"{len(voters)}/{len(voters)} members healthy, no alarm, {tolerance_text}.")
+
+
+def _describe_unready_pods(decision: ReplaceDecision, view: ClusterView, names: list[str]) -> str:
+    """Describe the etcd pods that the API reports as not ready.
+
+    Returns "" if all are ready, or if there is no operator.
+    """
+    if not decision.platform.operator:
+        return ""
+    facts = view.platform
+    if isinstance(facts.pods, Unknown):
+        return f"The members are healthy. {describe_api_wait(facts.pods)}"
+    pods = {name: get_seen(facts.find_pod_on_node(name), None) for name in names}
+    unready = [
+        f"{name} {pod.ready}/{pod.containers}" if pod else f"{name} none"
+        for name, pod in pods.items()
+        if not (pod and pod.is_ready)
+    ]
+    return f"etcd pods not ready: {join_with_and(unready)}." if unready else ""
+
+
+@deferred_work
+def _verify_key_hashes(context: StepContext, report: Reporter, decision: ReplaceDecision) -> CheckResult:
+    return _compare_hashes_with_retries(decision, context, report)
+
+
+def _compare_hashes_with_retries(
+    decision: ReplaceDecision, context: StepContext, report: Reporter
+) -> CheckResult:
+    """Compare the key hashes of all members, and retry a few times while the result is unknown."""
+    message = "The keys were not compared."
+    for _ in range(MAX_HASH_ATTEMPTS):
+        try:
+            comparison = compare_hashes(context, decision.ailing)
+        except EtcdTuiError as exc:
+            message = str(exc)
+        else:
+            for member_hash in comparison.responses:
+                result = member_hash.error if member_hash.hash is None else f"{member_hash.hash:08x}"
+                report.log(f"{member_hash.name}: {result}")
+            if comparison.verdict is not HashVerdict.UNKNOWN:
+                return CheckResult(comparison.verdict is HashVerdict.IDENTICAL, comparison.message)
+            message = comparison.message
+        if report.cancelled.wait(RETRY_INTERVAL):
+            break
+    return CheckResult(False, message)

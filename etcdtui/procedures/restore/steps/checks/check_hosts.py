@@ -1,0 +1,86 @@
+"""The first step of a restore, which checks the hosts and scripts again."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.openshift.restore_scripts import HostReport, can_restore_quorum
+from etcdtui.procedures.engine.deferred import precheck
+from etcdtui.procedures.engine.procedure import Step, StepContext
+from etcdtui.procedures.restore import revision_bump, selection
+from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.surveying.survey import fetch_host_report, find_host_view
+from etcdtui.text import join_with_and
+
+
+def make_host_check_step(decision: RestoreTargets) -> Step:
+    hosts = join_with_and([node.host for node in (decision.recovery, *decision.reachable_others)])
+    return Step(
+        key="check",
+        title="Check hosts and scripts",
+        explanation=f"While the API is down, {hosts} must be reachable by SSH.",
+        host=decision.recovery.host,
+        prechecks=(_check_hosts_reachable(decision), check_recovery_host_ready(decision)),
+        skippable=False,
+        estimate=5.0,
+    )
+
+
+@precheck(Refusal.NO_HOST)
+def _check_hosts_reachable(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    nodes = (decision.recovery, *decision.reachable_others)
+    for node in nodes:
+        try:
+            context.runner(node.host).run(("true",), timeout=selection.HOST_TIMEOUT)
+        except EtcdTuiError as exc:
+            return CheckResult(
+                False,
+                f"{node.host} is unreachable by SSH: {exc.message} Restore access, or plan again.",
+                code=Refusal.NEEDS_SSH,
+            )
+    message = f"SSH works on {join_with_and([node.host for node in nodes])}."
+    if unreachable_hosts := [node.host for node in decision.powered_off_others]:
+        message += f" The plan leaves out {join_with_and(unreachable_hosts)}, which did not respond."
+    return CheckResult(True, message)
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_recovery_host_ready(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check that the recovery host has the planned scripts, valid certificates and enough disk space."""
+    host = find_host_view(context.view(), decision.recovery.host)
+    host_report = fetch_host_report(context, host)
+    if isinstance(decision, RestoreDecision):
+        sizes = (decision.backup.snapshot.size, decision.backup.resources.size)
+        has_script = revision_bump.is_bump_still_supported(decision, host_report)
+        if context.get_step_history("deliver").is_settled:
+            host_report = _add_free_space(host_report, sum(sizes))
+        if revision_bump.will_raise_snapshot(decision):
+            host_report = _add_free_space(host_report, -(sizes[0] + selection.WAL_BYTES))
+    else:
+        sizes, has_script = (0, 0), can_restore_quorum(host_report)
+    try:
+        script = selection.require_restorable_host(context.view(), host, host_report, sizes)
+    except NotAllowed as exc:
+        return CheckResult(False, f"{host.name}: {exc.message} Fix that, or plan again with another host.")
+    current_settings = (
+        script.traits.containers,
+        script.stopped_manifests_directory,
+        script.old_data_directory,
+    )
+    planned_settings = (decision.waiting_pods, decision.moved_manifests, decision.moved_data)
+    if current_settings != planned_settings or not has_script:
+        return CheckResult(False, f"The scripts on {host.name} have changed since planning. Plan again.")
+    return CheckResult(True, f"{host.name} has the script, certificates and enough disk space.")
+
+
+def _add_free_space(report: HostReport, backup_bytes: int) -> HostReport:
+    """Return the report with that much more space on the disk of the backups."""
+    _, backup_device = report.disks.get("folder", (0, ""))
+    disks = {
+        location: (free_bytes + backup_bytes if device == backup_device else free_bytes, device)
+        for location, (free_bytes, device) in report.disks.items()
+    }
+    return replace(report, disks=disks)

@@ -1,0 +1,1 @@
+"""Reads the hosts and their data before a restore is planned."""

@@ -1,0 +1,129 @@
+"""Reads the etcd databases on a host for the list of all data: the member's own, and those moved aside."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Iterable, Sequence
+from dataclasses import replace
+
+from etcdtui.errors import CommandFailed, NotFound, Unreachable
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
+from etcdtui.model.advice.data_inventory import DataInventory
+from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor, is_same_cluster
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.procedures.engine.procedure import ClusterAccess
+from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.remote.etcd_data import READ_TIMEOUT, read_database_file
+from etcdtui.shell import load_script
+
+MAX_MOVED_DATABASES_PER_HOST = 12  # the most recently written ones; each takes about ten requests
+
+_LIST_DATABASES_SCRIPT = load_script("restore/databases")
+
+
+def get_database_path(member_directory: str) -> str:
+    return f"{member_directory}/snap/db"
+
+
+def get_own_database_path(cluster: ClusterAccess, host: str) -> str:
+    layout = cluster.get_layout(host)
+    return get_database_path(f"{layout.resolve(layout.data)}/member")
+
+
+def read_database(cluster: ClusterAccess, host: str, path: str) -> Survivor:
+    """Return the file's entry: read, absent, damaged or unreadable. Raises the Runner's errors."""
+    entry = Survivor(host, host, path=path, is_moved=path != get_own_database_path(cluster, host))
+    try:
+        database = read_database_file(cluster.runner(host), cluster.get_layout(host).sudo, path)
+    except NotFound as error:
+        return replace(entry, error=error.message, has_no_data=True)
+    except DamagedDatabase as error:
+        return replace(entry, error=error.message)
+    except (UnreadableDatabase, CommandFailed) as error:
+        return replace(entry, error=error.message, unreadable=True)
+    return replace(
+        entry, position=database.position, last_write_time=database.modified_at, size=database.size
+    )
+
+
+def read_moved_databases(cluster: ClusterAccess, host: str) -> tuple[Survivor, ...]:
+    """Return the old databases in and next to etcd's directory. Raises the Runner's errors."""
+    layout = cluster.get_layout(host)
+    args = ("sh", "-c", _LIST_DATABASES_SCRIPT, "etcdtui-databases", layout.resolve(layout.data))
+    paths = query_host_state(cluster, host, (*layout.sudo, *args), timeout=READ_TIMEOUT)
+    if paths is None:
+        return (make_unlisted_entry(host, describe_unreadable_host(host)),)
+    moved_paths = [path for path in paths if path != get_own_database_path(cluster, host)]
+    databases = [read_database(cluster, host, path) for path in moved_paths[:MAX_MOVED_DATABASES_PER_HOST]]
+    if len(moved_paths) > len(databases):
+        databases.append(make_unlisted_entry(host, f"{host} has too many old databases to read them all."))
+    return tuple(databases)
+
+
+def make_unlisted_entry(host: str, error: str) -> Survivor:
+    """Return the entry that stands for whatever old data a host has, if that could not be listed."""
+    return Survivor(host, host, error=error, unreadable=True, is_moved=True)
+
+
+def mark_foreign(databases: Iterable[Survivor], member_ids: Collection[int]) -> tuple[Survivor, ...]:
+    """Mark the databases that are certainly not from the cluster with these members."""
+    return tuple(
+        replace(database, foreign=True)
+        if is_same_cluster(database.member_ids, member_ids) is False
+        else database
+        for database in databases
+    )
+
+
+def accept_unseen_restore(own: Sequence[Survivor], moved: Iterable[Survivor]) -> tuple[Survivor, ...]:
+    """Count the data of a restore as this cluster's, although the member list is still from before it.
+
+    That is so if no host that was read has the listed cluster's data in place, and a restored host has moved
+    it aside. The other hosts stay unread in the list, so every loss names them.
+    """
+    read = [entry for entry in own if entry.position is not None]
+    former_hosts = {entry.host for entry in moved if entry.is_usable}
+    if any(entry.running or not entry.foreign for entry in read):
+        return tuple(own)
+    restored = [entry for entry in read if entry.host in former_hosts]
+    if not restored or not all(is_same_cluster(e.member_ids, restored[0].member_ids) for e in read):
+        return tuple(own)
+    return tuple(replace(entry, foreign=False) for entry in own)
+
+
+def list_member_ids(view: ClusterView) -> set[int]:
+    member_list = view.members.value
+    return {member.id for member in member_list.members if member.listed} if member_list else set()
+
+
+def read_stopped_data(cluster: ClusterAccess, decision: RestoreTargets) -> DataInventory:
+    """Return the data on the hosts that a running restore has stopped. Raises Unreachable."""
+    databases: list[Survivor] = []
+    for node in decision.stopped_nodes:
+        try:
+            databases.append(read_database(cluster, node.host, get_database_path(node.member_directory)))
+            databases += read_moved_databases(cluster, node.host)
+        except Unreachable as error:
+            advice = f"Try again. If {node.host} does not come back, abandon this run and plan again."
+            raise Unreachable(error.message, advice) from error
+    view = cluster.view()
+    recovery = next(database for database in databases if database.host == decision.recovery.host)
+    # The list alone is not enough: the last etcd to answer may have been that of another cluster.
+    listed_ids = list_member_ids(view)
+    own_ids = {*listed_ids, *recovery.member_ids} if listed_ids and recovery.member_ids else set()
+    return DataInventory(view, mark_foreign(databases, own_ids))
+
+
+def read_current_database(cluster: ClusterAccess, node: ControlPlaneNode) -> Survivor:
+    """Return the entry of the data in etcd's own directory.
+
+    A busy member writes faster than its file can be read, so it is asked instead.
+    """
+    view, path = cluster.view(), get_database_path(node.member_directory)
+    member_ids = tuple(list_member_ids(view))
+    for endpoint in view.endpoints:
+        status = endpoint.status.get_if_fresh(view.now, endpoint.max_age)
+        if endpoint.url == node.client_url and status and status.leader_id and status.member_id in member_ids:
+            position = DataPosition(status.raft_applied, status.revision, members=member_ids)
+            return Survivor(node.host, node.host, running=True, position=position, path=path)
+    return read_database(cluster, node.host, path)

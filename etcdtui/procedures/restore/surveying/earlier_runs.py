@@ -1,0 +1,133 @@
+"""Earlier restores in the journal of a cluster: unfinished ones, and those that were undone."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Sequence
+from dataclasses import replace
+from itertools import takewhile
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.journal.reader import RunRecord
+from etcdtui.procedures.kinds import RESTORE_KINDS
+from etcdtui.procedures.registry import read_decision
+from etcdtui.procedures.restore.change_report import RESTORE_AND_UNDO_KINDS, has_changes_to_undo
+from etcdtui.procedures.restore.decision import UNDO_KIND
+from etcdtui.procedures.restore.steps.raise_revision import RAISE_STEP_KEY, START_FACT
+from etcdtui.procedures.restore.surveying.survey import Survey
+from etcdtui.procedures.states import Ending
+from etcdtui.text import format_duration, sanitize
+
+
+def describe_unfinished_restore(runs: Iterable[RunRecord]) -> str:
+    """Return a sentence about an unfinished restore or undo, or "" if there is none."""
+    for run in runs:
+        if run.kind in RESTORE_AND_UNDO_KINDS and (run.is_alive or run.is_resumable or run.is_retriable):
+            return f"“{sanitize(run.title)}” was started and has not finished."
+    return ""
+
+
+def refuse_if_restore_unfinished(runs: Iterable[RunRecord]) -> None:
+    """Raise NotAllowed while an earlier restore is unfinished."""
+    message = describe_unfinished_restore(runs)
+    if message:
+        raise NotAllowed(
+            message,
+            "Resume it, undo it, or abandon it with a reason.",
+            code=Refusal.UNFINISHED_RUN,
+        )
+
+
+def find_highest_recorded_revision(runs: Iterable[RunRecord]) -> int:
+    """Return the highest revision that any restore or undo found, set or saw its etcd at, or 0."""
+    histories = [build_history(run.entries) for run in runs if run.kind in RESTORE_AND_UNDO_KINDS]
+    revisions = (
+        history.get_step(step).facts.get(fact)
+        for history in histories
+        for step, fact in (("safe", "revision"), (RAISE_STEP_KEY, START_FACT), ("etcd", "revision"))
+    )
+    return max((revision for revision in revisions if isinstance(revision, int)), default=0)
+
+
+def add_former_client_urls(survey: Survey, runs: Sequence[RunRecord]) -> Survey:
+    """Add the URLs that earlier restores recorded. A host that has not joined since is in no member list."""
+    decisions = (read_decision(run) for run in reversed(runs) if run.kind in RESTORE_KINDS)
+    nodes = (node for decision in decisions if decision for node in (decision.recovery, *decision.others))
+    return replace(
+        survey, former_client_urls={node.host: node.client_url for node in nodes if node.client_url}
+    )
+
+
+def find_newest_restore_to_undo(runs: Iterable[RunRecord]) -> RunRecord | None:
+    """Return the newest restore that moved files and has not been undone. ``runs`` must be newest first."""
+    all_runs = list(runs)
+    undone_stamps = {
+        _read_stamp(run) for run in all_runs if run.kind == UNDO_KIND and run.ending is Ending.DONE
+    }
+    for run in all_runs:
+        if run.kind in RESTORE_KINDS and has_changes_to_undo(run) and _read_stamp(run) not in undone_stamps:
+            return run
+    return None
+
+
+def list_abandoned_predecessors(restore: RunRecord, runs: Iterable[RunRecord]) -> list[RunRecord]:
+    """List the restores that were given up right before this one. ``runs`` must be newest first."""
+    earlier = (
+        run for run in runs if run.kind in RESTORE_AND_UNDO_KINDS and run.started_at < restore.started_at
+    )
+    unfinished = takewhile(lambda run: run.ending is not Ending.DONE, earlier)
+    return [run for run in unfinished if run.kind in RESTORE_KINDS]
+
+
+def list_related_runs(run: RunRecord, runs: Iterable[RunRecord]) -> list[RunRecord]:
+    """Return the runs that undo this restore or, for an undo, that belong to the same restore."""
+    if run.kind not in RESTORE_AND_UNDO_KINDS:
+        return []
+    others = (other for other in runs if other.kind in RESTORE_AND_UNDO_KINDS and other.id != run.id)
+    undo_pairs = (other for other in others if UNDO_KIND in (run.kind, other.kind))
+    return [other for other in undo_pairs if _read_stamp(other) == _read_stamp(run)]
+
+
+def _read_stamp(run: RunRecord) -> str:
+    """Return the run's stamp.
+
+    The stamp is in the name of every file that a restore moves, so it links an undo to its restore.
+    """
+    decision = read_decision(run)
+    return decision.stamp if decision else run.id
+
+
+def require_undoable_restore(restore: RunRecord, runs: Iterable[RunRecord], now: float) -> None:
+    """Raise NotAllowed unless the restore can be undone now.
+
+    It cannot if it was already undone, if its undo is unfinished, or if a later restore has not been undone.
+    The later restore's script has put other data where this one kept its own.
+    """
+    all_runs = list(runs)
+    for run in all_runs:
+        if run.kind != UNDO_KIND or _read_stamp(run) != _read_stamp(restore):
+            continue
+        if run.ending is Ending.DONE:
+            ago = format_duration(now - run.updated_at)
+            raise NotAllowed(
+                f"That restore was undone {ago} ago, so there is nothing left to undo.",
+                "If clients still show the undone objects, take a backup and restore it, or restore the "
+                f"pre-restore backup: {format_key(WriteKey.RESTORE)}.",
+                code=Refusal.NOTHING_TO_DO,
+            )
+        if run.is_alive or run.is_resumable or run.is_retriable:
+            raise NotAllowed(
+                f"“{sanitize(run.title)}” was started and has not finished.",
+                "Resume that run, or abandon it first.",
+                code=Refusal.UNFINISHED_RUN,
+            )
+    newest = find_newest_restore_to_undo(all_runs)
+    if newest is not None and newest.started_at > restore.started_at:
+        raise NotAllowed(
+            f"“{sanitize(newest.title)}” ran later, and must be undone first.",
+            f"{format_key(WriteKey.UNDO_RESTORE)} reverts the newest one.",
+            code=Refusal.UNFINISHED_RUN,
+        )
