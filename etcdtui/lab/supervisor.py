@@ -26,7 +26,7 @@ from etcdtui.lab.metadata import Document, MetadataFactory, format_now
 from etcdtui.lab.object_store import NODES, LabObjectStore, qualify_operator_resource
 from etcdtui.lab.operators import machine_config_pools
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS, ControlPlaneOperators
-from etcdtui.lab.operators.provisioning.lab_machines import LabMachines
+from etcdtui.lab.operators.lab_machines import LabMachines
 from etcdtui.lab.operators.provisioning.node_joining import NodeJoiner, register_node
 from etcdtui.lab.operators.revision_file import record_revisions
 from etcdtui.lab.operators.secrets import CertificateSecrets

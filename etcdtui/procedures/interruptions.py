@@ -158,7 +158,7 @@ class Interruptions:
 
         A restore and its undo must stay together, or undoing the restore would be offered again.
         """
-        from etcdtui.procedures.restore.surveying.earlier_runs import list_related_runs
+        from etcdtui.procedures.restore.earlier_runs import list_related_runs
 
         candidates = filter(self._journal.may_belong_to_cluster, self._journal.list_runs())
         related_runs = list_related_runs(run, candidates)

@@ -4,12 +4,12 @@ from __future__ import annotations
 
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import MACHINES, NODES
+from etcdtui.lab.operators.machine_api import SimulatedMachineApi
 from etcdtui.lab.operators.metal3 import manifests
 from etcdtui.lab.operators.metal3.platform import Installation
 from etcdtui.lab.operators.provisioning import address_claims, machines
 from etcdtui.lab.operators.provisioning.cloud import build_cloud_spec
 from etcdtui.lab.operators.provisioning.hardware import read_node_number
-from etcdtui.lab.operators.provisioning.machine_api import SimulatedMachineApi
 from etcdtui.lab.timing import LabDelays
 from tests.sim.files import LAYOUT
 from tests.sim.nodes import find_not_ready_time

@@ -36,7 +36,9 @@ STORED_KEYS = {"guard off", "guard on", "prove anew", "… goes on from …"}
 
 PRINTED_PACKAGES = ("model/", "procedures/", "monitoring/", "remote/", "openshift/", "stores/", "config/")
 # Only the dashboard plans a replacement.
-NOT_PRINTED = tuple(f"replace/{name}.py" for name in ("replace_plan", "machine_steps", "verdict", "reasons"))
+NOT_PRINTED = tuple(
+    f"replace/{name}.py" for name in ("replace_plan", "steps/machine_steps", "verdict", "reasons")
+)
 KEY_PATTERN = re.compile(
     r"(?:^|\(|: |\. |, or |, then |\b[Pp]ress |with )"
     r"(?:[B-HJ-Zb-z]|enter|esc)(?:: |\)| on | in its|\.(?: |$)|,|$| shows)"

@@ -14,7 +14,7 @@ from etcdtui.lab.metadata import UUID_NAMESPACE, Document, MetadataFactory, buil
 from etcdtui.lab.object_store import NODES, LabObjectStore
 from etcdtui.lab.operators.conditions import summarize_conditions
 from etcdtui.lab.operators.control_plane import OTHER_OPERATOR_PODS, ControlPlaneOperators
-from etcdtui.lab.operators.provisioning.lab_machines import LabMachines
+from etcdtui.lab.operators.lab_machines import LabMachines
 from etcdtui.lab.paths import LabLayout
 from etcdtui.lab.timing import LabDelays
 

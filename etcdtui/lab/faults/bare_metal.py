@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from etcdtui.errors import NotAllowed
 from etcdtui.lab.action_registry import ActionTarget, register_action
+from etcdtui.lab.operators.lab_machines import parse_node_number
 from etcdtui.lab.operators.metal3.platform import BareMetalPlatform, Installation
 from etcdtui.lab.operators.metal3.servers import Server
-from etcdtui.lab.operators.provisioning.lab_machines import parse_node_number
 from etcdtui.lab.supervisor import LabSupervisor
 
 

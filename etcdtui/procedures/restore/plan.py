@@ -32,13 +32,13 @@ from etcdtui.procedures.restore.decision import (
     RestoreDecision,
     RestoreTargets,
 )
-from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_restore_procedure
-from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_host
-from etcdtui.procedures.restore.surveying.earlier_runs import (
+from etcdtui.procedures.restore.earlier_runs import (
     add_former_client_urls,
     find_highest_recorded_revision,
     refuse_if_restore_unfinished,
 )
+from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_restore_procedure
+from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_host
 from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.surveying.survey import Survey, find_client_url, find_node_name
 from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable

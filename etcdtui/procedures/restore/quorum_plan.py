@@ -32,6 +32,11 @@ from etcdtui.procedures.restore.decision import (
     FreshBackup,
     QuorumDecision,
 )
+from etcdtui.procedures.restore.earlier_runs import (
+    add_former_client_urls,
+    find_highest_recorded_revision,
+    refuse_if_restore_unfinished,
+)
 from etcdtui.procedures.restore.plan import (
     LayoutLookup,
     describe_quorum_restore,
@@ -43,11 +48,6 @@ from etcdtui.procedures.restore.plan import (
     require_restore_possible,
 )
 from etcdtui.procedures.restore.step_order import make_quorum_restore_steps, make_restore_procedure
-from etcdtui.procedures.restore.surveying.earlier_runs import (
-    add_former_client_urls,
-    find_highest_recorded_revision,
-    refuse_if_restore_unfinished,
-)
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.survivor_route import SurvivorRoute, choose_survivor_route
 from etcdtui.text import join_with_and

@@ -56,8 +56,8 @@ class RestoreOperations:
 
         Raises JournalError.
         """
+        from etcdtui.procedures.restore.earlier_runs import describe_unfinished_restore
         from etcdtui.procedures.restore.options import build_restore_options
-        from etcdtui.procedures.restore.surveying.earlier_runs import describe_unfinished_restore
 
         return build_restore_options(
             self.survey_for_restore(on_progress), describe_unfinished_restore(self._list_cluster_runs())
@@ -80,7 +80,7 @@ class RestoreOperations:
 
         Raises JournalError, and NotAllowed if that restore may belong to another cluster.
         """
-        from etcdtui.procedures.restore.surveying.earlier_runs import find_newest_restore_to_undo
+        from etcdtui.procedures.restore.earlier_runs import find_newest_restore_to_undo
 
         if run_id:
             return self._journal.read_run(run_id)

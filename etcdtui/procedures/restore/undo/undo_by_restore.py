@@ -30,6 +30,10 @@ from etcdtui.procedures.restore.decision import (
     RestoreDecision,
     RestoreTargets,
 )
+from etcdtui.procedures.restore.earlier_runs import (
+    add_former_client_urls,
+    find_highest_recorded_revision,
+)
 from etcdtui.procedures.restore.plan import (
     make_restore_decision,
     require_client_url,
@@ -37,10 +41,6 @@ from etcdtui.procedures.restore.plan import (
 )
 from etcdtui.procedures.restore.steps.raise_revision import RAISE_STEP_KEY, START_FACT
 from etcdtui.procedures.restore.surveying.databases import get_database_path, read_database
-from etcdtui.procedures.restore.surveying.earlier_runs import (
-    add_former_client_urls,
-    find_highest_recorded_revision,
-)
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.text import join_with_and
 

@@ -38,17 +38,17 @@ from etcdtui.procedures.restore.decision import (
     RestoreDecision,
     RestoreTargets,
 )
+from etcdtui.procedures.restore.earlier_runs import (
+    list_abandoned_predecessors,
+    list_related_runs,
+    require_undoable_restore,
+)
 from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
 from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_steps_for_decision
 from etcdtui.procedures.restore.steps.checks.final_checks import describe_missing_nodes
 from etcdtui.procedures.restore.steps.move_back import check_manifest_usable
 from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
-from etcdtui.procedures.restore.surveying.earlier_runs import (
-    list_abandoned_predecessors,
-    list_related_runs,
-    require_undoable_restore,
-)
 from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.surveying.survey import survey_hosts
 from etcdtui.procedures.restore.undo.undo_by_restore import (

@@ -15,7 +15,7 @@ from etcdtui.lab.api import resources, writes
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_changes import apply_merge_patch
 from etcdtui.lab.object_store import LabApiError, LabObjectStore
-from etcdtui.lab.operators.provisioning.machine_api import SimulatedMachineApi
+from etcdtui.lab.operators.machine_api import SimulatedMachineApi
 from etcdtui.lab.operators.provisioning.machines import FINALIZER
 from etcdtui.lab.releases import DEFAULT_RELEASE
 from etcdtui.lab.timing import LabDelays

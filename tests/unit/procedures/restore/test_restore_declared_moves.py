@@ -9,7 +9,7 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import read_decision
-from etcdtui.procedures.restore.surveying.earlier_runs import (
+from etcdtui.procedures.restore.earlier_runs import (
     find_newest_restore_to_undo,
     require_undoable_restore,
 )

@@ -12,9 +12,9 @@ from etcdtui.errors import NotAllowed
 from etcdtui.procedures.engine.procedure import HostCommand, Step
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.move_aside import build_move_command
+from etcdtui.procedures.restore.earlier_runs import require_undoable_restore
 from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.restore.steps.moved_files import make_move_change
-from etcdtui.procedures.restore.surveying.earlier_runs import require_undoable_restore
 from etcdtui.procedures.restore.undo import undo_files
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import GateKind

@@ -21,9 +21,9 @@ from etcdtui.lab.object_store import (
     LabApiError,
     LabObjectStore,
 )
+from etcdtui.lab.operators.machine_api import SimulatedMachineApi
 from etcdtui.lab.operators.metal3.platform import Installation
 from etcdtui.lab.operators.provisioning.hardware import InstalledHost
-from etcdtui.lab.operators.provisioning.machine_api import SimulatedMachineApi
 from etcdtui.lab.operators.provisioning.node_joining import NodeJoiner
 from etcdtui.lab.paths import LabLayout
 from etcdtui.lab.timing import LabDelays
