@@ -27,10 +27,10 @@ class ProcedureKind:
 KINDS: Mapping[str, ProcedureKind] = {
     # Two backups in the same second would share their files on the host, and the one that fails deletes them.
     "backup": ProcedureKind("backup.backup_plan", needs_locks=False, exclusive=True),
-    "bring": ProcedureKind("backup.download_plan", needs_locks=False),
+    "bring": ProcedureKind("backup.downloads.download_plan", needs_locks=False),
     "debt": ProcedureKind("replace.guard_reminder"),
     "defragment": ProcedureKind("repair.defragment_plan"),
-    "fetch": ProcedureKind("backup.fetch_plan", writes=False, needs_locks=False),
+    "fetch": ProcedureKind("backup.downloads.fetch_plan", writes=False, needs_locks=False),
     "leadership": ProcedureKind("member.leadership", needs_locks=False),
     "leftovers": ProcedureKind("leftover_data"),
     "maintenance": ProcedureKind("member.maintenance", writes=False, needs_locks=False),

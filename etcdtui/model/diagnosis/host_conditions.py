@@ -72,7 +72,7 @@ def _diagnose_skew(
     is_confirmed = clock.time_source and clock.time_source.reports_skew
     if not is_confirmed and others and all(facts.clock_agrees_with(offset, error) for facts in others):
         return None
-    margin = f" ± {error:.1f}" if error else ""
+    margin = f" +/- {error:.1f}" if error else ""
     reasons = [
         EvidenceRow(
             "Clock offset", f"{offset:+z.1f}{margin} s", f"{MAX_CLOCK_SKEW_SECONDS:g} s", is_over_limit=True
