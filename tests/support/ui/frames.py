@@ -18,6 +18,8 @@ def render_frame(app: App[object]) -> str:
 
 def assert_frame(app: App[object], name: str) -> None:
     """Check that the screen matches the stored frame ``name``."""
+    if app._exception is not None:  # the last screen stays after a crash, and would be stored as the frame
+        raise app._exception
     path, actual = FRAMES_DIRECTORY / f"{name}.txt", render_frame(app)
     if os.environ.get("ETCDTUI_UPDATE_FRAMES"):
         path.write_text(actual, encoding="utf-8")
