@@ -49,7 +49,8 @@ from etcdtui.ui.terminal_app import GIL_SWITCH_INTERVAL, TerminalApp
 UPDATE_DELAY_SECONDS = 0.08  # members respond one after another, so wait for further changes
 MIN_UPDATE_INTERVAL = 0.25  # minimum seconds between two updates of the screen
 CONNECTING_UPDATE_INTERVAL = 0.5  # the same before the first verdict, which drawing would delay
-MAX_JOURNAL_CHECK_DELAY_SECONDS = 1.0  # if the first verdict takes longer
+# The check loads many modules, so this must be longer than it usually takes to log in and get a verdict.
+MAX_JOURNAL_CHECK_DELAY_SECONDS = 3.0
 CLOSE_TIMEOUT = 0.8  # seconds to wait for connections to close on exit
 GC_FREEZE_DELAY_SECONDS = 8.0  # by then, all required modules are loaded
 GC_THRESHOLD_OBJECTS = 10_000  # the objects of a refresh are freed before a collection would scan them

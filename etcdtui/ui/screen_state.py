@@ -21,7 +21,7 @@ from etcdtui.ui.rendering.styled_text import Line, Role
 
 if TYPE_CHECKING:
     from etcdtui.model.problems.problem import NodeProblem
-    from etcdtui.procedures.reports.incident_chart import FindingEvent
+    from etcdtui.procedures.reports.timeline import FindingEvent
 
 
 @dataclass(frozen=True, slots=True)

@@ -26,7 +26,7 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from etcdtui.procedures.reports.incident_chart import FindingEvent
+from etcdtui.procedures.reports.timeline import FindingEvent
 from etcdtui.ui.backups.backup_text import render_summary
 from etcdtui.ui.dashboard.events import list_recent_events
 from etcdtui.ui.dashboard.header import MAX_CONNECTING_SECONDS, is_connecting

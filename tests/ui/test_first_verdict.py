@@ -5,6 +5,7 @@ from __future__ import annotations
 import argparse
 import gc
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
@@ -16,8 +17,11 @@ from etcdtui.ui import app
 from etcdtui.ui.procedure.controller import ProcedureController
 from tests.support.ui import fakes
 from tests.support.ui.driver import drive, drive_app
+from tests.support.ui.frames import assert_frame
+from tests.support.ui.timers import CLOCK
 
 NEVER_SECONDS = 3600.0
+USUAL_LOGIN_SECONDS = 2.0
 
 
 def make_connecting_view() -> ClusterView:
@@ -51,10 +55,29 @@ async def test_verdict_appears_with_the_last_response_and_the_journal_is_checked
         assert len(journal_checks) == 1
 
 
-async def test_journal_is_checked_even_if_no_verdict_comes(journal_checks: list[ProcedureController]) -> None:
+async def test_journal_is_checked_without_a_verdict_only_after_the_time_of_a_usual_login(
+    journal_checks: list[ProcedureController],
+) -> None:
     async with drive_app(make_connecting_view()) as driver:
+        login_end = CLOCK.now + USUAL_LOGIN_SECONDS
+        while CLOCK.fire_next_timer(login_end):
+            await driver.settle()
+        assert not journal_checks
+        CLOCK.now = max(CLOCK.now, login_end)
         await driver.wait_until(lambda: journal_checks)
         assert "CONNECTING" in driver.text
+
+
+async def test_screen_of_an_app_that_crashed_before_its_verdict_is_not_stored_as_a_frame(
+    monkeypatch: pytest.MonkeyPatch, tmp_path: Path
+) -> None:
+    monkeypatch.setenv("ETCDTUI_UPDATE_FRAMES", "1")
+    monkeypatch.setattr("tests.support.ui.frames.FRAMES_DIRECTORY", tmp_path)
+    monkeypatch.setattr("etcdtui.model.findings.all_rules.collect_findings", lambda view, health: 1 / 0)
+    with pytest.raises(ZeroDivisionError):
+        async with drive_app() as driver:
+            assert_frame(driver.app, "crashed")
+    assert not (tmp_path / "crashed.txt").exists()
 
 
 def test_garbage_collection_is_on_again_after_a_start_that_failed(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -110,6 +110,7 @@ NOT_NEEDED_BY_THE_APP = (
 )
 AFTER_THE_FIRST_VERDICT = (
     *("msgspec", "etcdtui.procedures.journal", "etcdtui.etcd.logs", "etcdtui.etcd.stderr_causes"),
+    "etcdtui.redaction",
     *(
         "etcdtui.monitoring.etcdctl",
         "etcdtui.model.cluster.storage.surviving_data",
@@ -137,7 +138,7 @@ AFTER_THE_FIRST_VERDICT = (
         ),
         (
             "import etcdtui.monitoring.watchers.endpoint_watcher, etcdtui.monitoring.watchers.host_watchers, "
-            "etcdtui.model.findings.all_rules, etcdtui.procedures.reports.incident",
+            "etcdtui.model.findings.all_rules, etcdtui.procedures.reports.timeline",
             AFTER_THE_FIRST_VERDICT,
         ),
         (

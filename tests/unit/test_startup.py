@@ -1,13 +1,15 @@
-"""Little is loaded before the first frame, and a Ctrl-C meanwhile ends the program without any output."""
+"""Little is loaded before the first frame and the verdict, and an early Ctrl-C prints nothing."""
 
 from __future__ import annotations
 
+import pickle
 import signal
 import subprocess
 import sys
 
 import pytest
 
+from tests.support.ui.fakes import make_healthy_view
 from tests.support.waiting import WAIT_TIMEOUT
 
 # The signal arrives while the command line module is being imported.
@@ -38,6 +40,37 @@ LATE_MODULES = (
     *("etcdtui.monitoring", "etcdtui.procedures", "etcdtui.remote", "etcdtui.model.assessment"),
 )
 
+# The watchers start, but connect to nothing. The view on standard input stands for the members' responses.
+_LIST_VERDICT_MODULES = """
+import os, pickle, sys, threading
+from etcdtui.__main__ import start
+from etcdtui.monitoring import Cluster
+from etcdtui.monitoring.watchers import endpoint_watcher
+from etcdtui.remote.ssh.ssh_runner import SshRunner
+from etcdtui.ui.app import EtcdTui
+view, run, update_state = pickle.load(sys.stdin.buffer), EtcdTui.run, EtcdTui.update_state
+def show_verdict(app):
+    for thread in threading.enumerate():
+        if thread.name == "begin":
+            thread.join()
+    update_state(app)
+    assert app.state.findings
+    os.write(1, " ".join(sys.modules).encode())
+    os._exit(0)
+sys.stdin.isatty = sys.stdout.isatty = lambda: True
+SshRunner._connect = lambda *_: threading.Event().wait()
+Cluster.view = lambda cluster: view
+EtcdTui.run = lambda app, mouse: run(app, headless=True)
+EtcdTui.update_state = show_verdict
+start()
+"""
+MAX_VERDICT_MODULES = 410  # of our own: also the dashboard, SSH, the watchers and the rules
+MODULES_AFTER_THE_VERDICT = (
+    *("kubernetes", "msgspec", "etcdtui.redaction", "etcdtui.etcd.logs", "etcdtui.etcd.snapshot"),
+    *("etcdtui.procedures.engine", "etcdtui.procedures.journal", "etcdtui.procedures.reports.incident"),
+    *("etcdtui.ui.page", "etcdtui.ui.procedure.screen", "etcdtui.ui.dialogs.question"),
+)
+
 
 @pytest.mark.parametrize(
     ("handler", "code", "expected"),
@@ -59,3 +92,20 @@ def test_first_frame_is_drawn_after_few_imports(tmp_path):
     own_modules = [name for name in modules if name.startswith("etcdtui.")]
     assert "etcdtui.ui.outline" in own_modules and len(own_modules) <= MAX_EARLY_MODULES, own_modules
     assert not set(LATE_MODULES) & set(modules)
+
+
+@pytest.mark.tier("ci")
+def test_first_verdict_is_shown_before_procedures_and_other_screens_are_imported(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    config = tmp_path / "clusters.toml"
+    config.write_text(
+        '[clusters.prod]\nhosts = [{ address = "node.invalid" }]\n'
+        f'ssh = {{ config = "none" }}\nbackups = {{ directory = "{tmp_path / "backups"}" }}\n'
+    )
+    argv = [sys.executable, "-c", _LIST_VERDICT_MODULES, "--config", str(config)]
+    view = pickle.dumps(make_healthy_view())
+    modules = subprocess.check_output(argv, input=view, timeout=WAIT_TIMEOUT).decode().split()
+    own_modules = [name for name in modules if name.startswith("etcdtui.")]
+    assert not set(MODULES_AFTER_THE_VERDICT) & set(modules)
+    assert "etcdtui.model.findings.all_rules" in own_modules
+    assert len(own_modules) <= MAX_VERDICT_MODULES, own_modules

@@ -8,13 +8,11 @@ from __future__ import annotations
 
 import re
 import time
-from collections import deque
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
 from etcdtui import __version__
-from etcdtui.model.advice.cleared_findings import is_fault_solved
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.history import GraphMetric, find_peaks
@@ -28,7 +26,8 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS
 from etcdtui.model.sources.unknown import get_seen
-from etcdtui.procedures.reports.incident_chart import FindingEvent, draw_chart
+from etcdtui.procedures.reports.incident_chart import draw_chart
+from etcdtui.procedures.reports.timeline import FindingEvent, Timeline
 from etcdtui.redaction import make_redactor
 from etcdtui.text import format_count, format_duration, format_number, format_size, sanitize, sanitize_lines
 
@@ -37,7 +36,6 @@ if TYPE_CHECKING:
     from etcdtui.monitoring.logs.session import LogSnapshot
     from etcdtui.procedures.journal.reader import RunRecord
 
-MAX_TIMELINE_EVENTS = 1000
 LOOKBACK_SECONDS = 24 * 3600.0  # procedures that were active this recently are included
 MAX_REPORTED_RUNS = 20  # the newest ones
 # The time that one row of metrics covers. The first period that fits in MAX_METRIC_ROWS rows is used.
@@ -45,50 +43,6 @@ METRIC_PERIODS_SECONDS = (10, 30, 60, 120)
 MAX_METRIC_ROWS = 30
 MAX_LOG_MARKS = 60  # elections, restarts and defragmentations; the newest ones
 MAX_TEXT_CHARS = 300  # of a cell or a sentence
-
-
-class Timeline:
-    """Records when findings appear and clear while etcdtui runs. The oldest events are dropped."""
-
-    def __init__(self, max_events: int = MAX_TIMELINE_EVENTS) -> None:
-        self._events: deque[FindingEvent] = deque(maxlen=max_events)
-        self._active_findings: dict[str, Finding] = {}
-        self._recorded_causes: dict[str, set[str | None]] = {}  # of the active findings
-        self.since: float | None = None  # epoch seconds of the first update
-        self.dropped_count = 0
-
-    @property
-    def events(self) -> tuple[FindingEvent, ...]:
-        """The events, oldest first."""
-        return tuple(self._events)
-
-    def update(self, view: ClusterView, health: ClusterHealth, findings: Sequence[Finding]) -> None:
-        """Record how the findings differ from the previous ones. A new severity or cause is an event."""
-        if self.since is None:
-            self.since = view.now
-        current = {finding.key: finding for finding in findings}
-        # A finding that is now listed under its cause still holds.
-        effect_keys = {key for finding in findings for key in finding.effect_keys}
-        current |= {key: finding for key, finding in self._active_findings.items() if key in effect_keys}
-        for key, finding in self._active_findings.items():
-            if key not in current:
-                del self._recorded_causes[key]
-                is_solved = is_fault_solved(view, health, finding, current.values())
-                self._add_event(FindingEvent(view.now, appeared=False, finding=finding, is_solved=is_solved))
-        for key, finding in current.items():
-            previous = self._active_findings.get(key)
-            if previous is None:
-                self._recorded_causes[key] = {None}
-            is_new_cause = finding.cause not in self._recorded_causes[key]  # a guess may come and go
-            self._recorded_causes[key].add(finding.cause)
-            if previous is None or previous.severity is not finding.severity or is_new_cause:
-                self._add_event(FindingEvent(view.now, appeared=True, finding=finding))
-        self._active_findings = current
-
-    def _add_event(self, event: FindingEvent) -> None:
-        if len(self._events) == self._events.maxlen:
-            self.dropped_count += 1
-        self._events.append(event)
 
 
 @dataclass(frozen=True, slots=True)

@@ -4,10 +4,10 @@ from __future__ import annotations
 
 import time
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
 from typing import TYPE_CHECKING
 
-from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
+from etcdtui.model.findings.finding import URGENT_SEVERITIES
+from etcdtui.procedures.reports.timeline import FindingEvent
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
@@ -17,19 +17,6 @@ LABEL_WIDTH = 40  # cells
 BAR_WIDTH = 35  # cells
 SHORT_SPAN_SECONDS = 600.0  # the axis of a shorter chart shows seconds
 MAX_CHART_ROWS = 12  # the list below the chart is complete
-
-
-@dataclass(frozen=True, slots=True)
-class FindingEvent:
-    """A finding appeared or went away. ``at`` is in epoch seconds.
-
-    ``is_solved`` means that it went away with its subject healthy, and did not just drop out of sight.
-    """
-
-    at: float
-    appeared: bool
-    finding: Finding
-    is_solved: bool = False
 
 
 def draw_chart(

@@ -12,7 +12,8 @@ from etcdtui.ui.base import BaseApp
 
 if TYPE_CHECKING:
     from etcdtui.procedures.gather.gather import SavedArchive
-    from etcdtui.procedures.reports.incident import Incident, Timeline
+    from etcdtui.procedures.reports.incident import Incident
+    from etcdtui.procedures.reports.timeline import Timeline
     from etcdtui.ui.screen_state import ScreenState
 
 
@@ -25,7 +26,7 @@ class JournalActions(BaseApp):
     def extend_timeline(self, state: ScreenState) -> None:
         """Add the current findings to the incident timeline."""
         if self._timeline is None:
-            from etcdtui.procedures.reports.incident import Timeline
+            from etcdtui.procedures.reports.timeline import Timeline
 
             self._timeline = Timeline()
         self._timeline.update(state.view, state.health, state.findings)

@@ -384,8 +384,6 @@ class ProcedureController:
 
         Prompts for the other runs follow, unless the user resumes this one.
         """
-        from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
-
         if (
             not self._pending_interrupted
             or self.is_running
@@ -394,6 +392,8 @@ class ProcedureController:
             or self.app.is_user_busy
         ):
             return
+        from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
+
         run, *remaining = self._pending_interrupted
         self._pending_interrupted = ()
         messages: list[str] = []

@@ -25,8 +25,9 @@ from etcdtui.monitoring.logs.session import LogSnapshot
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.report_files import save_report
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.reports.incident import Incident, Timeline, format_markdown
+from etcdtui.procedures.reports.incident import Incident, format_markdown
 from etcdtui.procedures.reports.incident_chart import draw_chart
+from etcdtui.procedures.reports.timeline import Timeline
 from tests.support.clusters.views import NOW, make_api_reading, make_healthy_view, make_member
 from tests.support.procedures.fakes import FakeContext, FakeDecision, run_procedure
 

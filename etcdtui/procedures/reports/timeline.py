@@ -1,0 +1,71 @@
+"""The record of when findings appeared and cleared, for the dashboard's events and the incident report."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from etcdtui.model.advice.cleared_findings import is_fault_solved
+from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.finding import Finding
+
+MAX_TIMELINE_EVENTS = 1000
+
+
+@dataclass(frozen=True, slots=True)
+class FindingEvent:
+    """A finding appeared or went away. ``at`` is in epoch seconds.
+
+    ``is_solved`` means that it went away with its subject healthy, and did not just drop out of sight.
+    """
+
+    at: float
+    appeared: bool
+    finding: Finding
+    is_solved: bool = False
+
+
+class Timeline:
+    """Records when findings appear and clear while etcdtui runs. The oldest events are dropped."""
+
+    def __init__(self, max_events: int = MAX_TIMELINE_EVENTS) -> None:
+        self._events: deque[FindingEvent] = deque(maxlen=max_events)
+        self._active_findings: dict[str, Finding] = {}
+        self._recorded_causes: dict[str, set[str | None]] = {}  # of the active findings
+        self.since: float | None = None  # epoch seconds of the first update
+        self.dropped_count = 0
+
+    @property
+    def events(self) -> tuple[FindingEvent, ...]:
+        """The events, oldest first."""
+        return tuple(self._events)
+
+    def update(self, view: ClusterView, health: ClusterHealth, findings: Sequence[Finding]) -> None:
+        """Record how the findings differ from the previous ones. A new severity or cause is an event."""
+        if self.since is None:
+            self.since = view.now
+        current = {finding.key: finding for finding in findings}
+        # A finding that is now listed under its cause still holds.
+        effect_keys = {key for finding in findings for key in finding.effect_keys}
+        current |= {key: finding for key, finding in self._active_findings.items() if key in effect_keys}
+        for key, finding in self._active_findings.items():
+            if key not in current:
+                del self._recorded_causes[key]
+                is_solved = is_fault_solved(view, health, finding, current.values())
+                self._add_event(FindingEvent(view.now, appeared=False, finding=finding, is_solved=is_solved))
+        for key, finding in current.items():
+            previous = self._active_findings.get(key)
+            if previous is None:
+                self._recorded_causes[key] = {None}
+            is_new_cause = finding.cause not in self._recorded_causes[key]  # a guess may come and go
+            self._recorded_causes[key].add(finding.cause)
+            if previous is None or previous.severity is not finding.severity or is_new_cause:
+                self._add_event(FindingEvent(view.now, appeared=True, finding=finding))
+        self._active_findings = current
+
+    def _add_event(self, event: FindingEvent) -> None:
+        if len(self._events) == self._events.maxlen:
+            self.dropped_count += 1
+        self._events.append(event)
