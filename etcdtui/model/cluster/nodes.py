@@ -98,7 +98,7 @@ def _collect_parts(view: ClusterView, name: str) -> ClusterNode:
         host=view.find_host(name),
         api_node=get_seen(platform.find_node(name), None),
         machine=get_seen(platform.find_machine(name), None),
-        has_pending_csr=name in get_seen(platform.csr_nodes, ()),
+        has_pending_csr=name in platform.seen_csr_nodes,
     )
 
 

@@ -85,6 +85,15 @@ class VersionFacts:
 
 
 @dataclass(frozen=True, slots=True)
+class PartialLists:
+    """What saved files hold of lists that are unknown as a whole. The names are those of the parts."""
+
+    operators: tuple[OperatorFacts, ...] = ()
+    pools: tuple[PoolFacts, ...] = ()
+    csr_nodes: tuple[str, ...] = ()
+
+
+@dataclass(frozen=True, slots=True)
 class PlatformFacts:
     """The parts of the API. None and an empty tuple mean that the API has said that there is nothing."""
 
@@ -105,6 +114,7 @@ class PlatformFacts:
     authenticated: bool = True  # the server's TLS certificate was verified
     # When each part was last read, and its problem since. A part without an entry is as old as the whole.
     readings: Mapping[ApiPart, Reading[Any]] = field(default_factory=dict, compare=False, repr=False)
+    partial: PartialLists = PartialLists()
 
     @classmethod
     def from_parts(cls, parts: Mapping[ApiPart, Any], **other_fields: Any) -> PlatformFacts:
@@ -118,7 +128,22 @@ class PlatformFacts:
         for part in ApiPart:
             is_needed = part is not ApiPart.MACHINE_SET or self._may_lack_machine
             if isinstance(fact := getattr(self, part.name.lower()), Unknown) and is_needed:
+                if getattr(self.partial, part.name.lower(), ()):
+                    fact = replace(fact, subject=f"the other {part.subject.removeprefix('the ')}")
                 yield part, fact
+
+    @property
+    def seen_operators(self) -> tuple[OperatorFacts, ...]:
+        """Like ``get_seen``, this and the next two are not for code that concludes something from absence."""
+        return get_seen(self.operators, self.partial.operators)
+
+    @property
+    def seen_pools(self) -> tuple[PoolFacts, ...]:
+        return get_seen(self.pools, self.partial.pools)
+
+    @property
+    def seen_csr_nodes(self) -> tuple[str, ...]:
+        return get_seen(self.csr_nodes, self.partial.csr_nodes)
 
     @property
     def _may_lack_machine(self) -> bool:
@@ -132,10 +157,10 @@ class PlatformFacts:
     @property
     def has_etcd_operator(self) -> bool | Unknown:
         """Whether OpenShift's operator manages etcd."""
-        resource, operators = self.etcd_operator, self.operators
+        resource = self.etcd_operator
         if isinstance(resource, EtcdOperatorFacts) and (resource.conditions or resource.member_report):
             return True
-        if any(operator.name == "etcd" for operator in get_seen(operators, ())):
+        if self.find_operator("etcd") is not None:
             return True
         return resource if isinstance(resource, Unknown) else False
 
@@ -166,7 +191,7 @@ class PlatformFacts:
 
     def find_operator(self, name: str) -> OperatorFacts | None:
         """Return the ClusterOperator if it is seen."""
-        return next((operator for operator in get_seen(self.operators, ()) if operator.name == name), None)
+        return next((operator for operator in self.seen_operators if operator.name == name), None)
 
     def list_conditions(self, name: str) -> tuple[OperatorCondition, ...]:
         """Return the conditions that are seen of a control plane operator's own resource."""

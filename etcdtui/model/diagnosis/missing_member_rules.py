@@ -186,10 +186,10 @@ def _diagnose_absent_node(view: ClusterView, node: ClusterNode, name: str) -> Di
         )
     if _has_node_of_former_host(view, node):  # a kubelet registers only once, so this comes before its CSR
         return _advise_plan(Cause.NODE_LOST, "its new host cannot use the old Node")
+    if node.has_pending_csr or (not node.name and view.platform.seen_csr_nodes):
+        return Diagnosis(Cause.CSR_PENDING, "a certificate request is pending")
     if isinstance(csr_nodes := view.platform.csr_nodes, Unknown):
         return diagnose_unread(view, _UNKNOWN_SUMMARY, [csr_nodes])
-    if node.has_pending_csr or (not node.name and csr_nodes):
-        return Diagnosis(Cause.CSR_PENDING, "a certificate request is pending")
     if node.machine and node.machine.provisioning:
         if is_recent(view, node):
             return Diagnosis(Cause.EXCHANGE, "it is being created", step=wait)

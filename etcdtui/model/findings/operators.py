@@ -59,7 +59,7 @@ _NODE_DEPENDENT_OPERATORS = (
 
 def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report the control plane's operators, and check the etcd operator's report on the members."""
-    operators, facts = get_seen(view.platform.operators, ()), view.platform.seen_etcd_operator
+    operators, facts = view.platform.seen_operators, view.platform.seen_etcd_operator
     for operator in operators:
         if operator.name not in CONTROL_PLANE_OPERATORS:
             continue
@@ -195,7 +195,7 @@ def _list_degraded_operator_causes(view: ClusterView, name: str) -> tuple[str, .
 
 def check_other_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Attach the other operators to a failed control plane node, or else mention them in one line."""
-    operators = get_seen(view.platform.operators, ())
+    operators = view.platform.seen_operators
     failing = [o for o in operators if o.is_failing and o.name not in CONTROL_PLANE_OPERATORS]
     if not failing:
         return

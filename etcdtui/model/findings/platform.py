@@ -126,7 +126,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         for problem in list_problems(view)
         if has_trait(problem.cause, Trait.EXPLAINS_ABSENT_NODE)
     }
-    for departure in find_departures(nodes, view.now, get_seen(view.platform.pools, ())):
+    for departure in find_departures(nodes, view.now, view.platform.seen_pools):
         if departure.node in explained:
             continue  # the finding about its member says so
         # The deletion of a Machine also cordons its node, which must then stay so.
@@ -218,7 +218,7 @@ def check_shared_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 
 def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report pending kubelet certificate requests. A rebuilt node cannot join until they are approved."""
-    if csr_nodes := get_seen(view.platform.csr_nodes, ()):
+    if csr_nodes := view.platform.seen_csr_nodes:
         action = make_approval_step(view)
         yield Finding(
             FindingCode.CSRS_PENDING,

@@ -60,7 +60,7 @@ def _is_in_rollout(view: ClusterView, name: str) -> bool:
 
 
 def _is_in_node_update(view: ClusterView, name: str) -> bool:
-    nodes, pools = get_seen(view.platform.nodes, ()), get_seen(view.platform.pools, ())
+    nodes, pools = get_seen(view.platform.nodes, ()), view.platform.seen_pools
     is_rebooting = any(node.name == name and node.update and node.cordoned for node in nodes)
     is_on_time = any(d.node == name and d.ends_by_itself for d in find_departures(nodes, view.now, pools))
     return is_rebooting and is_on_time and _count_seconds_down(view, name) <= REBOOT_OVERDUE_SECONDS

@@ -29,7 +29,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity, Wait, make_reported_member_key
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.sources.evidence_rows import make_rows
-from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 
@@ -81,7 +81,9 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             effect_of=("voters", make_reported_member_key(node)),
             action=_make_rollout_step(status, node),
         )
-    elif facts.nodes_behind and "etcd" not in get_seen(view.platform.progressing_operators, ()):
+    elif facts.nodes_behind and not any(
+        o.name == "etcd" and o.progressing for o in view.platform.seen_operators
+    ):
         # The ClusterOperator is updated after the operator's own status, and this login may not read it.
         nodes = join_with_and([sanitize(node, 100) for node in facts.nodes_behind])
         yield Finding(
@@ -116,7 +118,7 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
 
 def check_other_rollouts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report an overdue rollout that only a ClusterOperator shows."""
-    for operator in get_seen(view.platform.operators, ()):
+    for operator in view.platform.seen_operators:
         seconds = view.now - (operator.progressing_since or view.now)
         if operator.name == "etcd":
             if is_rollout_due(view) is True:

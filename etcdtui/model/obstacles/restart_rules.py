@@ -10,7 +10,7 @@ from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate
 from etcdtui.model.obstacles.obstacle import Acceptance, Obstacle, ObstacleKind
 from etcdtui.model.obstacles.situation import Situation
-from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, get_seen, list_unknown
+from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, list_unknown
 from etcdtui.text import sanitize
 
 _WAIT_HINT = "Try again when it has finished."
@@ -18,7 +18,7 @@ _WAIT_HINT = "Try again when it has finished."
 
 def accept_rollout(situation: Situation) -> Iterator[Obstacle]:
     facts = situation.view.platform
-    operators = get_seen(facts.operators, ())
+    operators = facts.seen_operators
     if facts.seen_etcd_operator.nodes_behind or any(o.name == "etcd" and o.progressing for o in operators):
         yield Obstacle(
             Refusal.ROLLOUT_RUNNING,

@@ -174,7 +174,7 @@ def make_operator_wait(step: NextStep, purpose: str) -> NextStep:
 def make_approval_step(view: ClusterView) -> NextStep:
     """etcdtui approves only what it can compare with a Node, and a new host has none yet."""
     platform, key = view.last_platform, WriteKey.CERTIFICATE_REQUESTS
-    if any(get_seen(platform.find_node(name), None) for name in get_seen(platform.csr_nodes, ())):
+    if any(get_seen(platform.find_node(name), None) for name in platform.seen_csr_nodes):
         message = f"Review and approve the CSRs: {view.hints.format_write_key(key, view.read_only)}"
         return NextStep(NextStepKind.APPROVE, message, command=key.command, problem=Cause.CSR_PENDING)
     message = "Review and approve the CSRs: oc adm certificate approve NAME"

@@ -11,6 +11,7 @@ from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.member_state import MemberState, build_member_rows
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.origin import Origin, OriginKind
@@ -24,7 +25,7 @@ from etcdtui.monitoring.saved.log_review import add_log_review
 from etcdtui.monitoring.saved.probes import build_probe
 from etcdtui.openshift import api_objects
 from etcdtui.openshift.etcd_pod import format_pod_name
-from etcdtui.openshift.json_values import dicts_at, text_at
+from etcdtui.openshift.json_values import dict_at, dicts_at, text_at
 from etcdtui.openshift.logs.saved_layout import SavedLog
 from etcdtui.openshift.must_gather.collection_time import estimate_collection_time
 from etcdtui.openshift.must_gather.layout import FileRole
@@ -35,6 +36,20 @@ from etcdtui.text import describe_exception, join_with_and, sanitize
 # The steps are for the live cluster, where no key of this dashboard applies.
 _LIVE_CLUSTER_HINTS = HintStyle(())
 _MAX_REPORTED_PROBLEMS = 5
+# No cluster can disable these, so a list without one of them is a selection.
+_REQUIRED_OPERATORS = frozenset(
+    {
+        *CONTROL_PLANE_OPERATORS,
+        "authentication",
+        "dns",
+        "machine-approver",
+        "machine-config",
+        "network",
+        "openshift-apiserver",
+        "openshift-controller-manager",
+        "service-ca",
+    }
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +68,7 @@ def load_saved_cluster(paths: Sequence[Path]) -> SavedCluster:
 
 def _load_own_view(files: SavedFiles) -> ClusterView | None:
     """Return the view that etcdtui gather saved. If it is unreadable, the rest is still a must-gather."""
-    for path in files.select(FileRole.OWN_VIEW):
+    for path, file in files.select(FileRole.OWN_VIEW).items():
         try:
             view = decode_view(files.read(path))
         except READ_ERRORS as error:
@@ -61,8 +76,20 @@ def _load_own_view(files: SavedFiles) -> ClusterView | None:
         except EtcdTuiError as error:
             files.problems.append(str(error))
         else:
+            _refuse_other_objects(files, file.root)
             return replace(view, origin=Origin(OriginKind.GATHER, problems=_limit_problems(files.problems)))
     return None
+
+
+def _refuse_other_objects(files: SavedFiles, root: str) -> None:
+    """The saved view is of one moment, and is not rebuilt from objects. Further logs can still be shown."""
+    roles = (FileRole.OBJECTS, FileRole.ALERTS)
+    for path in (*files.loose, *(path for path, file in files.known.items() if file.role in roles)):
+        if not path.is_relative_to(root):
+            raise ConfigError(
+                f"An archive of etcdtui gather cannot be combined with {sanitize(str(path), 1000)}.",
+                "Pass the archive to --from by itself, and the other files in a second command.",
+            )
 
 
 def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLog]) -> ClusterView:
@@ -77,6 +104,7 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
     pods = {text_at(pod, "metadata", "name"): pod for pod in api.list_objects("pods")}
     members = info.members or list_configured_members(list(pods.values()))
     _mark_partial_resources(api, members, has_etcd_info=info != EtcdInfo())
+    _mark_selections(api, files)
     platform = api.read_facts(now)
     endpoints = (
         build_endpoint(member, info, platform, pods.get(format_pod_name(member.name), {}), now)
@@ -124,6 +152,21 @@ def _mark_partial_resources(api: SavedApi, members: MemberList | None, *, has_et
         api.mark_incomplete("pods")
     if not has_etcd_info and len(api.list_objects("machines")) < len(expected_names | node_names):
         api.mark_incomplete("machines")
+
+
+def _mark_selections(api: SavedApi, files: SavedFiles) -> None:
+    """oc prints some objects in the same form as all. They count as all if none is seen to be missing."""
+    if not api.list_names("clusteroperators") >= _REQUIRED_OPERATORS:
+        api.mark_incomplete("clusteroperators")
+    labels = (dict_at(node, "metadata", "labels") for node in api.list_objects("nodes"))
+    has_arbiter = any("node-role.kubernetes.io/arbiter" in node_labels for node_labels in labels)
+    if not api.list_names("machineconfigpools") >= ({"master", "arbiter"} if has_arbiter else {"master"}):
+        api.mark_incomplete("machineconfigpools")
+    # Nothing says which requests there should be, but a must-gather collects them all.
+    roots = {file.root for file in files.select(FileRole.ETCD_INFO).values()}
+    resource = "certificatesigningrequests"
+    if not any(file.name == resource and file.root in roots for file in files.known.values()):
+        api.mark_incomplete(resource)
 
 
 def _find_cluster_name(api: SavedApi) -> str:

@@ -3,15 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any
 
 from etcdtui.errors import NotFound, UnexpectedOutput
-from etcdtui.model.cluster.platform_facts import ApiPart, PlatformFacts
+from etcdtui.model.cluster.platform_facts import ApiPart, PartialLists, PlatformFacts
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift import api_objects, machine_api, operator_activity
-from etcdtui.openshift.api_parts import READ_SEQUENCES, can_read_part, combine_parts, read_part
+from etcdtui.openshift.api_parts import READ_SEQUENCES, GetList, can_read_part, combine_parts, read_part
 from etcdtui.openshift.json_values import dict_at, dicts_at, text_at
 
 SavedObject = Mapping[str, Any]
@@ -39,6 +40,8 @@ _NAMESPACE_BY_RESOURCE = {
 }
 # The status comes last, so one of these without it was cut off, or is a manifest and not a report.
 _RESOURCES_WITH_STATUS = frozenset({"nodes", "etcds", "pods", "clusteroperators", "machineconfigpools"})
+# Each of these tells something by itself, so it is used even if the others were not saved.
+_INDEPENDENT_RESOURCES = frozenset({"clusteroperators", "machineconfigpools", "certificatesigningrequests"})
 _NOT_SAVED = Problem(Fault.NOT_SAVED, "It was not saved.")
 
 
@@ -103,13 +106,25 @@ class SavedApi:
         """Return the objects that were saved, whether or not they are all."""
         return tuple(self._objects.get(resource, {}).values())
 
+    def list_names(self, resource: str) -> set[str]:
+        return set(self._objects.get(resource, ()))
+
     def read_facts(self, now: float) -> PlatformFacts:
+        facts, saved = self._read_parts(self._get_list, now), self._read_parts(self._get_partial_list, now)
+        partial = PartialLists(
+            get_seen(saved.operators, ()) if saved.operators != facts.operators else (),
+            get_seen(saved.pools, ()) if saved.pools != facts.pools else (),
+            get_seen(saved.csr_nodes, ()) if saved.csr_nodes != facts.csr_nodes else (),
+        )
+        return replace(facts, partial=partial)
+
+    def _read_parts(self, get_list: GetList, now: float) -> PlatformFacts:
         readings: dict[ApiPart, Reading[Any]] = {}
         for part in (part for sequence in READ_SEQUENCES for part in sequence):
             readings[part] = Reading(problem=_NOT_SAVED, failing_since=now)
             try:
                 if can_read_part(part, readings):
-                    readings[part] = Reading(read_part(part, self._get_list, self._get, readings), now)
+                    readings[part] = Reading(read_part(part, get_list, self._get, readings), now)
             except _NotSaved:
                 pass
         return combine_parts(readings, now)
@@ -122,6 +137,12 @@ class SavedApi:
         if query == machine_api.CONTROL_PLANE_QUERY:
             return list(filter(machine_api.is_control_plane_machine, objects))
         return list(objects)
+
+    def _get_partial_list(self, path: str, query: Sequence[tuple[str, str]] = ()) -> Iterable[SavedObject]:
+        resource = path.rpartition("/")[2]
+        if resource in _INDEPENDENT_RESOURCES:
+            return list(self.list_objects(resource))
+        return self._get_list(path, query)
 
     def _get(self, path: str) -> SavedObject:
         *_, resource, name = path.split("/")

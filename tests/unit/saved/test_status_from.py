@@ -14,9 +14,20 @@ import yaml
 
 from etcdtui.cli.main import main
 from etcdtui.model.cluster.measurements.history import GraphMetric
+from etcdtui.monitoring.gather.view_file import encode_view
 from etcdtui.monitoring.saved.loading import load_saved_cluster
 from tests.support.logs.sample_lines import add_runtime_time, make_election, make_slow_read
-from tests.support.must_gather import DAY, IDS, NAMES, NOW, ROOT, MustGather, make_list, make_object
+from tests.support.must_gather import (
+    DAY,
+    IDS,
+    NAMES,
+    NOW,
+    ROOT,
+    MustGather,
+    make_condition,
+    make_list,
+    make_object,
+)
 from tests.support.waiting import WAIT_TIMEOUT
 
 WAL_ERROR = {"message": "failed to read WAL, cannot be repaired", "error": "wal: crc mismatch"}
@@ -327,3 +338,83 @@ def test_malformed_container_status_is_no_defect(gather, tmp_path, read_status, 
     gather.crash("cp-c", **WAL_ERROR)
     gather.pods["cp-c"]["status"]["containerStatuses"][0][field] = [1]
     assert read_status(gather.save(tmp_path))["verdict"] == "DEGRADED"
+
+
+OPERATOR_NAMES = (
+    *("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler", "authentication", "dns"),
+    *("machine-approver", "machine-config", "network", "openshift-apiserver", "openshift-controller-manager"),
+    "service-ca",
+)
+
+
+def make_operator(name, message="EtcdMembersAvailable: 3 members are available"):
+    conditions = [make_condition("Available", "True", message=message if name == "etcd" else "")]
+    return make_object("ClusterOperator", name, {"conditions": conditions})
+
+
+def make_pool(name):
+    return make_object("MachineConfigPool", name, {"machineCount": 3, "updatedMachineCount": 3})
+
+
+def make_request(node):
+    spec = {"signerName": "kubernetes.io/kubelet-serving", "username": f"system:node:{node}"}
+    return make_object("CertificateSigningRequest", "csr-1", {}, spec=spec)
+
+
+def save_objects(path, *documents):
+    path.write_text("\n".join(map(json.dumps, documents)))
+    return path
+
+
+@pytest.mark.parametrize(
+    ("part", "document", "is_whole"),
+    [
+        ("cluster-operators", make_operator("etcd"), False),
+        ("cluster-operators", make_list(map(make_operator, OPERATOR_NAMES[:4])), False),
+        ("cluster-operators", make_list(map(make_operator, OPERATOR_NAMES)), True),
+        ("cluster-operators", make_list([make_operator("etcd")], "ClusterOperatorList"), True),
+        ("machine-config-pools", make_pool("worker"), False),
+        ("machine-config-pools", make_pool("master"), True),
+        ("certificate-requests", make_list([make_request("cp-a")]), False),
+        ("certificate-requests", make_list([], "CertificateSigningRequestList"), True),
+    ],
+)
+def test_some_objects_of_a_kind_do_not_count_as_all(tmp_path, gather, read_status, part, document, is_whole):
+    status = read_status(save_objects(tmp_path / "objects.json", gather.etcd, document))
+    assert (part not in list_unread(status)) is is_whole
+
+
+def test_pool_of_an_arbiter_is_missed(gather, tmp_path, read_status):
+    gather.nodes["cp-c"]["metadata"]["labels"] = {"node-role.kubernetes.io/arbiter": ""}
+    path = save_objects(tmp_path / "objects.json", *gather.nodes.values(), make_pool("master"))
+    assert "machine-config-pools" in list_unread(read_status(path))
+
+
+def test_single_operator_is_judged_and_the_others_are_named(tmp_path, read_status):
+    operator = make_operator("etcd", "EtcdMembersAvailable: 2 of 3 members are available, cp-b is unhealthy")
+    status = read_status(save_objects(tmp_path / "etcd.json", operator))
+    assert (status["verdict"], status["source"]) == ("DEGRADED", "operator")
+    assert "the other cluster operators" in find_findings(status, "not-read")[0]["sentence"]
+
+
+@pytest.mark.parametrize("is_collected", [True, False])
+def test_pending_request_is_reported_and_only_a_must_gather_has_all(
+    gather, tmp_path, read_status, is_collected
+):
+    directory = gather.save(tmp_path / "gather") / ROOT if is_collected else tmp_path
+    path = directory / "cluster-scoped-resources/certificates.k8s.io/certificatesigningrequests/csr-1.json"
+    path.parent.mkdir(parents=True)
+    status = read_status(gather.save(tmp_path / "gather"), save_objects(path, make_request("cp-a")))
+    assert find_findings(status, "csrs-pending")
+    assert ("certificate-requests" not in list_unread(status)) is is_collected
+
+
+@pytest.mark.parametrize("name", ["node.json", "cluster-scoped-resources/core/nodes/cp-a.json"])
+def test_objects_beside_an_archive_of_gather_are_refused(gather, tmp_path, capsys, read_status, name):
+    view = load_saved_cluster([gather.save(tmp_path / "own")]).view
+    gather.extra_files |= {"etcdtui/view.json": encode_view(view).decode(), "README": "text"}
+    assert read_status(*(gather.save(tmp_path / "own") / ROOT).iterdir())["saved"]["kind"] == "gather"
+    (other := tmp_path / "other" / name).parent.mkdir(parents=True)
+    save_objects(other, gather.nodes["cp-a"])
+    assert main(["status", "--from", str(gather.pack(tmp_path / "own.tgz")), str(tmp_path / "other")]) == 64
+    assert "Pass the archive to --from by itself" in " ".join(capsys.readouterr().err.split())

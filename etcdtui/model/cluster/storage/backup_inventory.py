@@ -9,7 +9,6 @@ from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, L
 from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.sources.unknown import get_seen
 from etcdtui.text import join_with_and, sanitize
 
 
@@ -62,7 +61,7 @@ def _describe_reported_backup(view: ClusterView) -> str:
     all_facts = [host.facts.value for host in view.hosts]
     if all_facts and all(facts and facts.has_host_access for facts in all_facts):
         return ""
-    messages = (operator.recent_backup for operator in get_seen(view.last_platform.operators, ()))
+    messages = (operator.recent_backup for operator in view.last_platform.seen_operators)
     message = next(filter(None, messages), "")
     return (
         f"The etcd operator reports a backup from before an update: {sanitize(message, 300)}."
