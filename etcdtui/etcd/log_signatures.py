@@ -21,12 +21,11 @@ from etcdtui.etcd.logs.catalogue import (
 from etcdtui.etcd.logs.crashes import MAX_OPENING_SECONDS, Crash, judge_crash, read_progress
 from etcdtui.etcd.logs.go_stack import extract_crashed_stack, is_stack_line
 from etcdtui.etcd.logs.line_formats import PANIC_PREFIXES, SplitLine, split_line
+from etcdtui.etcd.logs.quotes import quote_log_text
 from etcdtui.model.cluster.probes.probe import KILLED_EXIT_CODES, CrashPhase, CrashSite, LogSignature
 from etcdtui.model.logs.entries import LogLevel
-from etcdtui.text import sanitize
 
 LOG_WINDOW_SECONDS = 30.0  # only this many seconds at the end of a run are considered
-_MAX_LINE_CHARS = 300  # of a displayed line
 _MAX_SEARCHED_CHARS = 1500
 _INTERRUPTED_EXIT_CODES = KILLED_EXIT_CODES | {255}  # The runtime reports 255 after a reboot.
 
@@ -184,7 +183,7 @@ def _fold_by_symptom(lines: Sequence[_Line]) -> Iterator[LogSignature]:
     latest_by_symptom = {line.symptom: line for line in lines if line.symptom}
     for symptom, latest in latest_by_symptom.items():
         count = sum(line.symptom is symptom for line in lines)
-        text = sanitize(latest.text, _MAX_LINE_CHARS)
+        text = quote_log_text(latest.text)
         yield LogSignature(
             symptom.name,
             symptom.description,

@@ -145,11 +145,20 @@ def parse_conditions(resource: Any) -> tuple[OperatorCondition, ...]:
                     kind,
                     text_at(item, "status") or "Unknown",
                     text_at(item, "reason"),
-                    text_at(item, "message"),
+                    _redact_quoted_log(text_at(item, "message")),
                     parse_timestamp(item.get("lastTransitionTime")),
                 )
             )
     return tuple(conditions)
+
+
+def _redact_quoted_log(message: str) -> str:
+    """An operator quotes the end of the log of a static pod's container that has failed."""
+    if " is terminated: " not in message:
+        return message
+    from etcdtui.redaction import redact_text  # slow to import
+
+    return redact_text(message)
 
 
 def parse_member_availability(conditions: Sequence[OperatorCondition]) -> OperatorMemberReport | None:
@@ -423,9 +432,11 @@ def _describe_failed_run(terminated: Mapping[str, Any]) -> str:
     exit_code = count_at(terminated, "exitCode")
     if not exit_code:
         return ""
-    from etcdtui.etcd.stderr_causes import find_last_error_line  # slow to import
+    from etcdtui.etcd.logs.quotes import quote_log_text  # slow to import
+    from etcdtui.etcd.stderr_causes import find_last_error_line
 
-    return find_last_error_line(str(terminated.get("message") or "")) or f"exit code {exit_code}"
+    line = find_last_error_line(str(terminated.get("message") or ""), limit=4000)
+    return quote_log_text(line, 200) or f"exit code {exit_code}"
 
 
 def _join_commands(spec: Mapping[str, Any]) -> str:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
-from etcdtui.etcd.logs.line_formats import extract_message
+from etcdtui.etcd.logs.quotes import quote_log_message, quote_log_text
 from etcdtui.model.cluster.probes.host_evidence import PodContainer
 from etcdtui.model.cluster.probes.probe import ContainerInfo
 from etcdtui.openshift.host.container_log import add_log, drop_stale_signatures
@@ -85,7 +85,7 @@ def list_pod_containers(pod: Mapping[str, Any]) -> tuple[PodContainer, ...]:
 
 def parse_last_output(log: str) -> tuple[str, ...]:
     lines = [line for line in log.splitlines() if line.strip()]
-    return tuple(sanitize(extract_message(line), 300) for line in lines[-LAST_OUTPUT_LINES:])
+    return tuple(map(quote_log_message, lines[-LAST_OUTPUT_LINES:]))
 
 
 def _parse_container_status(status: Mapping[str, Any], *, is_init: bool) -> PodContainer:
@@ -107,6 +107,6 @@ def _parse_container_status(status: Mapping[str, Any], *, is_init: bool) -> PodC
         restarts=restarts if isinstance(restarts, int) else 0,
         exit_code=exit_code if isinstance(exit_code, int) else None,
         reason=sanitize(reason, 60),
-        message=sanitize(message.strip(), 300),
+        message=quote_log_text(message.strip()),
         created=parse_timestamp(value_at(last_run, "startedAt")),
     )

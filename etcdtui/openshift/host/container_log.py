@@ -8,7 +8,7 @@ from dataclasses import replace
 from etcdtui.etcd.log_signatures import LOG_WINDOW_SECONDS, find_signatures
 from etcdtui.etcd.logs.catalogue import SERVING
 from etcdtui.etcd.logs.go_stack import is_stack_line
-from etcdtui.etcd.logs.line_formats import extract_message
+from etcdtui.etcd.logs.quotes import quote_log_message
 from etcdtui.model.cluster.probes.probe import FATAL_LOG_WEIGHT, ContainerInfo, StartupPhase
 from etcdtui.openshift.host.etcd_startup import parse_own_peer_url, parse_startup_phase
 from etcdtui.text import sanitize
@@ -24,7 +24,7 @@ def add_log(container: ContainerInfo, log: Iterable[str], now: float | None) -> 
     run_seconds = end - container.started if end and container.started else 0.0
     return replace(
         container,
-        last_lines=tuple(sanitize(extract_message(line), 300) for line in displayed),
+        last_lines=tuple(map(quote_log_message, displayed)),
         signatures=find_signatures(
             lines,
             running=container.is_running,

@@ -9,7 +9,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
-from etcdtui.etcd.logs.line_formats import extract_message
+from etcdtui.etcd.logs.quotes import quote_log_message, quote_log_text
 from etcdtui.model.cluster.probes.host_evidence import (
     KERNEL_LOG_SECONDS,
     KUBELET_LOG_SECONDS,
@@ -144,7 +144,7 @@ def _parse_journal(
         return None
     messages: dict[str, HostMessage] = {}
     for match in filter(None, map(_JOURNAL_LINE_PATTERN.match, lines)):
-        message = HostMessage(sanitize(match[2], 400), max(0.0, now - int(match[1])))
+        message = HostMessage(quote_log_text(match[2], 400), max(0.0, now - int(match[1])))
         if message.age <= max_age:
             messages.pop(message.text, None)
             messages[message.text] = message
@@ -199,9 +199,9 @@ def parse_container(sections: _Sections, name: str) -> PodContainer:
         restarts=int(_parse_number(fields.get("attempt", "")) or 0),
         exit_code=None if exit_code is None else int(exit_code),
         reason=sanitize(fields.get("reason", ""), 60),
-        message=sanitize(fields.get("message", "").strip(), 300),
+        message=quote_log_text(fields.get("message", "").strip()),
         created=parse_timestamp(fields.get("createdAt", "")),
-        last_lines=tuple(sanitize(extract_message(line), 300) for line in output),
+        last_lines=tuple(map(quote_log_message, output)),
     )
 
 

@@ -418,3 +418,19 @@ def test_objects_beside_an_archive_of_gather_are_refused(gather, tmp_path, capsy
     save_objects(other, gather.nodes["cp-a"])
     assert main(["status", "--from", str(gather.pack(tmp_path / "own.tgz")), str(tmp_path / "other")]) == 64
     assert "Pass the archive to --from by itself" in " ".join(capsys.readouterr().err.split())
+
+
+@pytest.mark.parametrize("message", [WAL_ERROR["message"], "an unknown message"])
+@pytest.mark.parametrize("without", [(), ("etcd_info", "/logs/")], ids=["log", "objects only"])
+def test_password_in_etcds_log_is_not_quoted(gather, tmp_path, capsys, message, without):
+    error = "wal: crc mismatch at https://root:hunter2@192.0.2.3"
+    gather.crash("cp-c", message, error=error)
+    gather.pods["cp-c"]["status"]["containerStatuses"][0]["lastState"]["terminated"]["message"] = error
+    quote = f'pod/etcd-cp-c container "etcd" is terminated: Error: {error}'
+    gather.etcd["status"]["conditions"].append(make_condition("StaticPodsDegraded", "True", message=quote))
+    path = gather.save(tmp_path, without)
+    for command in (["status", "--json"], ["diagnose"]):
+        main([*command, "--from", str(path)])
+    output = capsys.readouterr().out
+    assert "https://…@192.0.2.3" in output.replace("\\u2026", "…")
+    assert "hunter2" not in output + repr(load_saved_cluster([path]).view)

@@ -1,0 +1,21 @@
+"""Text from a log loses its secrets before it becomes evidence."""
+
+from etcdtui.etcd.log_signatures import find_signatures
+from etcdtui.etcd.logs.citations import find_cited_entry
+from etcdtui.etcd.logs.quotes import quote_log_text
+from tests.support.logs.sample_lines import make_line
+
+NOW = 1_700_000_000.0
+
+
+def test_password_at_the_cut_is_not_shown_in_part():
+    assert quote_log_text("dial https://root:hunter2@host failed", 24) == "dial https://…@host fai…"
+
+
+def test_line_with_a_redacted_password_is_still_found_in_the_log():
+    error = "wal: crc mismatch password=hunter2 again"
+    line = make_line(NOW, "fatal", "failed to read WAL, cannot be repaired", error=error)
+    (signature,) = find_signatures([line], running=False, now=NOW, exit_code=1)
+    (entry,) = LogParser("cp-a", NOW).parse([line], is_last=True)
+    assert "password=… again" in signature.line
+    assert find_cited_entry([entry], signature) is entry
