@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 import pytest
 
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.diagnoses import diagnose_members
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import SURROUNDING_FAULTS, inject
@@ -52,3 +56,21 @@ def test_api_outage_is_not_blamed_on_its_servers_without_quorum(simulate):
     SURROUNDING_FAULTS["API crash"].apply(cluster)
     inject(cluster, "stopped", NODE_2, NODE_3)
     assert Cause.API_CRASHING not in {finding.cause for finding in assess(etcdtui).findings}
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("is_stray", [True, False])
+def test_voters_whose_metrics_fail_are_probed_for_an_etcd_outside_its_pod(simulate, monkeypatch, is_stray):
+    cluster, etcdtui = simulate()
+    if is_stray:
+        SURROUNDING_FAULTS["stray etcd"].apply(cluster)
+    read_view, failed = etcdtui.monitor.view, Reading(problem=Problem(Fault.SILENT, "No answer."))
+
+    def read_view_without_metrics():
+        view = read_view()
+        return replace(view, endpoints=tuple(replace(item, metrics=failed) for item in view.endpoints))
+
+    monkeypatch.setattr(etcdtui.monitor, "view", read_view_without_metrics)
+    assessment = assess(etcdtui)
+    assert [problem.cause for problem in assessment.problems] == [Cause.STRAY_PROCESS] * is_stray
+    assert assessment.dependable_quorum.fault_tolerance == (0 if is_stray else 1)
