@@ -1,0 +1,112 @@
+"""The fields of a row in the table of causes."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import Enum, Flag, StrEnum, auto
+
+
+class RecommendedAction(StrEnum):
+    """The action that is recommended for a member."""
+
+    WAIT = "wait"
+    RESTART = "restart"
+    REPAIR = "repair in place"
+    REPLACE = "replace"
+    REMOVE = "remove"
+    LEAVE = "do not touch"
+
+
+class Trait(Flag):
+    """What some causes have in common. Code outside the rules asks for a trait, and never lists causes."""
+
+    # What kind of cause it is
+    ROUTINE = auto()  # work in progress, which is not a fault
+    RESTARTING = auto()  # etcd is on its way down or up
+    JOINING = auto()  # a normal stage for a learner
+    EARLY_WARNING = auto()  # nothing has failed yet, so it can wait while quorum is lost
+    SLOW = auto()  # the member works, but another should lead
+    CLIENT_LOAD = auto()  # the audit log shows who is to blame
+    SLOWS_ALL_MEMBERS = auto()  # members that have it at the same time share one finding
+    CLOCK = auto()  # about the host's clock
+    CERTIFICATE = auto()  # about one of the member's certificates
+    EXPLAINS_ABSENT_NODE = auto()  # a Node that is down or cordoned needs no finding of its own
+    BLAMES_MEMBER = auto()  # a violated invariant is reported for the members that it names
+
+    # How much is known
+    UNEXAMINED = auto()  # the probes have no result, so the member's state is unknown
+    INCONCLUSIVE = auto()  # the diagnosis has ended without finding a fault
+    NO_PROCESS_FOUND = auto()  # all that may be known about an etcd that the kubelet does not start
+    NEEDS_EVIDENCE = auto()  # the summary does not say what to do, so a refusal quotes the evidence
+    OTHER_HOST = auto()  # what was read may come from another machine
+
+    # What it means for a member that still votes
+    ENDANGERS_VOTE = auto()  # it may stop at any moment, or could not reconnect
+    HIDDEN_RISK = auto()  # only a probe finds it, and it is reported as a member at risk
+    PREVENTS_RESTART = auto()  # it would not come back after a restart
+
+    # Whether a failed member can return
+    FATAL_DATA = auto()  # it exits at every start, even if its database is readable
+    GONE = auto()  # it is no longer part of this cluster
+    HOST_DOWN = auto()  # its host may come back
+    DATA_UNCERTAIN = auto()  # its data may or may not be intact
+    DATA_OUT_OF_REACH = auto()  # its data cannot be moved away now
+
+    # Where its step goes among the next steps
+    COMES_FIRST = auto()  # no member runs for long on this host, whether repaired, replaced or restored
+    BREAKS_NEW_MEMBER = auto()  # a replacement would fail on this host too
+    DEPENDENT = auto()  # it ends when another member's problem does
+    CLUSTER_WIDE = auto()  # one step serves all nodes
+    CHANGES_MEMBERS = auto()  # the step adds or removes a member
+    STOPS_MEMBER = auto()  # the step takes its vote away for a while
+    AFFECTS_API = auto()  # replacements and operators rely on the API, so it comes before them
+    MAY_FOLLOW_SLOWNESS = auto()  # a slow member or host can cause it, and then comes first
+
+    # What its repair needs
+    NEEDS_SSH = auto()  # a debug pod needs a working kubelet, and planning does not create one
+    NEEDS_KUBELET = auto()  # the repair stops or restarts etcd
+    HAS_MANUAL_REPAIR = auto()  # the manual has a way that works while the planned one is blocked
+
+
+NO_TRAITS = Trait(0)
+
+
+class RepairKind(Enum):
+    """A repair that etcdtui can plan. It selects the steps, and the obstacles that block them."""
+
+    START_KUBELET = auto()
+    RESTART_FROZEN = auto()
+    RESTART_HUNG = auto()  # unlike a frozen process, a hung one may still vote
+    RESTORE_MANIFEST = auto()
+    RENEW_INVALID_CERTIFICATE = auto()
+    RENEW_EXPIRING_CERTIFICATE = auto()
+    SYNC_CLOCK = auto()
+    FREE_DISK = auto()
+    CLEAR_NOSPACE = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class Repair:
+    kind: RepairKind
+    goal: str  # completes "Press F to ..."
+
+
+@dataclass(frozen=True, slots=True)
+class CauseInfo:
+    """The row of a cause: its default remedy, and how the rest of the program treats it.
+
+    ``step`` is the next safe step and starts with a verb; see ``format_default_step``. ``command`` is ready
+    to copy, and performs the step or shows what it needs. It must be run on the member's host unless
+    ``runs_anywhere`` is set. Fields such as {id} and {disk} are replaced with the member's values.
+    """
+
+    advice: RecommendedAction
+    step: str
+    command: str = ""
+    runs_anywhere: bool = False
+    repair: Repair | None = None
+    wait_seconds: float = 0.0  # how long it may take, if it ends by itself
+    finding_code: str = ""  # the value of a ``FindingCode``, for a host's condition or a cause of slowness
+    shared_summary: str = ""  # for a cause of slowness that all members have
+    when_to_replace: str = "If it cannot be repaired, replace it"  # if a rule sets ``may_need_replacement``
+    traits: Trait = NO_TRAITS
