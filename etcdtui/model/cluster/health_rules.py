@@ -200,8 +200,8 @@ def _explain_unknown_health(view: ClusterView) -> str:
     manager = find_external_manager(view)
     if manager is not None and manager.is_hosted:
         return f"Not in this cluster: {manager.reason}."
-    if view.origin is not None and not view.origin.has_hosts:
-        return f"Neither the members' answers nor the etcd operator's report are in {view.origin.label}."
+    if view.is_saved_without_hosts:
+        return f"Neither the members' answers nor the etcd operator's report are in {view.origin_label}."
     link_problems = [host.link.problem for host in view.hosts if host.link.problem]
     if view.hosts and len(link_problems) == len(view.hosts):
         return f"No host is reachable {view.hosts[0].access_method.via_phrase}: {link_problems[0].message}"

@@ -158,6 +158,11 @@ class ClusterView:
         return self.origin is not None and not self.origin.has_hosts
 
     @property
+    def origin_label(self) -> str:
+        """A noun phrase such as "this must-gather"."""
+        return self.origin.label if self.origin else "this cluster"
+
+    @property
     def openshift(self) -> ClusterVersion:
         """The cluster ID and release from the API, or else from etcd. The ID may also come from an earlier
         run.

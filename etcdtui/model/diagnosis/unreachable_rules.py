@@ -530,8 +530,8 @@ def diagnose_failed_probe(evidence: Evidence) -> Diagnosis | None:
     """Report that no host was able to probe the member."""
     if evidence.client_attempts or evidence.row.is_current:
         return None
-    if evidence.view.origin is not None and not evidence.view.origin.has_hosts:
-        label = evidence.view.origin.label
+    if evidence.view.is_saved_without_hosts:
+        label = evidence.view.origin_label
         summary = f"{evidence.name} did not answer, and there is no cause in {label}"
         if evidence.row.state is MemberState.UNKNOWN:
             summary = f"the status of {evidence.name} is not in {label}"

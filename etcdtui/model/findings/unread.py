@@ -13,7 +13,6 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.problems.held_steps import make_answer_wait
 from etcdtui.model.sources.evidence_rows import make_rows
-from etcdtui.model.sources.origin import Origin
 from etcdtui.model.sources.unknown import UnknownReason, describe_unknown
 from etcdtui.text import format_count, join_with_and
 
@@ -39,8 +38,8 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
         )
     if not sources:
         return
-    if view.origin is not None and not view.origin.has_hosts:
-        yield _report_unsaved_sources(view, view.origin, sources)
+    if view.is_saved_without_hosts:
+        yield _report_unsaved_sources(view, sources)
         return
     api_sources = [
         source
@@ -72,7 +71,7 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
     )
 
 
-def _report_unsaved_sources(view: ClusterView, origin: Origin, sources: Sequence[UnreadSource]) -> Finding:
+def _report_unsaved_sources(view: ClusterView, sources: Sequence[UnreadSource]) -> Finding:
     """Minor parts of the API are named only in the evidence, because few files have them all."""
     minor = [
         source for source in sources if source.kind is SourceKind.API and source.name not in _ESSENTIAL_PARTS
@@ -82,7 +81,7 @@ def _report_unsaved_sources(view: ClusterView, origin: Origin, sources: Sequence
     if minor:
         subjects.append(format_count(len(minor), "minor part") + " of the API")
         evidence += make_rows("Minor parts", join_with_and([source.unknown.subject for source in minor]))
-    summary = f"Not in {origin.label}: {join_with_and(list(dict.fromkeys(subjects)))}."
+    summary = f"Not in {view.origin_label}: {join_with_and(list(dict.fromkeys(subjects)))}."
     step = f"To check the rest, run this on the live cluster: {view.hints.format_cli_command('status')}"
     return Finding(FindingCode.NOT_READ, "not-read", Severity.ADVICE, summary, evidence, step)
 

@@ -81,7 +81,7 @@ class BareMetalHost:
 
     @property
     def is_suspended(self) -> bool:
-        """Whether somebody has told Metal3 to leave it alone. Its status is then outdated."""
+        """Whether Metal3 is set to leave it alone. Its status is then outdated."""
         return self.is_detached or bool({PAUSED_ANNOTATION, DETACHED_ANNOTATION} & self.annotations.keys())
 
     @property

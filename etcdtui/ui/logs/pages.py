@@ -52,7 +52,7 @@ class SummaryTable(SortableTable[SummaryItem]):
 class LogSummaryScreen(BasePage):
     """Lists episodes, kinds of warning and routine work. ``on_chosen`` shows the lines of one.
 
-    ``request_digest`` is told whether this screen is open, because no other needs a digest.
+    ``request_digest`` is called with True on opening and False on closing, as no other screen needs one.
     """
 
     CSS_PATH = "../styles/logs.tcss"
