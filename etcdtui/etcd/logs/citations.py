@@ -8,7 +8,6 @@ from collections.abc import Sequence
 from etcdtui.etcd.logs.line_formats import extract_message
 from etcdtui.model.cluster.probes.probe import LogSignature
 from etcdtui.model.logs.entries import LogEntry
-from etcdtui.redaction import REDACTED
 from etcdtui.text import sanitize
 
 _WORD_PATTERN = re.compile(r"[A-Za-z]{3,}")
@@ -20,7 +19,8 @@ def find_cited_entry(entries: Sequence[LogEntry], signature: LogSignature) -> Lo
 
     The times need not be equal, because the diagnosis reads etcd's own times and not those of the runtime.
     """
-    beginning = signature.line.removesuffix("…").partition(REDACTED)[0][:_MAX_COMPARED_CHARS].strip()
+    # An ellipsis stands for a secret, or for the end of a long line.
+    beginning = signature.line.partition("…")[0][:_MAX_COMPARED_CHARS].strip()
     if not beginning:
         return None
     word = max(_WORD_PATTERN.findall(beginning), key=len, default="")

@@ -87,7 +87,7 @@ def _refuse_other_objects(files: SavedFiles, root: str) -> None:
     for path in (*files.loose, *(path for path, file in files.known.items() if file.role in roles)):
         if not path.is_relative_to(root):
             raise ConfigError(
-                f"An archive of etcdtui gather cannot be combined with {sanitize(str(path), 1000)}.",
+                f"The archive that etcdtui saved cannot be combined with {sanitize(str(path), 1000)}.",
                 "Pass the archive to --from by itself, and the other files in a second command.",
             )
 

@@ -2,7 +2,8 @@
 
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.etcd.logs.citations import find_cited_entry
-from etcdtui.etcd.logs.quotes import quote_log_text
+from etcdtui.etcd.logs.parser import LogParser
+from etcdtui.openshift.logs.quotes import quote_log_text
 from tests.support.logs.sample_lines import make_line
 
 NOW = 1_700_000_000.0
@@ -15,7 +16,7 @@ def test_password_at_the_cut_is_not_shown_in_part():
 def test_line_with_a_redacted_password_is_still_found_in_the_log():
     error = "wal: crc mismatch password=hunter2 again"
     line = make_line(NOW, "fatal", "failed to read WAL, cannot be repaired", error=error)
-    (signature,) = find_signatures([line], running=False, now=NOW, exit_code=1)
+    (signature,) = find_signatures([line], running=False, now=NOW, exit_code=1, quote=quote_log_text)
     (entry,) = LogParser("cp-a", NOW).parse([line], is_last=True)
     assert "password=… again" in signature.line
     assert find_cited_entry([entry], signature) is entry
