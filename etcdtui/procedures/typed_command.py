@@ -79,6 +79,16 @@ def _format_raft_index(sudo: str, args: Sequence[str]) -> str:
     return f"echo {content} | {sudo}tee {shlex.quote(path)}"
 
 
+def _format_pod_label(sudo: str, args: Sequence[str]) -> str:
+    path, revision = args
+    return sudo + shlex.join(("sed", "-i", "-E", rf's/^( +revision:).*/\1 "{revision}"/', path))
+
+
+def _format_usual_pod(sudo: str, args: Sequence[str]) -> str:
+    manifest, resources = map(shlex.quote, args[:2])
+    return f"{sudo}cp {resources}/etcd-pod-…/etcd-pod.yaml {manifest}  # keeps the revision label"
+
+
 @cache
 def _load_formatters() -> dict[str, ScriptFormatter]:
     """Return the formatters by the text of their script. Other scripts are shown by name."""
@@ -103,8 +113,10 @@ def _load_formatters() -> dict[str, ScriptFormatter]:
         "restore/save_current_state": lambda sudo, args: (
             f"{_format_forced_backup(sudo, args)}  # or etcdctl snapshot save"
         ),
+        "restore/set_pod_label": _format_pod_label,
         "restore/set_raft_index": _format_raft_index,
         "restore/start_pods": _format_manifest_copies,
         "restore/take_backup": _format_forced_backup,
+        "restore/usual_pod": _format_usual_pod,
     }
     return {MOVE_SCRIPT: _format_moves} | {load_script(name): entry for name, entry in by_file.items()}

@@ -78,6 +78,11 @@ def test_wrapped_lines_get_a_hanging_indent() -> None:
     assert [to_plain_text(part) for part in wrap_line(line, 12, 2)] == ["▲ one two", "  three four", "  five"]
 
 
+def test_path_that_is_longer_than_a_line_is_wrapped_after_a_directory() -> None:
+    lines = wrap_line((("cat /etc/kubernetes/configmaps/pod.yaml", Role.PLAIN),), 21, 2)
+    assert [to_plain_text(line) for line in lines] == ["cat /etc/kubernetes/", "  configmaps/pod.yaml"]
+
+
 def test_left_and_right_text_take_two_lines_when_they_do_not_fit() -> None:
     left, right = (("left", Role.PLAIN),), (("right", Role.PLAIN),)
     assert [to_plain_text(line) for line in align_left_and_right(left, right, 12)] == ["left   right"]

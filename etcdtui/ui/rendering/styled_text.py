@@ -262,9 +262,11 @@ def _split_words(line: Line) -> Iterable[Span]:
 
 
 def _split_long_word(word: str, width: int) -> Iterable[str]:
-    """Split a word that is longer than a line."""
+    """Split a word that is longer than a line, if possible after a directory of a path."""
     while cell_len(word) > width:
         piece = set_cell_size(word, width).rstrip(" ") or word[:1]
+        if (last_slash := piece.rfind("/")) > 0:
+            piece = piece[: last_slash + 1]
         yield piece
         word = word[len(piece) :]
     if word:

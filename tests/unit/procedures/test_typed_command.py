@@ -36,7 +36,11 @@ TYPED_FORMS = {
         *(*SUDO, "timeout", "-k", "10", "900"),
         *run_script("restore/take_backup", "/backup.sh", "/dir")[2:],
     ),
-    "sudo sh [script etcdtui-name] /pod 0": run_script("restore/set_pod_label", "/pod", "0"),
+    r"""sudo sed -i -E 's/^( +revision:).*/\1 "0"/' /pod""": run_script("restore/set_pod_label", "/pod", "0"),
+    "sudo cp /all/etcd-pod-…/etcd-pod.yaml /pod  # keeps the revision label": run_script(
+        "restore/usual_pod", "/pod", "/all", "/old"
+    ),
+    "sudo sh [script etcdtui-name] /pod": run_script("restore/pod_label", "/pod"),
     "etcdctl member remove a3": make_member_remove_command(IN_CONTAINER, 0xA3),
     "etcdctl --endpoints=https://a move-leader a2": make_move_leader_command(IN_CONTAINER, 0xA2, "https://a"),
     "for n in a b; do echo $n; done": ("sh", "-c", "for n in a b; do echo $n; done"),

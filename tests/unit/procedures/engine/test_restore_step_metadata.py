@@ -8,6 +8,7 @@ import pytest
 
 from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, LocalWork, Procedure
+from etcdtui.procedures.typed_command import format_typed_command
 from tests.support.procedures.restore_variants import RESTORE_VARIANTS
 
 RUNNING_ACTIONS = HostCommand | HostJob | LocalWork
@@ -66,3 +67,8 @@ def test_plan_has_few_phases_and_short_plain_step_titles(plan: Procedure) -> Non
             step.goal.alternatives if step.goal else "",
         ):
             assert not BANNED_PATTERN.search(text), f"{step.key}: {text}"
+
+
+@pytest.mark.parametrize("plan", RESTORE_VARIANTS.values(), ids=RESTORE_VARIANTS)
+def test_every_script_of_a_step_is_shown_as_a_person_would_type_it(plan: Procedure) -> None:
+    assert [step.key for step in plan.steps if "[script " in format_typed_command(step.argv)] == []
