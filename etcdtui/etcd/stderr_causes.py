@@ -14,6 +14,11 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.text import sanitize, sanitize_lines
 
 _MAX_LINES = 400
+# gRPC nests its errors, and the last description has the reason. Its quotes are escaped inside a log line.
+_GRPC_REASON_PATTERN = re.compile(
+    r'.*desc = (?:\\?")?(?:latest balancer error: )?(?:last connection error: )?(?:transport: )?'
+    r'(?:authentication handshake failed: |[Ee]rror while dialing:? )?((?:[^"\\]|\\(?!"))+)'
+)
 _NOISE_PATTERN = re.compile(r"DONE|depth=|verify return:|Can't use SSL_get_servername|Connecting to ")
 # Warnings from sudo and about the locale, which do not keep the command from running.
 _WARNING_PATTERN = re.compile(
@@ -233,7 +238,6 @@ def _extract_reason(line: str) -> str:
     # openssl prints THREAD:error:CODE:LIBRARY:FUNCTION:REASON:FILE:LINE:DETAIL.
     reason = re.sub(r"^[0-9A-Fa-f]+:error:[0-9A-Fa-f]+:", "", line.strip())
     reason = re.sub(r"^[^:]*:[^:]*:([^:]+):\S+\.[ch]:\d+:.*$", r"\1", reason)
-    grpc_match = re.search(r'desc = "?(?:transport: )?(?:authentication handshake failed: )?([^"]+)', reason)
-    if grpc_match:
+    if grpc_match := _GRPC_REASON_PATTERN.match(reason):
         reason = grpc_match[1]
     return sanitize(reason, 160).strip().rstrip(".")

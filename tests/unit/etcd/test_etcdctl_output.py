@@ -129,6 +129,17 @@ def test_cause_of_a_failed_connection_is_found_in_openssl_stderr(case, fault, ex
     assert "error:0" not in problem.message
 
 
+@pytest.mark.parametrize("quote", ['"', r"\""], ids=["plain", "escaped"])
+@pytest.mark.parametrize("dialing", ["Error while dialing", "Error while dialing:"])
+def test_nested_grpc_error_is_reduced_to_its_innermost_reason(quote, dialing):
+    reason = "dial tcp 10.0.0.1:2379: connect: connection refused"
+    problem = find_cause(
+        "rpc error: code = DeadlineExceeded desc = latest balancer error: last connection error: "
+        f"connection error: desc = {quote}transport: {dialing} {reason}{quote}"
+    )
+    assert problem is not None and problem.message == f"nothing is listening there ({reason})"
+
+
 def test_successful_handshake_reports_no_problem():
     assert find_cause(load_recording("openssl", "3.5.1", "good").stderr) is None
 

@@ -74,6 +74,8 @@ def test_check_fails_for_a_wrong_key_count_revision_or_member_or_without_a_leade
     runner.on("member", "list", status=1, err="Error: context deadline exceeded\n")
     assert "is not responding yet" in check_restored(decision, context).reason
     assert not check_restored(decision, context).allowed
+    runner.on("member", "list", status=1, err="dial tcp 10.0.0.1:2379: connect: connection refused\n")
+    assert check_restored(decision, context).reason.endswith("not responding yet. Its port is still closed.")
 
 
 def test_key_count_is_not_reported_if_the_revision_is_already_compacted(

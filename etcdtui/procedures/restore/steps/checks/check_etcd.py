@@ -20,6 +20,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
 from etcdtui.model.membership.members import EndpointStatus, Member
+from etcdtui.model.sources.problems import Fault
 from etcdtui.openshift.host.host_output import make_script_error, parse_access
 from etcdtui.openshift.host.host_scripts import build_access_script
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -95,6 +96,13 @@ def check_backup_restored(context: StepContext, decision: RestoreDecision) -> Ch
     )
 
 
+def _report_no_response(host: str, error: EtcdctlFailed) -> CheckResult:
+    """A closed port is normal while etcd starts, so only other errors are quoted."""
+    is_port_closed = error.cause is not None and error.cause.fault is Fault.REFUSED
+    detail = "Its port is still closed." if is_port_closed else error.message
+    return CheckResult(False, f"etcd on {host} is not responding yet. {detail}")
+
+
 def read_restored_status(
     decision: RestoreTargets, context: StepContext, access: ClientAccess
 ) -> EndpointStatus | CheckResult:
@@ -107,7 +115,7 @@ def read_restored_status(
     try:
         members = etcdctl.list_members(url).members
     except EtcdctlFailed as error:
-        return CheckResult(False, f"etcd on {host} is not responding yet. {error.message}")
+        return _report_no_response(host, error)
     if not is_restored_member_list(decision, context, members):
         return CheckResult(
             False,
@@ -117,7 +125,7 @@ def read_restored_status(
     try:
         status = etcdctl.read_status(url)
     except EtcdctlFailed as error:
-        return CheckResult(False, f"etcd on {host} is not responding yet. {error.message}")
+        return _report_no_response(host, error)
     if not status.leader_id:
         return CheckResult(False, f"etcd on {host} has no leader yet.")
     return status
