@@ -6,6 +6,7 @@ from collections.abc import Sequence
 
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
+from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown
 
 
@@ -35,6 +36,8 @@ def diagnose_unread(view: ClusterView, summary: str, unknowns: Sequence[Unknown]
         step = "Check again with a login that can read it"
     elif view.api_gap is None:
         step = f"Find out why that request fails ({view.hints.format_cli_command('doctor')})"
+    elif view.api_gap.problem is not None and view.api_gap.problem.fault is Fault.SILENT:
+        step = "The API has not answered in time. Check again, and if it stays silent, make it reachable"
     else:
         step = "Make the API reachable: the etcd operator adds the members through it"
     return Diagnosis(Cause.NOT_READ, summary, (), Confidence.UNSURE, step, advice=RecommendedAction.REPAIR)

@@ -44,13 +44,16 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             "The Kubernetes API is not responding." if is_unresponsive else _describe_api_refusal(problem)
         )
         step = ssh_step or problem.hint or _advise_working_without_api(view)
+        # An API that is only slow may answer the next command, which then finds more.
+        unchecked = "nodes, pods, rollouts and the quorum guard" if problem.fault is Fault.SILENT else ""
         finding = Finding(
             FindingCode.API_UNAVAILABLE,
             "api",
             Severity.WARNING,
             summary,
             make_rows("Error", problem.message if summary != problem.message else "")
-            + make_rows("Ongoing for", duration),
+            + make_rows("Ongoing for", duration)
+            + make_rows("Not checked", unchecked),
             ""
             if is_unresponsive and not view.hosts
             else step,  # the finding about etcd then says how to get in

@@ -107,6 +107,16 @@ def test_restored_member_with_unread_api_and_hosts_gets_no_advice_to_add_one(rea
     assert (assessment.next_steps[0].kind is NextStepKind.WAIT) is is_late
 
 
+@pytest.mark.parametrize("fault", [Fault.SILENT, Fault.REFUSED])
+def test_api_that_timed_out_is_called_late_and_the_guard_unchecked(fault):
+    api = Reading().with_problem(Problem(fault, "No answer."), NOW - 1)
+    view = make_view_of_members(make_member(1), api=api, hosts=SILENT_HOSTS)
+    is_late = fault is Fault.SILENT
+    assert ("has not answered in time" in assess_cluster(view).next_steps[0].message) is is_late
+    evidence = find_finding(view, FindingCode.API_UNAVAILABLE).evidence
+    assert any("quorum guard" in row.value for row in evidence) is is_late
+
+
 def test_api_that_shows_no_operator_leads_to_adding_a_learner():
     view = with_facts(make_view_of_members(make_member(1), make_member(2)), etcd_operator=None, operators=())
     assert assess_cluster(view).next_steps[0].command == "etcdctl member add --learner"
