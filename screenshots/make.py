@@ -1,19 +1,19 @@
 """Make the screenshots of the README from a real lab: ``python -m screenshots.make [DIRECTORY]``.
 
 The program runs as in the demo, without a terminal, and its screen is saved as SVG. Run it on an idle
-machine.
+machine. With ``--only NAME ...``, the other pictures stay as they are.
 """
 
 from __future__ import annotations
 
+import argparse
 import asyncio
 import contextlib
 import os
 import re
-import sys
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
 from dataclasses import replace
 from pathlib import Path
 from unittest import mock
@@ -21,15 +21,20 @@ from unittest import mock
 from textual.pilot import Pilot
 
 from etcdtui.config import clusters
-from etcdtui.drill.demo import INITIAL_BACKUP_COUNT, Demo, collect_demo_findings
+from etcdtui.drill.demo import FAULT_TIMEOUT, INITIAL_BACKUP_COUNT, Demo
+from etcdtui.drill.lab_findings import collect_demo_findings
+from etcdtui.etcd.logs.entry_text import EntryText, describe_entry
 from etcdtui.lab.demo import Lab
 from etcdtui.lab.faults.load import NAMESPACE
+from etcdtui.lab.hosts.manifests import DEFAULT_QUOTA_BYTES
 from etcdtui.lab.paths import DEMO_STORE_NAME
 from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.logs.entries import LogEntry
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.ui.app import EtcdTui
+from etcdtui.ui.logs import row_text
 from etcdtui.ui.logs.screen import LogScreen
 from etcdtui.ui.procedure.screen import ProcedureScreen
 from etcdtui.ui.rendering.styled_text import Paragraph
@@ -45,13 +50,17 @@ CRASH_LOOP_SECONDS = 20.0  # until a member has crashed often enough to call it 
 WAIT_TIMEOUT = 180.0
 OPTIONAL_WAIT_TIMEOUT = 30.0
 RESTORE_TIMEOUT = 600.0
+STUCK_PICTURE = "stuck"
 
 
 class Camera:
-    """Drives the program against the lab, and saves screenshots to a directory."""
+    """Drives the program against the lab, and saves the screenshots with the given names to a directory."""
 
-    def __init__(self, lab: Lab, app: EtcdTui, pilot: Pilot[None], directory: Path) -> None:
+    def __init__(
+        self, lab: Lab, app: EtcdTui, pilot: Pilot[None], directory: Path, names: Collection[str]
+    ) -> None:
         self.lab, self.app, self.pilot, self.directory = lab, app, pilot, directory
+        self.names = {*names, STUCK_PICTURE}
 
     async def wait_for(self, condition: Callable[[], object], max_seconds: float = WAIT_TIMEOUT) -> None:
         deadline = time.monotonic() + max_seconds
@@ -70,8 +79,8 @@ class Camera:
             )
         await asyncio.sleep(2)
 
-    async def run_lab_action(self, action: str, target: str) -> None:
-        await asyncio.to_thread(self.lab.run_action, action, target)
+    async def run_lab_action(self, action: str, target: str | None = None) -> None:
+        await asyncio.to_thread(self.lab.run_action, action, target, timeout=FAULT_TIMEOUT)
 
     async def return_to_dashboard(self, size: tuple[int, int]) -> None:
         self.app.action_home()
@@ -84,6 +93,8 @@ class Camera:
             await self.pilot.press(key)
 
     def take_screenshot(self, name: str, screenshot: Screenshot | None = None) -> None:
+        if name not in self.names:
+            return
         svg = render_svg(
             remove_text(screenshot or capture_screen(self.app), make_host_root_pattern(self.lab))
         )
@@ -108,6 +119,16 @@ def hide_in_paragraphs(pattern: str) -> contextlib.AbstractContextManager[object
         set_paragraphs(view, shortened)
 
     return mock.patch.object(WrappedView, "set_paragraphs", set_shortened_paragraphs)
+
+
+def hide_in_log_rows(pattern: str) -> contextlib.AbstractContextManager[object]:
+    """Remove a text before a row is cut to the width of the screen."""
+
+    def describe_shortened_entry(entry: LogEntry, names_by_id: Mapping[str, str]) -> EntryText:
+        text = describe_entry(entry, names_by_id)
+        return replace(text, details=re.sub(pattern, "", text.details))
+
+    return mock.patch.object(row_text, "describe_entry", describe_shortened_entry)
 
 
 def find_open_gate(app: EtcdTui) -> Gate | None:
@@ -135,15 +156,24 @@ def count_backups(app: EtcdTui) -> int:
     return app.dashboard.backups.row_counts[1]
 
 
+def is_healthy_with_low_quota(app: EtcdTui) -> bool:
+    health = app.read_current_state().health
+    has_low_quota = all(row.quota and row.quota < DEFAULT_QUOTA_BYTES for row in health.members)
+    return health.level is HealthLevel.HEALTHY and has_low_quota
+
+
 def count_filled_cells(screenshot: Screenshot) -> int:
     return sum(cell.text != " " for row in screenshot.rows for cell in row)
 
 
 async def capture_explorer(camera: Camera) -> None:
-    """Capture the explorer one level down, after a controller has filled a namespace."""
+    """Capture the explorer one level down, after a controller has filled most of the quota."""
     await camera.run_lab_action("runaway", "masternode1")
     await asyncio.sleep(RUNAWAY_SECONDS)
     await camera.run_lab_action("scale-down", NAMESPACE)
+    await camera.run_lab_action("low-quota")
+    with contextlib.suppress(TimeoutError):  # the picture then shows what is wrong
+        await camera.wait_for(lambda: is_healthy_with_low_quota(camera.app), OPTIONAL_WAIT_TIMEOUT)
     await camera.return_to_dashboard(SMALL_PAGE_SIZE)
     await camera.press("colon")
     await camera.pilot.press(*"space", "enter")
@@ -226,38 +256,72 @@ async def capture_restore(camera: Camera) -> None:
     camera.take_screenshot("restore", fullest)
 
 
-async def capture_scenes(camera: Camera) -> bool:
-    """Capture all scenes, and return whether the program reached them."""
+Scene = Callable[[Camera], Awaitable[None]]
+
+# Each entry gets a lab of its own, because a new quota restarts every member, which later scenes would show.
+# A scene builds on those before it, and is listed with its pictures.
+SCENES_BY_LAB: tuple[dict[Scene, tuple[str, ...]], ...] = (
+    {capture_explorer: ("space",)},
+    {
+        capture_incident: ("dashboard", "diagnosis", "logs", "replace-plan"),
+        start_restore: (),
+        capture_restore: ("restore-gate", "restore"),
+    },
+)
+
+
+def select_scenes(scenes: Mapping[Scene, Sequence[str]], names: Collection[str]) -> list[Scene]:
+    """Return the scenes up to the last one that takes one of the named pictures."""
+    selected = list(scenes)
+    while selected and not any(name in names for name in scenes[selected[-1]]):
+        selected.pop()
+    return selected
+
+
+async def capture_scenes(camera: Camera, scenes: Sequence[Scene]) -> bool:
+    """Capture the scenes, and return whether the program reached them."""
     try:
         await camera.wait_for(lambda: count_backups(camera.app) >= INITIAL_BACKUP_COUNT)
-        for scene in (capture_explorer, capture_incident, start_restore, capture_restore):
+        for scene in scenes:
             await scene(camera)
     except TimeoutError:
-        camera.take_screenshot("stuck")
+        camera.take_screenshot(STUCK_PICTURE)
         return False
     return True
 
 
-async def run_app_and_capture(lab: Lab, directory: Path) -> bool:
+async def run_app_and_capture(
+    lab: Lab, scenes: Sequence[Scene], directory: Path, names: Collection[str]
+) -> bool:
     """Run the program against the lab, and take the screenshots."""
     state, configured = lab.directory / "state", clusters.load_config(lab.config).get_cluster(None)
-    with Demo(lab, configured, state) as demo, hide_in_paragraphs(make_host_root_pattern(lab)):
+    host_root = make_host_root_pattern(lab)
+    with Demo(lab, configured, state) as demo, hide_in_paragraphs(host_root), hide_in_log_rows(host_root):
         cluster = Cluster(configured, state)
         cluster.start_diagnosing()
         app = EtcdTui(cluster, demo.create_operations(cluster), collect_demo_findings)
         async with app.run_test(size=DASHBOARD_SIZE) as pilot:
-            return await capture_scenes(Camera(lab, app, pilot, directory))
+            return await capture_scenes(Camera(lab, app, pilot, directory, names), scenes)
 
 
 def main() -> None:
-    directory = Path(sys.argv[1]) if len(sys.argv) > 1 else Path(__file__).parent
+    all_names = [name for scenes in SCENES_BY_LAB for names in scenes.values() for name in names]
+    parser = argparse.ArgumentParser(description="Make the screenshots of the README.")
+    parser.add_argument("directory", nargs="?", type=Path, default=Path(__file__).parent)
+    parser.add_argument("--only", nargs="+", choices=all_names, default=all_names, help="pictures to take")
+    options = parser.parse_args()
+    directory = options.directory
     directory.mkdir(parents=True, exist_ok=True)
     os.environ["TEXTUAL_THEME"] = DARK_THEME.name
     os.environ.pop("NO_COLOR", None)
-    with Lab(store_name=DEMO_STORE_NAME, on_progress=print) as lab:
-        is_complete = asyncio.run(run_app_and_capture(lab, directory))
-    if not is_complete:
-        raise SystemExit(f"The screen did not reach the expected state. See {directory / 'stuck.svg'}.")
+    for lab_scenes in SCENES_BY_LAB:
+        if not (scenes := select_scenes(lab_scenes, options.only)):
+            continue
+        with Lab(store_name=DEMO_STORE_NAME, on_progress=print) as lab:
+            is_complete = asyncio.run(run_app_and_capture(lab, scenes, directory, options.only))
+        if not is_complete:
+            picture = directory / f"{STUCK_PICTURE}.svg"
+            raise SystemExit(f"The screen did not reach the expected state. See {picture}.")
     print(f"The screenshots are in {directory}.")
 
 

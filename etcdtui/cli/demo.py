@@ -87,7 +87,8 @@ def _run_demo(options: argparse.Namespace) -> int:
     from dataclasses import replace
 
     from etcdtui.config.user import get_state_directory
-    from etcdtui.drill.demo import Demo, collect_demo_findings
+    from etcdtui.drill.demo import Demo
+    from etcdtui.drill.lab_findings import collect_demo_findings
     from etcdtui.ui.demo import DemoTui
 
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
@@ -118,7 +119,7 @@ def _run_demo(options: argparse.Namespace) -> int:
 def format_second_terminal_notes(config: Path) -> tuple[str, str]:
     """Return the lines that say how to run other commands against the demo's cluster."""
     return (
-        "In a second terminal, try status, doctor or diagnose. Ignore any advice to upgrade etcd:",
+        "In a second terminal, try status, doctor or diagnose:",
         shlex.join(("etcdtui", "--config", str(config), "status")),
     )
 

@@ -55,7 +55,7 @@ def run_drill(
 
 def _run_session(session: DrillSession, config: ClusterConfig, *, mouse: bool) -> None:
     """Open the dashboard, and reopen it until the drill's goals are met or the user gives up."""
-    from etcdtui.drill.demo import collect_lab_findings
+    from etcdtui.drill.lab_findings import collect_lab_findings
     from etcdtui.drill.observer import ObservedCluster
     from etcdtui.procedures.service import Operations
     from etcdtui.ui.app import EtcdTui

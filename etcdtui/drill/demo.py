@@ -1,4 +1,4 @@
-"""What the demo adds to a lab: initial backups, a menu of faults, and milder findings."""
+"""What the demo adds to a lab: initial backups and a menu of faults."""
 
 from __future__ import annotations
 
@@ -14,11 +14,7 @@ from etcdtui.drill.backups import LOCATION_POLL_TIMEOUT, open_backup_session
 from etcdtui.drill.fault_menu import DemoFault, plan_faults
 from etcdtui.errors import EtcdTuiError
 from etcdtui.lab.demo import Lab
-from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Severity
-from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.planning import PlanRequest
@@ -120,45 +116,3 @@ class _DemoOperations(Operations):
             self._cluster.refresh_backup_listings(LOCATION_POLL_TIMEOUT)
             self._is_first_plan = False
         return super().plan(request, view)
-
-
-def collect_lab_findings(assessment: Assessment) -> tuple[Finding, ...]:
-    """Return the usual findings, without the advice to upgrade the lab's etcd."""
-    return _collapse_advice(
-        assessment.findings,
-        {FindingCode.ETCD_DEFECT},
-        "The lab's etcd is old, which is fine here.",
-    )
-
-
-def collect_demo_findings(assessment: Assessment) -> tuple[Finding, ...]:
-    """Return the lab's findings, without advice about the speed of this machine.
-
-    Warnings are kept, such as the one caused by the slow disk in the fault menu.
-    """
-    latency_codes = {FindingCode.DISK_LATENCY, FindingCode.QUORUM_SLOW}
-    upload_in_progress = (FindingCode.UPLOAD_MISSING, Severity.ADVICE)  # the demo is still taking that backup
-    findings = tuple(
-        finding
-        for finding in collect_lab_findings(assessment)
-        if (finding.code, finding.severity) != upload_in_progress
-    )
-    return _collapse_advice(findings, latency_codes, "This machine is slower than a real control plane.")
-
-
-def _collapse_advice(
-    findings: tuple[Finding, ...], codes: set[FindingCode], message: str
-) -> tuple[Finding, ...]:
-    """Replace the advice that has one of ``codes`` with a single GOOD finding at the end of the list.
-
-    That finding shows ``message``, and quotes the advice as its evidence.
-    """
-    advice = [
-        finding for finding in findings if finding.code in codes and finding.severity is Severity.ADVICE
-    ]
-    if not advice:
-        return findings
-    evidence = make_rows("Advice", *(finding.summary for finding in advice))
-    summary = Finding(advice[0].code, advice[0].key, Severity.GOOD, message, evidence)
-    other_findings = [finding for finding in findings if finding not in advice]
-    return (*other_findings, summary)

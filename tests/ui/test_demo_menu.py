@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from etcdtui.drill.demo import collect_demo_findings
 from etcdtui.drill.fault_menu import plan_faults
+from etcdtui.drill.lab_findings import collect_demo_findings
 from etcdtui.errors import CommandFailed
 from etcdtui.ui.demo import DemoTui
 from etcdtui.ui.ports import MenuEntry

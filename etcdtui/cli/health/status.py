@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+import os
 import sys
 import time
 from functools import partial
@@ -25,7 +26,9 @@ from etcdtui.terminal_output import wrap_for_terminal
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
+    from etcdtui.model.assessment.assessment import Assessment
     from etcdtui.model.cluster.view import ClusterView
+    from etcdtui.model.findings.finding import Finding
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -98,6 +101,16 @@ def _collect_live_view(options: argparse.Namespace) -> ClusterView:
         cluster.close()
 
 
+def _choose_findings(options: argparse.Namespace, assessment: Assessment) -> tuple[Finding, ...]:
+    """Return the findings to print. The user of a lab is not told to upgrade its etcd."""
+    from etcdtui.drill.lab_findings import collect_lab_findings
+    from etcdtui.lab.paths import get_lab_file_path
+
+    config = vars(options).get("config")
+    is_lab = config is not None and os.path.exists(get_lab_file_path(config.parent))
+    return collect_lab_findings(assessment) if is_lab else assessment.findings
+
+
 def _run_status_command(options: argparse.Namespace) -> int:
     """Print the status, and return the health level."""
     from etcdtui.cli.health.status_text import choose_exit_code, format_status, status_to_json
@@ -110,7 +123,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
     if options.json:
         print(json.dumps({**status_to_json(assessment), "exit_code": exit_code}, indent=2))
     else:
-        for line in format_status(assessment):
+        for line in format_status(assessment, _choose_findings(options, assessment)):
             print(wrap_for_terminal(line))
         connection_problem = view.api.problem or any(host.link.problem for host in view.hosts)
         if connection_problem and not saved and (log_hint := suggest_log_file()):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
@@ -144,8 +144,11 @@ def unread_sources_to_json(sources: Iterable[UnreadSource]) -> list[dict[str, An
     ]
 
 
-def format_status(assessment: Assessment) -> Iterator[str]:
-    """Yield the verdict, the members and the findings as lines, with untrusted text sanitized."""
+def format_status(assessment: Assessment, findings: Sequence[Finding] | None = None) -> Iterator[str]:
+    """Yield the verdict, the members and the findings as lines, with untrusted text sanitized.
+
+    ``findings`` are shown instead of those of the assessment.
+    """
     view, health, quorum = assessment.view, assessment.health, assessment.health.quorum
     if health.source == "operator":
         voters = format_reported_count(view, health)
@@ -168,7 +171,7 @@ def format_status(assessment: Assessment) -> Iterator[str]:
     yield from _format_member_table(health)
     # A single step is shown with its finding.
     steps = assessment.next_steps if len(assessment.next_steps) > 1 else ()
-    for finding in group_findings_by_cause(assessment.findings):
+    for finding in group_findings_by_cause(assessment.findings if findings is None else findings):
         if finding.code is not FindingCode.HEALTHY:  # its checks are listed below
             is_listed = any(finding.next_step == step.message for step in steps)
             yield from _format_finding(replace(finding, next_step="") if is_listed else finding)

@@ -20,6 +20,7 @@ MIB = 1 << 20
 CHURN_MIB = 48  # written to the same few keys
 CHURN_KEY_COUNT = 4
 _MAX_FILL_WRITES = 3 * CHURN_MIB  # of one MiB each; far more than the quota leaves space for
+_LOW_QUOTA_FRACTION = 0.8  # between the warning and the critical alert
 _NAMESPACE = "shop-production"
 _STALLED_WRITE_TIMEOUT = 30.0  # seconds without a successful write before filling gives up
 _RESTART_TIMEOUT = 45.0  # seconds for a member to come back with a new quota
@@ -60,6 +61,14 @@ def tighten_quota(lab: LabSupervisor) -> str:
     smallest_size = min(_read_database_size(lab, name) for name in _list_node_names(lab))
     _restart_with_quota(lab, str(smallest_size // 2))
     return "The database is over its quota."
+
+
+@register_action("low-quota", ActionTarget.LAB)
+def lower_quota(lab: LabSupervisor) -> str:
+    """Lower the quota until the database fills about 80 % of it. Writes still succeed."""
+    size = max(_read_database_size(lab, name) for name in _list_node_names(lab))
+    _restart_with_quota(lab, str(round(size / _LOW_QUOTA_FRACTION)))
+    return "The database is close to its quota."
 
 
 @register_action("roomy-quota", ActionTarget.LAB)
