@@ -28,6 +28,7 @@ from etcdtui.child_processes.etcd_binaries import EtcdBinaries
 from etcdtui.child_processes.reaper import Reaper
 from etcdtui.errors import Cancelled, EtcdTuiError, UnexpectedOutput
 from etcdtui.local_files import LocalFileError, require_free_space, translate_os_errors
+from etcdtui.redaction import redact_text
 from etcdtui.temporary_space import choose_temporary_directory
 from etcdtui.text import describe_exception, format_duration, sanitize
 
@@ -351,7 +352,7 @@ class ScratchEtcd:
             with contextlib.suppress(OSError), (self.directory / f"{name}.{suffix}").open("rb") as file:
                 file.seek(max(0, os.fstat(file.fileno()).st_size - 16_000))  # read only the end
                 lines += file.read().decode("utf-8", "replace").splitlines()
-        return sanitize(_find_error_line(lines), 400).rstrip(". ") or "no output"
+        return sanitize(redact_text(_find_error_line(lines)), 400).rstrip(". ") or "no output"
 
     def _sleep_unless_cancelled(self) -> None:
         if self._cancelled():
