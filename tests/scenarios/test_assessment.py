@@ -17,6 +17,7 @@ from etcdtui.monitoring.diagnoses import diagnose_members
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.support.clusters.finding_helpers import make_faulty_views
+from tests.support.tiers import parametrize_by_tier
 
 
 def assess(etcdtui):
@@ -54,7 +55,7 @@ def test_member_with_a_full_disk_is_no_spare_vote(simulate):
     assert [check_take_down(assessment.view, id_).allowed for id_ in (0xA2, 0xA3)] == [False, True]
 
 
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("fault", "nodes", "exit_codes"),
     [
         ("none", [], [0, 0, 0]),
@@ -63,6 +64,7 @@ def test_member_with_a_full_disk_is_no_spare_vote(simulate):
         ("defragmenting", [NODE_3], [1, 0, 0]),
         ("stopped", [NODE_2, NODE_3], [2, 2, 2]),
     ],
+    quick=[1, 4],
 )
 def test_exit_code_follows_the_findings_only_with_fail_on(simulate, fault, nodes, exit_codes):
     cluster, etcdtui = simulate()

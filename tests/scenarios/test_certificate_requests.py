@@ -19,6 +19,7 @@ from tests.sim.user import User
 from tests.support.procedures.replacements import list_written
 from tests.support.records import rebuild_from_record
 from tests.support.restore.simulated import back_up, leave_after, leave_before
+from tests.support.tiers import parametrize_by_tier
 
 
 def expire_kubelet_certificates(cluster):
@@ -110,6 +111,7 @@ def restore_until_kubelets_restarted(cluster, etcdtui):
     return plan
 
 
+@pytest.mark.tier("ci")
 def test_restore_asks_nothing_about_nodes_that_are_ready(simulate):
     _, etcdtui = simulate(restore_until_kubelets_restarted)
     etcdtui.resume(etcdtui.prepared, leave_after("approve serving"))
@@ -124,7 +126,7 @@ def test_restore_also_offers_a_request_that_arrives_while_it_waits_for_the_nodes
     assert len(list_written(cluster, "put")) == 2 and is_ready(cluster)
 
 
-@pytest.mark.parametrize(("requester", "step"), [("intruder", "asking"), (NODE_3, "nodes")])
+@parametrize_by_tier(("requester", "step"), [("intruder", "asking"), (NODE_3, "nodes")], quick=[0])
 def test_restore_gives_advice_if_a_node_never_becomes_ready(simulate, requester, step):
     cluster, etcdtui = simulate(restore_until_kubelets_restarted)
     cluster.hosts[NODE_3].kubelet = "inactive"

@@ -29,6 +29,7 @@ from tests.support.restore.simulated import (
     plan_undo,
     read_wanted_keys,
 )
+from tests.support.tiers import parametrize_by_tier
 
 
 def set_partition(cluster, names, *, is_partitioned=True):
@@ -199,11 +200,11 @@ SCENARIOS = [
 ]
 
 
-@pytest.mark.parametrize("scenario", SCENARIOS)
+@parametrize_by_tier("scenario", SCENARIOS, quick=[3, 8])
 def test_procedure_does_its_work_if_nothing_changes(simulate, scenario):
     assert not scenario(simulate, has_fault=False)
 
 
-@pytest.mark.parametrize("scenario", SCENARIOS)
+@parametrize_by_tier("scenario", SCENARIOS, quick=[3, 5, 7, 8])
 def test_procedure_does_no_harm_if_a_condition_changes(simulate, scenario):
     assert not scenario(simulate, has_fault=True)

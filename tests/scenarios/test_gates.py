@@ -24,6 +24,7 @@ from tests.support.procedures.precheck_scenarios import ALL_SCENARIOS
 from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
 from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
 from tests.support.restore.fake_watch import EXPIRED_EVENT, FakeWatchApi
+from tests.support.tiers import parametrize_by_tier
 
 OWN_WORK = {"create", "deliver", "thin", "measure", "server"}  # no shell command is equivalent to these
 WIDTH, HEIGHT = 78, 12  # what is left for the facts at 80x24 below a long question
@@ -68,6 +69,7 @@ def find_first_effect(plan, step):
     return None
 
 
+@pytest.mark.tier("ci")
 def test_every_confirmation_of_every_procedure_shows_the_command_that_it_starts(plans):
     assert {built_plan.kind for built_plan in plans} >= set(KINDS)
     without_command = set()
@@ -92,7 +94,7 @@ def test_every_confirmation_of_every_procedure_shows_the_command_that_it_starts(
     assert without_command <= OWN_WORK
 
 
-@pytest.mark.parametrize("scenario", restore.SCENARIOS, ids=lambda scenario: scenario.name)
+@parametrize_by_tier("scenario", restore.SCENARIOS, ids=lambda scenario: scenario.name, quick=[1])
 def test_details_of_the_confirmation_to_stop_etcd_list_every_stop_command(simulate, scenario):
     plan = scenario.make_plan_once(simulate)
     step = plan.get_step("begin")
@@ -106,6 +108,7 @@ def test_details_of_the_confirmation_to_stop_etcd_list_every_stop_command(simula
     )
 
 
+@pytest.mark.tier("ci")
 def test_every_command_at_a_confirmation_says_who_runs_it_and_has_no_wrapper(plans):
     for plan in plans:
         for step in plan.steps:
@@ -117,6 +120,7 @@ def test_every_command_at_a_confirmation_says_who_runs_it_and_has_no_wrapper(pla
                 assert ("you run this" in text, "etcdtui runs this" in text) == (is_manual, not is_manual)
 
 
+@pytest.mark.tier("ci")
 def test_every_restore_needs_a_typed_phrase_to_stop_etcd_whatever_was_typed_before(plans):
     steps = [step for plan in plans for step in plan.steps if step.key == "begin"]
     assert steps and all(step.gate.kind is GateKind.PHRASE and not step.skippable for step in steps)
@@ -175,6 +179,7 @@ def test_change_is_labelled_as_a_later_state_until_its_step_is_done():
         assert f"{label} {step.changes[0].description} {verb} moved to {moved_to}" in text
 
 
+@pytest.mark.tier("ci")
 def test_no_planned_change_is_described_in_the_past_tense(current_plans):
     steps = [step for plan in current_plans for step in plan.steps]
     clauses = {change.planned_clause for step in steps for change in step.changes or ()}

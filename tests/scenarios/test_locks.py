@@ -28,6 +28,7 @@ from tests.support.procedures.fakes import (
     make_procedure,
     make_step,
 )
+from tests.support.tiers import parametrize_by_tier
 
 ALL_NODES = [NODE_1, NODE_2, NODE_3]
 JANE, JOHN = "replace-of-jane", "replace-of-john"
@@ -230,7 +231,9 @@ def test_run_stops_after_its_lock_was_broken(simulation):
 # -- Interrupted runs
 
 
-@pytest.mark.parametrize(("line", "torn"), [(3, True), *((line, False) for line in range(2, 15))])
+@parametrize_by_tier(
+    ("line", "torn"), [(3, True), *((line, False) for line in range(2, 15))], quick=[0, 2, 6, 10]
+)
 def test_run_killed_at_any_journal_line_recognises_its_lock_on_resume(simulation, line, torn):
     cluster, etcdtui = simulation
     steps = (

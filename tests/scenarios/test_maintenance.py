@@ -10,6 +10,7 @@ from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.sweeps import complete_with_kills
 from tests.sim.user import User
+from tests.support.tiers import parametrize_by_tier
 
 
 @pytest.mark.parametrize("ssh", [True, False])
@@ -38,7 +39,7 @@ def test_transfer_does_not_run_if_the_leader_changed_after_planning(simulate, le
     assert ending is Ending.DONE or f"{NODE_2} leads now, not {NODE_1}" in finished.message
 
 
-@pytest.mark.parametrize(("name", "commands"), [(NODE_1, ["move-leader"]), (NODE_2, [])])
+@parametrize_by_tier(("name", "commands"), [(NODE_1, ["move-leader"]), (NODE_2, [])], quick=[0])
 def test_maintenance_moves_leadership_away_and_ends_when_the_member_is_back(simulate, name, commands):
     cluster, etcdtui = simulate()
     etcdtui.take_backup()

@@ -33,6 +33,7 @@ from etcdtui.procedures.restore.surveying import survey_data
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import MEMBER_FAULTS, SETTLE_SECONDS, start_node_update
 from tests.support.procedures.step_checks import find_step_refusals, list_checks
+from tests.support.tiers import parametrize_by_tier
 
 SEED = 25
 ALARMS = ("", "NOSPACE", "CORRUPT")
@@ -89,10 +90,10 @@ def list_situations(third):
 
 
 def generate_cases():
-    """In the quick tier, every fault occurs once: alone or in a pair, in turn."""
+    """In the quick tier, every third fault occurs once: alone or in a pair, in turn."""
     for number, third in enumerate(FAULTS):
         alone, pairs = list_situations(third)
-        quick_kind = number % 2 if pairs else 0
+        quick_kind = None if number % 3 else number % 2 if pairs else 0
         for kind, situations in enumerate((alone, pairs)):
             for index, situation in enumerate(situations):
                 tier = "all" if index else "quick" if kind == quick_kind else "ci"
@@ -329,7 +330,7 @@ def test_slow_leader_is_repaired_only_if_a_fast_member_can_take_over(simulate, s
         )
 
 
-@pytest.mark.parametrize(("update", "ssh"), list(product(UPDATES, (True, False))))
+@parametrize_by_tier(("update", "ssh"), list(product(UPDATES, (True, False))), quick=[2, 7])
 def test_nospace_alarm_can_be_repaired_in_any_state_of_a_cluster_update(simulate, update, ssh):
     commands = Commands(Situation(alarm="NOSPACE", update=update, ssh=ssh), simulate)
     assert commands.plan(NextStepKind.REPAIR, 0xA1).kind == "nospace"

@@ -176,6 +176,7 @@ def test_certificates_are_reissued_after_the_rollout_and_start_a_new_rollout(sim
     assert f"etcd-peer-{NODE_2}" in cluster.store.list_names(SECRETS)
 
 
+@pytest.mark.tier("ci")
 def test_installer_waits_for_a_failed_host_until_its_node_object_is_deleted(restored):
     cluster, _, _ = restored(NODE_2, NODE_3)
     cluster.set_quorum_guard(off=True)
@@ -227,6 +228,7 @@ def report_remaining_tasks(etcdtui, decision):
     return final_checks.report_remaining_tasks(decision, context)
 
 
+@pytest.mark.tier("ci")
 def test_etcd_only_restore_stabilises_without_a_forced_redeployment(restored):
     cluster, etcdtui, decision = restored()
     assert run_steps(etcdtui, etcd_only.make_etcd_rollout_steps(decision)).ending is Ending.DONE
@@ -239,6 +241,7 @@ def test_single_node_restore_does_not_change_the_quorum_guard(restored):
     assert [step.key for step in steps] == ["redeploy etcd", "members", "stable"]
 
 
+@pytest.mark.tier("ci")
 def test_restore_of_an_older_release_stabilises_after_a_forced_redeployment(restored):
     cluster, etcdtui, decision = restored(release="4.16")
     steps = [step for step in etcdtui.prepared.steps if step.key.startswith("kubelet")]
@@ -255,6 +258,7 @@ def test_operator_status_from_before_the_outage_is_ignored(restored):
     assert {result.reason for result in results} == {AWAITING_LEASE_MESSAGE}
 
 
+@pytest.mark.tier("ci")
 def test_rollout_blocked_by_the_quorum_guard_is_reported_after_the_operator_restarts(restored):
     cluster, etcdtui, decision = restored()
     lease, renewed_at = cluster.store.find(LEASES, LEASE_NAME), []
@@ -284,6 +288,7 @@ def test_restore_with_one_host_off_ends_with_two_members_and_the_quorum_guard_of
     assert list_findings(etcdtui)[FindingCode.RESTORE_POD].severity is Severity.CRITICAL
 
 
+@pytest.mark.tier("ci")
 def test_following_the_final_advice_repairs_a_cluster_restored_with_two_hosts_off(restored):
     cluster, etcdtui, decision = restored(NODE_2, NODE_3)
     cluster.operators.other_conditions["control-plane-machine-set"] = "Degraded"  # it needs those hosts
@@ -394,7 +399,8 @@ def replace_member(cluster, etcdtui):
     etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3)))
 
 
-@pytest.mark.parametrize("slow", ["sign", pytest.param("settle", marks=ci)])
+@ci
+@pytest.mark.parametrize("slow", ["sign", "settle"])
 def test_replacement_ends_only_after_the_rollout_of_the_new_certificates(simulate, slow):
     """This holds even if the operator pauses for longer than the stability window."""
     cluster, etcdtui = simulate(release="newest", delays=replace(REAL_DELAYS, **{slow: 2 * STEADY_SECONDS}))
@@ -405,6 +411,7 @@ def test_replacement_ends_only_after_the_rollout_of_the_new_certificates(simulat
     )
 
 
+@pytest.mark.tier("ci")
 def test_replacement_stabilises_even_if_the_lease_and_revisions_are_unreadable(simulate):
     cluster, etcdtui = simulate(release="newest")
     cluster.api.errors = {

@@ -119,6 +119,7 @@ def test_each_condition_alone_detects_a_fault_at_some_step(simulate, kind):
     assert declared and declared - detected_alone == set()
 
 
+@pytest.mark.tier("ci")
 def test_scenarios_plan_every_step_that_has_prechecks_or_a_row_in_their_table(simulate):
     plans = {scenario: scenario.make_plan_once(simulate) for scenario in ALL_SCENARIOS}
     calls = {

@@ -30,6 +30,7 @@ from tests.support.restore.simulated import (
     raise_revision,
     read_wanted_keys,
 )
+from tests.support.tiers import parametrize_by_tier
 
 CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
 LOST_NODES = (NODE_2, NODE_3)
@@ -76,7 +77,7 @@ def test_script_does_not_run_without_the_data_or_beside_a_host_that_is_back(simu
     assert not cluster.list_changes("quorum-restore.sh")
 
 
-@pytest.mark.parametrize("has_script_run", [False, True])
+@parametrize_by_tier("has_script_run", [False, True], quick=[1])
 def test_undo_brings_back_the_old_data_and_keeps_what_was_written_since(simulate, has_script_run):
     cluster, etcdtui = simulate(stop_before_script, release="4.19")
     if has_script_run:

@@ -26,6 +26,7 @@ from tests.sim.jobs import HostLock
 from tests.sim.sweeps import MORE_SEEDS, complete_with_kills
 from tests.sim.user import User
 from tests.support.procedures.step_checks import find_step_refusals
+from tests.support.tiers import parametrize_by_tier
 
 ALL_NODES = [NODE_1, NODE_2, NODE_3]
 REQUEST = RepairRequest(0xA3)
@@ -315,7 +316,7 @@ def test_unresponsive_container_is_stopped_only_if_its_host_confirms_the_hang(
     assert list_refusals(plan, etcdtui) == (set() if allowed else {Refusal.STATE_CHANGED})
 
 
-@pytest.mark.parametrize("fault", REPAIRS)
+@parametrize_by_tier("fault", REPAIRS, quick=[0, 4])
 def test_repair_changes_nothing_once_the_cause_is_gone(broken, simulate, fault):
     plan = broken(fault)[1].plan(REQUEST)
     cluster, etcdtui = simulate(with_fault("none"))  # it has the same secrets and containers
@@ -361,7 +362,7 @@ def test_certificate_is_not_renewed_if_another_member_failed_during_an_api_outag
 # -- Updates, deletions and rollouts that may never end
 
 
-@pytest.mark.parametrize("fault", ["stopped", "hung", "manifest", "expired", "clock"])
+@parametrize_by_tier("fault", ["stopped", "hung", "manifest", "expired", "clock"], quick=[0])
 @pytest.mark.parametrize(
     ("disturb", "code"),
     [(start_node_update, Refusal.UPDATE_RUNNING), (start_node_deletion, Refusal.NODE_DELETING)],

@@ -34,6 +34,7 @@ from tests.support.restore.simulated import (
     regain_quorum,
     restore_after,
 )
+from tests.support.tiers import parametrize_by_tier
 
 CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
 
@@ -211,7 +212,7 @@ def test_continuing_after_a_late_failure_does_not_run_the_script_again(simulate)
     assert_nothing_repeated(cluster)
 
 
-@pytest.mark.parametrize("has_old_retry", [False, True])
+@parametrize_by_tier("has_old_retry", [False, True], quick=[0])
 def test_run_stopped_after_a_late_failure_resumes_without_the_script(simulate, has_old_retry):
     """Older versions offered a retry after a late failure, which would move the restored data away."""
     cluster, etcdtui, finished = fail_late(simulate, User().answers("restore", UserChoice.STOP))
@@ -233,6 +234,7 @@ def test_run_stopped_after_a_late_failure_resumes_without_the_script(simulate, h
 # -- rollouts
 
 
+@pytest.mark.tier("ci")
 def test_resumed_rollout_is_not_requested_again_and_ends_when_every_node_has_it(simulate):
     cluster, etcdtui = simulate(restore_after(back_up, until="guard off"))
     plan, revision = etcdtui.prepared.plan, cluster.operators.rollout.latest

@@ -115,7 +115,8 @@ def test_restore_and_undo_do_not_depend_on_message_text(simulate, fails_at):
     assert_independent_of_wording(decide)
 
 
-@pytest.mark.parametrize("fault", [in_ci("machine gone"), "wal"])
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("fault", ["machine gone", "wal"])
 def test_replacement_does_not_depend_on_message_text(simulate, fault):
     def decide():
         cluster, etcdtui = simulate(back_up, delays=SHORT_DELAYS)

@@ -17,6 +17,7 @@ from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import MEMBER_FAULTS, inject
 from tests.sim.files import File
 from tests.sim.user import User
+from tests.support.tiers import parametrize_by_tier
 
 
 def replace_member(cluster, etcdtui):
@@ -38,7 +39,7 @@ def record_journal(simulate, plan, seed):
     return "".join(record.read_text() for record in records).replace(str(etcdtui.directory), "STATE")
 
 
-@pytest.mark.parametrize("plan", [replace_member, restore_backup])
+@parametrize_by_tier("plan", [replace_member, restore_backup], quick=[1])
 def test_same_seed_gives_the_same_journal(simulate, plan):
     assert (
         record_journal(simulate, plan, seed=1).splitlines()

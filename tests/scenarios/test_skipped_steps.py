@@ -1,5 +1,7 @@
 """A check mark stands only for what a run did."""
 
+import pytest
+
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.journal.writer import Journal
@@ -34,6 +36,7 @@ def back_up_and_damage_member(cluster, etcdtui):
     inject(cluster, "wal", NODE_3)
 
 
+@pytest.mark.tier("ci")
 def test_replacement_with_a_fresh_backup_names_it_and_shows_the_backup_step_as_skipped(simulate):
     _, etcdtui = simulate(back_up_and_damage_member, delays=SHORT_DELAYS)
     plan, user = etcdtui.plan(ReplaceRequest(0xA3)), User()

@@ -17,6 +17,7 @@ from tests.sim.console import YesFlag
 from tests.sim.faults import inject, start_node_deletion, start_node_update
 from tests.sim.sweeps import complete_with_kills
 from tests.sim.user import User
+from tests.support.tiers import parametrize_by_tier
 
 KIB, MIB = 1 << 10, 1 << 20
 ALL_NODES = [NODE_1, NODE_2, NODE_3]
@@ -116,7 +117,7 @@ def test_run_stops_after_a_failed_defragmentation(fragmented, ssh):
     assert etcdtui.user.last_line.endswith("No member is known to have been defragmented.")
 
 
-@each_kind
+@parametrize_by_tier("kind", REQUESTS, quick=[0])
 def test_run_stops_on_a_dropped_exec_and_resumes_once_the_member_responds(fragmented, kind):
     cluster, etcdtui = fragmented(kind, ssh=False)
     plan = etcdtui.plan(REQUESTS[kind])
@@ -172,8 +173,8 @@ REFUSALS = [
 ]
 
 
-@each_kind
-@each_transport
+@parametrize_by_tier("kind", REQUESTS, quick=[0])
+@parametrize_by_tier("ssh", [False, True], ids=["api", "ssh"], quick=[0])
 def test_step_is_refused_with_the_reason_if_the_cluster_changed_after_planning(fragmented, kind, ssh):
     plan = fragmented(kind, ssh=ssh)[1].plan(REQUESTS[kind])
     for key, reason in (case[1:] for case in REFUSALS if case[0] == kind):
@@ -278,7 +279,9 @@ def test_disarming_the_alarm_prompts_only_if_a_database_is_above_90_percent_of_t
     assert any(question.step == "disarm" for question in etcdtui.user.questions) is prompts
 
 
-@pytest.mark.parametrize(("version", "command"), [("3.5.6", "etcdctl del"), ("3.5.7", "oc delete events")])
+@parametrize_by_tier(
+    ("version", "command"), [("3.5.6", "etcdctl del"), ("3.5.7", "oc delete events")], quick=[1]
+)
 def test_nospace_repair_that_frees_too_little_fails_and_the_next_plan_uses_a_newer_revision(
     fragmented, version, command
 ):

@@ -36,6 +36,7 @@ from tests.support.restore.simulated import (
     plan_undo,
     restore_after,
 )
+from tests.support.tiers import parametrize_by_tier
 
 CI = pytest.mark.tier("ci")
 
@@ -116,6 +117,7 @@ def test_undo_and_the_reported_commands_both_put_back_the_files_of_a_partial_res
     undo(cluster, etcdtui, restore)
 
 
+@pytest.mark.tier("ci")
 def test_undo_does_not_wait_for_a_quorum_that_the_old_cluster_lacked(simulate):
     cluster, etcdtui = simulate(BEFORE_SCRIPT)
     host = cluster.hosts[NODE_2]
@@ -251,7 +253,7 @@ def kill_during_script(simulate, attempt=1):
     return cluster, etcdtui
 
 
-@pytest.mark.parametrize("attempt", [1, 2])
+@parametrize_by_tier("attempt", [1, 2], quick=[1])
 def test_undo_is_refused_while_the_script_of_any_attempt_is_running(simulate, attempt):
     cluster, etcdtui = kill_during_script(simulate, attempt)
     job = cluster.started_jobs[-1]
@@ -269,7 +271,7 @@ def test_undo_planned_while_the_host_is_unreachable_stops_nothing_beside_the_run
     assert list_host_changes(cluster) == changes
 
 
-@pytest.mark.parametrize("job_state", ["ended", "vanished", "absent"])
+@parametrize_by_tier("job_state", ["ended", "vanished", "absent"], quick=[0])
 def test_script_that_no_longer_runs_does_not_block_the_undo(simulate, job_state):
     cluster, etcdtui = kill_during_script(simulate)
     host = cluster.hosts[NODE_1]

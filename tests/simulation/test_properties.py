@@ -42,6 +42,7 @@ from tests.simulation.referee import WINDOW_SECONDS
 from tests.simulation.starts import STARTS
 from tests.simulation.statements import Loss
 from tests.support.procedures.unchecked import replace_unchecked
+from tests.support.tiers import parametrize_by_tier
 
 PASSED = CheckResult(True, "")
 MACHINES_PATH = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
@@ -203,9 +204,10 @@ def test_lower_revision_or_lost_key_is_reported(plan, changes, expected):
         world.referee.observe()
 
 
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("next_step", "expected"),
     [(None, Property.RECOVERY), (NextStep(NextStepKind.REPAIR, "Repair it.", 0xA2), Property.NEXT_STEP)],
+    quick=[1],
 )
 def test_refusing_everything_is_reported(plan, monkeypatch, next_step, expected):
     def refuse(request, context):

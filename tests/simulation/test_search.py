@@ -16,7 +16,7 @@ from tests.simulation.scenes import SCENES
 from tests.simulation.starts import STARTS
 from tests.simulation.trial import Outcome
 
-SEEDS_BY_TIER = {"quick": range(10), "ci": range(10, 40), "all": range(40, 440)}
+SEEDS_BY_TIER = {"quick": range(5), "ci": range(5, 40), "all": range(40, 440)}
 # CI runs a start like each of these, or the same one in tests/scenarios.
 VARIANT_STARTS = {
     *("replace-unreachable", "replace-metal-new", "replace-metal-spare", "replace-metal-dead-bmc"),

@@ -19,6 +19,7 @@ from hypothesis import HealthCheck, is_hypothesis_test, settings
 
 EXAMPLES_PER_TIER = {"quick": 20, "ci": 100, "all": 500}
 TIERS = tuple(EXAMPLES_PER_TIER)
+PARAMETER_SET = type(pytest.param())
 LATER_TIER_PATTERN = re.compile(
     r'^pytestmark = \[?\s*pytest\.mark\.(live|rig|tier\("(ci|all)"\))', re.MULTILINE
 )
@@ -53,14 +54,15 @@ def scale_examples(factor: float) -> settings:
     return settings(max_examples=round(factor * settings().max_examples))
 
 
-def parametrize_by_tier(names: str | tuple[str, ...], cases: Iterable, quick: Container[int]):
+def parametrize_by_tier(names: str | tuple[str, ...], cases: Iterable, quick: Container[int], **options):
     """Parametrize a slow test. The cases at the positions in ``quick`` are quick, and CI runs the others."""
     has_one_name = isinstance(names, str)
     parameters = []
     for index, case in enumerate(cases):
-        values = [case] if has_one_name else case
-        parameters.append(pytest.param(*values, marks=() if index in quick else pytest.mark.tier("ci")))
-    return pytest.mark.parametrize(names, parameters)
+        given = case if isinstance(case, PARAMETER_SET) else pytest.param(*([case] if has_one_name else case))
+        marks = given.marks if index in quick else (*given.marks, pytest.mark.tier("ci"))
+        parameters.append(pytest.param(*given.values, id=given.id, marks=marks))
+    return pytest.mark.parametrize(names, parameters, **options)
 
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:

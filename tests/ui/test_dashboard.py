@@ -37,6 +37,7 @@ from etcdtui.ui.screen_state import ScreenState
 from tests.support.clusters.api_facts import (
     change_facts,
 )
+from tests.support.tiers import parametrize_by_tier
 from tests.support.ui import dashboard_views, fake_backups, fake_probes, fakes
 from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier
 from tests.support.ui.frames import assert_frame
@@ -278,12 +279,13 @@ async def test_long_names_keep_the_part_in_which_they_differ() -> None:
                 assert all(number in label for number, label in zip("789", labels, strict=True))
 
 
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("make_before", "make_after"),
     [
         (fakes.make_member_down_view, fakes.make_api_only_view),
         (fakes.make_slow_disk_view, fakes.make_member_down_view),
     ],
+    quick=[0],
 )
 async def test_fault_that_only_drops_out_of_sight_is_not_shown_as_cleared(
     make_before: Callable[[], ClusterView], make_after: Callable[[], ClusterView]
@@ -334,6 +336,7 @@ def test_end_of_a_warning_is_an_event_even_if_it_first_eased_to_advice() -> None
     assert [event.text for event in list_recent_events(state, 2)] == ["Cleared: It is slow.", "It is slow."]
 
 
+@pytest.mark.tier("ci")
 async def test_warning_that_moves_under_its_cause_is_cleared_only_when_it_ends() -> None:
     def make_view(*, is_node_ready: bool, now: float) -> ClusterView:
         view = fakes.make_member_down_view()
@@ -350,6 +353,7 @@ async def test_warning_that_moves_under_its_cause_is_cleared_only_when_it_ends()
         assert "07:00:09 ✓ Cleared: Operator kube-scheduler is degraded" in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_replace_key_is_refused_on_a_failed_member_while_another_is_marked() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
         await driver.press("g")
@@ -364,6 +368,7 @@ async def test_replace_key_is_refused_on_a_failed_member_while_another_is_marked
         await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))])
 
 
+@pytest.mark.tier("ci")
 async def test_replace_key_on_a_member_page_leaves_no_mark() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view()) as driver:
         await driver.press("g", "enter", "X")
@@ -381,6 +386,7 @@ async def test_focused_finding_keeps_the_cursor_when_another_member_fails() -> N
         await driver.wait_until(lambda: driver.procedures.requests == [ReplaceRequest(0xA4, (0xA4,))])
 
 
+@pytest.mark.tier("ci")
 async def test_member_keys_are_refused_on_a_finding_without_a_member() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
         await driver.press("4", "G")
@@ -391,6 +397,7 @@ async def test_member_keys_are_refused_on_a_finding_without_a_member() -> None:
         assert not driver.procedures.requests
 
 
+@pytest.mark.tier("ci")
 async def test_keys_act_on_the_member_that_the_wheel_selects() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view(), MEDIUM) as driver:
         await driver.press("g", "4")
@@ -416,6 +423,7 @@ async def test_outdated_data_about_disks_hosts_and_pods_is_unknown_or_shows_its_
         assert read_pane(driver, dashboard.members).count("4/4") == 2, "its host is unreachable"
 
 
+@pytest.mark.tier("ci")
 async def test_footer_does_not_recommend_a_conditional_replacement_of_a_marked_member() -> None:
     view = fakes.with_unresponsive_member(fakes.make_healthy_view(), 2, seconds=1800)
     problem, api = Problem(Fault.UNREACHABLE, "no route to host"), view.api.value

@@ -8,6 +8,7 @@ import pytest
 
 from etcdtui.errors import HostKeyUnknown
 from etcdtui.monitoring.command_log import CommandRecord
+from tests.support.tiers import parametrize_by_tier
 from tests.support.ui import fakes
 from tests.support.ui.driver import Size, drive_app, in_tier
 from tests.support.ui.frames import assert_frame
@@ -26,7 +27,7 @@ SITUATIONS = {
 }
 
 
-@pytest.mark.parametrize("situation", SITUATIONS)
+@parametrize_by_tier("situation", SITUATIONS, quick=[0, 1, 3, 8])
 async def test_dashboard_matches_its_frame_at_80x24(situation: str) -> None:
     async with drive_app(SITUATIONS[situation]()) as driver:
         assert_frame(driver.app, f"{situation}-80x24")

@@ -45,7 +45,7 @@ def keep_roles(line: Line, *roles: Role) -> str:
     return "".join(text if role in roles else " " * len(text) for text, role in line)
 
 
-@parametrize_by_tier("seed", range(8), quick=range(4))
+@parametrize_by_tier("seed", range(8), quick=[0])
 def test_random_graphs_show_every_member_and_only_whole_separate_labels(seed: int) -> None:
     rng = random.Random(seed)
     for _ in range(25):
@@ -96,6 +96,7 @@ def test_identical_lines_get_equal_shares_of_the_cells(member_count: int) -> Non
     assert min(shares[:member_count]) >= 60 // member_count - 3
 
 
+@pytest.mark.tier("ci")
 @given(
     st.text("ab-.1", max_size=25),
     st.lists(st.text("ab-012", min_size=1, max_size=10), min_size=1, max_size=9, unique=True),

@@ -30,6 +30,7 @@ from etcdtui.ui.graphs.pane import TAB_LABELS
 from etcdtui.ui.rendering.ascii import to_ascii
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.screen_state import ScreenState
+from tests.support.tiers import parametrize_by_tier
 from tests.support.ui import fakes
 from tests.support.ui.driver import Size, drive_app
 from tests.support.ui.frames import assert_frame
@@ -79,7 +80,7 @@ def draw_graphs(view: ClusterView, options: GraphOptions, width: int = 76, heigh
     ]
 
 
-@pytest.mark.parametrize("size", [(80, 24), (160, 50)])
+@parametrize_by_tier("size", [(80, 24), (160, 50)], quick=[0])
 async def test_graphs_match_their_frames(size: Size) -> None:
     async with drive_app(make_view(), size) as driver:
         if size == (160, 50):
@@ -132,7 +133,7 @@ async def test_clicks_choose_a_graph_and_its_time_span_and_the_wheel_stops_at_th
             assert METRIC_TITLES[metric] in driver.text
 
 
-@pytest.mark.parametrize("width", [54, 76, 116, 196])
+@parametrize_by_tier("width", [54, 76, 116, 196], quick=[1])
 def test_every_pane_height_is_filled_with_graphs_that_name_all_members(width: int) -> None:
     view = make_view()
     for height in range(6, 44):
@@ -144,6 +145,7 @@ def test_every_pane_height_is_filled_with_graphs_that_name_all_members(width: in
         assert graph_count >= len(list_page_metrics(GraphMetric.READ, width - 30, height))
 
 
+@pytest.mark.tier("ci")
 async def test_leaving_the_graphs_brings_the_panes_back_and_stops_querying_prometheus() -> None:
     async with drive_app() as driver:
         assert "history 3600" not in driver.cluster.calls

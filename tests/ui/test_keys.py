@@ -357,6 +357,7 @@ def assert_refused_as_read_only(driver: AppDriver, reason: str) -> None:
     assert all(part in text for part in ("prod is open read-only.", "Disabled:", *reason.split())), text
 
 
+@pytest.mark.tier("ci")
 async def test_read_only_mode_refuses_write_commands() -> None:
     reasons = dict.fromkeys([*PLANNING_COMMANDS, "backup", "restore", "putback"], "") | {
         "mark masternode3": "mark a member for replacement",
@@ -398,6 +399,7 @@ async def test_read_only_mode_hides_and_refuses_write_keys_but_allows_the_mainte
         assert driver.procedures.requests == [MaintenanceRequest(0xA2)]
 
 
+@pytest.mark.tier("ci")
 async def test_footer_shows_the_upload_key_only_when_a_store_lacks_a_backup(tmp_path: Path) -> None:
     view = fake_backups.make_view_with_backups(tmp_path)
     local, nexus, minio = view.locations
@@ -480,6 +482,7 @@ async def test_empty_table_is_repainted_when_its_placeholder_changes() -> None:
         await driver.wait_for_text("No differences.")
 
 
+@pytest.mark.tier("ci")
 async def test_clearly_unsafe_maintenance_is_refused_without_planning() -> None:
     no_quorum, one_down = fakes.make_no_quorum_view(), fakes.make_member_down_view()
     async with drive_app(no_quorum) as driver:

@@ -209,7 +209,6 @@ async def test_failed_member_is_replaced_first_when_several_are_marked() -> None
         assert text == "One at a time: masternode1 waits until masternode3 is replaced."
 
 
-@pytest.mark.tier("quick")
 async def test_replace_key_on_a_member_page_targets_that_member() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await mark_third_member(driver)

@@ -46,7 +46,7 @@ async def diagnose_wiped_member(size: Size = (80, 24)) -> AsyncIterator[AppDrive
         yield driver
 
 
-@pytest.mark.parametrize("size", [(80, 24), in_tier("ci", (100, 60)), (160, 50)])
+@pytest.mark.parametrize("size", [(80, 24), in_tier("ci", (100, 60)), in_tier("ci", (160, 50))])
 async def test_crash_loop_diagnosis_matches_its_frame(size: Size) -> None:
     async with diagnose_wiped_member(size) as driver:
         assert_frame(driver.app, f"member-examined-{size[0]}x{size[1]}")
@@ -110,6 +110,7 @@ async def test_member_is_probed_again_after_returning_from_another_screen() -> N
         await driver.wait_for_text("data was deleted")
 
 
+@pytest.mark.tier("ci")
 async def test_page_probes_a_recovered_member_again_at_once_and_closes_when_it_is_removed() -> None:
     """Otherwise the old probe results would contradict the new verdict for a while."""
     async with diagnose_wiped_member() as driver:

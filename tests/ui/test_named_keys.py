@@ -32,6 +32,7 @@ def iter_model_texts() -> Iterator[str]:
                 yield node.value
 
 
+@pytest.mark.tier("ci")
 def test_keys_and_commands_in_findings_and_advice_exist() -> None:
     all_bindings = [*bindings.DASHBOARD, *bindings.MEMBERS, *bindings.MEMBER, *bindings.BACKUPS]
     keys = {key for binding in all_bindings for key in bindings.format_keys(binding).split()} | {"enter"}

@@ -2,8 +2,6 @@
 
 from __future__ import annotations
 
-import pytest
-
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.probes.probe import ConnectionAttempt, MemberProbeResult, Port
@@ -21,6 +19,7 @@ from tests.support.backups.backup_scenarios import make_backup_plan, make_view_w
 from tests.support.clusters.maintenance_views import make_maintenance_ready_view
 from tests.support.clusters.views import make_host_view
 from tests.support.procedures.replacements import CRASHING, OFF, planned
+from tests.support.tiers import parametrize_by_tier
 from tests.support.ui import fakes
 from tests.support.ui.driver import drive_app
 from tests.support.ui.frames import assert_frame
@@ -61,7 +60,7 @@ PLANS = {
 }
 
 
-@pytest.mark.parametrize("name", PLANS)
+@parametrize_by_tier("name", PLANS, quick=[0, 4])
 async def test_plan_fits_80x24_without_scrolling(simulate, name):
     procedure = PLANS[name](simulate)
     async with drive_app(procedures=fakes.FakeProcedures(procedure)) as driver:
@@ -75,7 +74,7 @@ async def test_plan_fits_80x24_without_scrolling(simulate, name):
         assert not [title for title in titles if len(title.split()) > 6], "a verb and few words"
 
 
-@pytest.mark.parametrize(("size", "wrapped_count"), [((60, 24), 1), ((80, 24), 0)])
+@parametrize_by_tier(("size", "wrapped_count"), [((60, 24), 1), ((80, 24), 0)], quick=[0])
 async def test_step_takes_a_second_line_only_if_its_title_needs_it(simulate, size, wrapped_count):
     procedure = simulate(planned(CRASHING))[1].prepared
     async with drive_app(size=size, procedures=fakes.FakeProcedures(procedure)) as driver:

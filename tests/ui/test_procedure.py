@@ -115,7 +115,6 @@ def make_precheck_events() -> list[Event]:
     return [*fakes.make_events_until_gate()[:2], Progress("take", 1.0, None, "fresh data from every source")]
 
 
-@pytest.mark.tier("quick")
 async def test_phrase_typed_during_the_prechecks_is_kept_but_can_be_submitted_only_after_them() -> None:
     async with drive_phrase_plan() as driver:
         await driver.start_plan()
@@ -137,7 +136,6 @@ async def test_phrase_typed_during_the_prechecks_is_kept_but_can_be_submitted_on
         assert driver.answers == [UserAnswer(UserChoice.PROCEED, "prod", "take")]
 
 
-@pytest.mark.tier("quick")
 async def test_typed_phrase_is_cleared_when_the_checks_fail() -> None:
     async with drive_phrase_plan() as driver:
         await driver.start_plan()
@@ -167,7 +165,6 @@ async def test_prompt_is_shown_during_the_checks_but_cannot_be_answered_yet(key:
         assert driver.answers == []
 
 
-@pytest.mark.tier("quick")
 async def test_phrase_cannot_be_typed_during_the_prechecks_if_the_confirmation_depends_on_them() -> None:
     plan = fakes.make_backup_plan(phrase=True, make_gate=lambda context: plan.get_step("take").gate)
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:

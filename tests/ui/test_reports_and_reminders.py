@@ -25,6 +25,7 @@ from etcdtui.procedures.states import Ending
 from tests.support.clusters.api_facts import (
     with_facts,
 )
+from tests.support.tiers import parametrize_by_tier
 from tests.support.ui import fakes
 from tests.support.ui.driver import drive_app, in_tier
 from tests.support.ui.frames import assert_frame
@@ -330,6 +331,7 @@ async def test_quorum_guard_reminder_comes_after_the_prompt_about_an_interrupted
         assert "guard" in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_quorum_guard_cannot_be_turned_on_in_read_only_mode() -> None:
     async with drive_app(
         read_only=True, procedures=fakes.FakeProcedures(guard_reminders=[GUARD_REMINDER])
@@ -398,7 +400,7 @@ async def test_startup_and_the_resume_command_mention_a_procedure_whose_cluster_
         assert "No interrupted procedure." not in driver.text
 
 
-@pytest.mark.parametrize("locked", [False, True])
+@parametrize_by_tier("locked", [False, True], quick=[0])
 async def test_interrupted_procedure_in_read_only_mode_can_only_be_abandoned_and_only_if_unlocked(
     locked: bool,
 ) -> None:

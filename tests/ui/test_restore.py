@@ -489,7 +489,6 @@ async def test_undo_command_plans_the_undo_of_the_last_restore_if_there_is_one(t
         assert driver.procedures.requests[-1] == UndoRequest("restore-1")
 
 
-@pytest.mark.tier("quick")
 async def test_undoing_an_unfinished_restore_asks_to_abandon_it_first(tmp_path: Path) -> None:
     changes = ["What it changed, and how that is put back:", "  masternode1", "    The data was moved."]
     procedures = fakes.FakeProcedures(

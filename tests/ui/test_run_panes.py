@@ -191,7 +191,6 @@ async def test_step_asks_if_the_plan_warns_or_does_not_show_its_whole_command(pl
         assert driver.answers == [] and "waiting for you" in driver.text
 
 
-@pytest.mark.tier("quick")
 async def test_step_that_the_plan_confirmed_asks_after_slow_checks() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
         await driver.start_plan()
@@ -200,7 +199,6 @@ async def test_step_that_the_plan_confirmed_asks_after_slow_checks() -> None:
         assert driver.answers == []
 
 
-@pytest.mark.tier("quick")
 async def test_step_that_the_plan_confirmed_asks_after_another_question() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
         await driver.start_plan()
@@ -224,8 +222,7 @@ async def test_asking_to_stop_or_quit_withdraws_the_confirmation_of_the_plan(key
         assert "waiting for you" in driver.text and driver.answers == []
 
 
-@pytest.mark.tier("quick")
-@pytest.mark.parametrize("phrase", ["", "prod"])
+@pytest.mark.parametrize("phrase", [in_tier("quick", ""), "prod"])
 async def test_held_enter_confirms_nothing_until_it_is_released(phrase: str) -> None:
     plan = fakes.make_backup_plan(phrase=bool(phrase))
     async with drive_app(procedures=fakes.FakeProcedures(plan)) as driver:

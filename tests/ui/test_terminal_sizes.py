@@ -141,6 +141,7 @@ async def test_short_question_and_error_are_usable_at_40x10() -> None:
         assert "The end." in driver.text and "Close" in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_plan_cannot_be_started_at_40x10_but_can_be_left() -> None:
     async with drive_app(size=(40, 10)) as driver:
         await driver.start_plan()

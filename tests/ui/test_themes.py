@@ -138,6 +138,7 @@ async def test_known_theme_in_the_environment_overrides_the_saved_one(
     assert TerminalApp().theme == expected
 
 
+@pytest.mark.tier("ci")
 async def test_palette_has_one_line_for_each_command_and_puts_a_typed_name_first() -> None:
     async with drive_app() as driver:
         await driver.press("ctrl+p")

@@ -96,6 +96,7 @@ async def test_pasted_text_is_reduced_to_a_single_plain_line(keys: tuple[str, ..
         assert driver.app.is_running and "rm -rf" not in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_pasted_confirmation_phrase_is_accepted_despite_line_breaks() -> None:
     async with drive_app(procedures=fakes.FakeProcedures(fakes.make_backup_plan(phrase=True))) as driver:
         await driver.start_plan()

@@ -16,17 +16,17 @@ from tests.simulation.advice.follower import follow_advice
 from tests.simulation.advice.judge import Failure
 from tests.simulation.advice.states import STATES, sample_states
 
-QUICK_STATES = (
-    "all/stopped",
+QUICK_STATES = ("all/stopped", "abandoned/api/host-kept/member-removed")
+CI_STATES = (
     "same/disk-full,db",
-    "abandoned/api/host-kept/member-removed",
     "incident/certificates-copied-to-two/4.19",
+    "incident/unstarted-and-damaged/4.16",
 )
 PAIRS = [name for name in STATES if name.startswith(("same/", "two/"))]
 OTHERS = [name for name in STATES if name not in PAIRS]
 TIER_BY_STATE = (
     dict.fromkeys((*OTHERS, *sample_states(PAIRS, 200)), "all")
-    | {"incident/unstarted-and-damaged/4.16": "ci"}
+    | dict.fromkeys(CI_STATES, "ci")
     | dict.fromkeys((*sample_states(OTHERS, 14), *sample_states(PAIRS, 10)), "ci")
     | dict.fromkeys(QUICK_STATES, "quick")
 )

@@ -223,10 +223,10 @@ def start_new_member(user, cluster):
 
 PLAIN_ETCD = {"size": 5, "has_operator": False, "api": False}
 SCENARIOS = (
-    Scenario(replace_lost_machine, LOST_MACHINE),
+    Scenario(replace_lost_machine, LOST_MACHINE, tier="ci"),
     Scenario(replace_crashing_member, CRASHING),
     Scenario(exchange_member, EXCHANGE, tier="ci"),
     Scenario(replace_node_without_member_or_machine, WITHOUT_MEMBER, {}, power_off_host, tier="ci"),
     Scenario(remove_surplus_member, SURPLUS),
-    Scenario(replace_without_operator, WITHOUT_OPERATOR, PLAIN_ETCD, start_new_member),
+    Scenario(replace_without_operator, WITHOUT_OPERATOR, PLAIN_ETCD, start_new_member, tier="ci"),
 )

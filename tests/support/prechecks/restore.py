@@ -375,9 +375,9 @@ SCENARIOS = (
     # These two differ only in how OVN-Kubernetes is restarted: by hand, or on each host.
     Scenario(restore, ALL_PODS, {"release": "4.12", "size": 4}, forget_manifest, "ci"),
     Scenario(restore, ALL_PODS, {"release": "4.16", "size": 4}, forget_manifest),
-    Scenario(restore_etcd_only, ETCD_ONLY, {"release": "4.19", "size": 4}),
-    Scenario(restore_quorum, QUORUM, {"release": "4.19", "size": 4}),
+    Scenario(restore_etcd_only, ETCD_ONLY, {"release": "4.19", "size": 4}, tier="ci"),
+    Scenario(restore_quorum, QUORUM, {"release": "4.19", "size": 4}, tier="ci"),
     Scenario(restore_quorum, SURVIVOR, {"release": "4.16", "size": 4}, forget_manifest, "ci"),
-    Scenario(move_back, MOVE_BACK, {"size": 4}),
+    Scenario(move_back, MOVE_BACK, {"size": 4}, tier="ci"),
     Scenario(undo_by_restore, SECOND_RESTORE, {"release": "4.19", "size": 4}, tier="ci"),
 )

@@ -33,6 +33,7 @@ from tests.support.clusters.views import (
     make_host_view,
     make_view_with_endpoints,
 )
+from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import assert_does_not_hang
 
 KUBECONFIG = """
@@ -208,7 +209,7 @@ def test_crashed_dashboard_exits_with_70(tmp_path, monkeypatch):
     assert open_dashboard(cluster, lambda *parts: screen(), mouse=False) == 0
 
 
-@pytest.mark.parametrize("buffered", ["", "1"])
+@parametrize_by_tier("buffered", ["", "1"], quick=[0])
 def test_full_stdout_gives_a_plain_error_and_exit_code_70(tmp_path, buffered):
     env = {**os.environ, "XDG_STATE_HOME": str(tmp_path), "PYTHONUNBUFFERED": buffered}
     args = [sys.executable, "-m", "etcdtui", "journal"]

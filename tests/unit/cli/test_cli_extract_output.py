@@ -58,6 +58,7 @@ def test_memory_does_not_grow_with_the_output(tmp_path):
     assert names == [f"  name: c{number}" for number in range(400)]
 
 
+@pytest.mark.tier("ci")
 def test_closed_pipe_ends_the_command_silently(snapshot):
     with start(snapshot, stdout=subprocess.PIPE) as process:
         assert process.stdout.readline() == b"apiVersion: v1\n"

@@ -129,7 +129,7 @@ def test_last_line_of_verify_gives_the_overall_result_for_all_files(tmp_path, ca
 
 
 @pytest.mark.parametrize("name", ["night.tar.gz", "night.tgz", "night.tar"])
-@parametrize_by_tier("under", ["", "./", "home/core/backup/"], quick=[0, 2])
+@parametrize_by_tier("under", ["", "./", "home/core/backup/"], quick=[0])
 def test_archive_with_a_snapshot_and_its_resources_passes_verification(name, under, tmp_path, capsys):
     code, report = run_verify(capsys, "--contents", write_archive(tmp_path / name, PAIR, under=under))
     assert code == 0 and [file["good"] for file in report["files"]] == [True, True]
@@ -152,7 +152,7 @@ def test_resources_file_with_another_name_is_still_verified(tmp_path, capsys):
     )
 
 
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("more", "code"),
     [
         ([make_tar_entry(f"../{SNAPSHOT}")], Refusal.UNSAFE_ARCHIVE),
@@ -164,6 +164,7 @@ def test_resources_file_with_another_name_is_still_verified(tmp_path, capsys):
         ([make_tar_entry("a/" * archive.MAX_PATH_DEPTH + "db")], Refusal.OVER_LIMIT),
         ([make_tar_entry(str(number)) for number in range(50)], Refusal.OVER_LIMIT),
     ],
+    quick=[0, 7],
 )
 def test_unsafe_or_oversized_archive_is_refused(more, code, tmp_path, monkeypatch):
     monkeypatch.setattr(archive, "MAX_ARCHIVE_FILES", 50)
@@ -278,7 +279,7 @@ def test_restore_accepts_a_directory_a_file_or_an_archive(target, tmp_path):
     assert sorted(os.listdir(night)) == sorted(PAIR)
 
 
-@pytest.mark.parametrize("resources_name", [RESOURCES, "static_kuberesources_1.tar.gz"])
+@parametrize_by_tier("resources_name", [RESOURCES, "static_kuberesources_1.tar.gz"], quick=[0])
 @pytest.mark.parametrize("target", ["left", "left/db", "left.tar"])
 def test_restore_accepts_a_database_copy_as_possibly_dirty(resources_name, target, tmp_path):
     write_files(
@@ -328,7 +329,7 @@ def test_good_backup_at_the_top_of_a_volume_does_not_hide_a_damaged_backup(name,
     assert (code, {file["file"]: file["good"] for file in report["files"]}[str(damaged)]) == (1, False)
 
 
-@pytest.mark.parametrize("name", [f"snapshot_{LATER}.db.age", "inner.tar.gz", "etcd.db.gz"])
+@parametrize_by_tier("name", [f"snapshot_{LATER}.db.age", "inner.tar.gz", "etcd.db.gz"], quick=[0])
 def test_unreadable_file_in_an_archive_is_reported_as_neither_good_nor_bad(name, tmp_path, capsys):
     path = write_archive(
         write_files(tmp_path / "volume", PAIR) / "n.tar.gz", {name: make_reproducible_resources_archive()}
@@ -352,6 +353,7 @@ def test_restore_refuses_an_archive_of_encrypted_files(tmp_path):
     assert refused.value.code is Refusal.ENCRYPTED
 
 
+@pytest.mark.tier("ci")
 def test_rehearse_reports_each_bad_archive_and_continues(tmp_path, capsys):
     volume, metrics = (
         write_files(tmp_path / "volume", {"a.tgz": make_reproducible_resources_archive()[:-9]}),

@@ -170,6 +170,7 @@ def test_old_help_topic_prints_only_the_section_that_replaced_it(topic, capsys):
     )
 
 
+@pytest.mark.tier("ci")
 def test_every_help_topic_that_the_program_suggests_exists():
     hint_pattern = re.compile(r"(?:etcdtui |:)help ([a-z-]+)|format_help_command\(['\"]([\w-]+)")
     topics = {key.page for key in WriteKey}
@@ -394,6 +395,7 @@ def test_paths_in_the_notes_for_contributors_exist(file):
     assert [path for path in paths if not any((root / path).exists() for root in roots)] == []
 
 
+@pytest.mark.tier("ci")
 def test_names_in_the_architecture_notes_are_defined_in_the_code():
     paths = (*PACKAGE_DIRECTORY.rglob("*.py"), *(README.parent / "tests" / "sim").rglob("*.py"))
     source = "".join(path.read_text(encoding="utf-8") for path in paths)

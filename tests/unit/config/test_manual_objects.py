@@ -17,6 +17,7 @@ def describe_object(manifest: dict[str, Any]) -> str:
     return f"{manifest['kind']} {manifest['metadata'].get('namespace', '')}/{manifest['metadata']['name']}"
 
 
+@pytest.mark.tier("ci")
 @pytest.mark.parametrize("manifest", load_manual_objects(), ids=describe_object)
 def test_kubernetes_schema_accepts_every_field_of_the_manuals_objects(manifest):
     model: Any = getattr(client, VERSIONS[manifest["apiVersion"]] + manifest["kind"])

@@ -57,6 +57,7 @@ def test_no_text_of_a_view_keeps_its_secret():
     assert b"hunter2" not in encode_view(make_filled_view(text="https://me:hunter2@proxy"))
 
 
+@pytest.mark.tier("ci")
 def test_decoded_view_gives_the_same_findings():
     for view in make_faulty_views():
         assert assess_cluster(decode_view(encode_view(view))).findings == assess_cluster(view).findings

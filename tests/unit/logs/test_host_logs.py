@@ -27,6 +27,7 @@ from etcdtui.openshift.paths import Layout
 from etcdtui.remote.local import LocalRunner
 from etcdtui.shell import load_script
 from tests.support.logs.sample_lines import add_runtime_time, format_time, make_line, make_noise
+from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 
@@ -109,6 +110,7 @@ def test_both_containers_of_the_member_are_read_within_the_range(host):
         assert list_lines(collector) == old + previous
 
 
+@pytest.mark.tier("ci")
 def test_unreadable_previous_log_does_not_hide_the_current_one(host):
     host.start_container([])
     host.log.unlink()
@@ -120,6 +122,7 @@ def test_unreadable_previous_log_does_not_hide_the_current_one(host):
         assert [notice.kind for notice in collector.list_notices()] == [NoticeKind.NOTE]
 
 
+@pytest.mark.tier("ci")
 def test_log_that_ended_before_the_range_is_shown_with_a_note(host):
     lines = make_lines(time.time() - 7200, 2)
     host.start_container(lines)
@@ -138,6 +141,7 @@ def test_following_gives_each_line_once(host):
         assert (list_lines(collector), collector.list_notices()) == (lines, ())
 
 
+@pytest.mark.tier("ci")
 def test_following_continues_after_a_rotation_and_marks_the_gap(host, monkeypatch):
     monkeypatch.setattr(host_reader, "MAX_SILENCE_SECONDS", 0.5)
     lines = make_lines(time.time() - 60, 3)
@@ -152,7 +156,7 @@ def test_following_continues_after_a_rotation_and_marks_the_gap(host, monkeypatc
         assert list_lines(collector) == [*lines[:2], "lines are missing here", lines[2]]
 
 
-@pytest.mark.parametrize("is_rotated", [True, False])
+@parametrize_by_tier("is_rotated", [True, False], quick=[0])
 def test_log_that_begins_late_is_reported_unless_it_was_only_quiet(host, is_rotated):
     now = time.time()
     older_lines = [] if is_rotated else [make_noise(now - 5000)]

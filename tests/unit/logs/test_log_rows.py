@@ -24,6 +24,7 @@ from tests.support.logs.sample_lines import (
     make_line,
     make_slow_read,
 )
+from tests.support.tiers import parametrize_by_tier
 
 AT = 1_790_000_000.0
 
@@ -38,7 +39,7 @@ def build_rows(lines: list[str], search: str = "") -> LogRows:
     return builder.build()
 
 
-@pytest.mark.parametrize("seed", range(5))
+@parametrize_by_tier("seed", range(5), quick=[0])
 def test_rows_hold_each_entry_once_in_time_order_however_the_lines_arrive(seed):
     generator = random.Random(seed)
     logs = {host: parse(host, list(islice(generate_busy_log(ord(host), AT, 0.5), 600))) for host in "abc"}

@@ -26,6 +26,7 @@ from tests.support.logs.sample_lines import (
     make_noise,
     make_slow_read,
 )
+from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
 
 AT = 1_600_000_000.0  # 2020-09-13 12:26:40 UTC
@@ -174,6 +175,7 @@ def test_impossible_request_is_a_usage_error(args, must_gather, capsys):
     assert capsys.readouterr().err.startswith("etcdtui: ")
 
 
+@pytest.mark.tier("ci")
 def test_closed_pipe_ends_the_command_without_a_message(tmp_path):
     (tmp_path / "node.log").write_text(f"{make_line(AT, 'info', 'hello')}\n" * 20_000)
     command = [sys.executable, "-m", "etcdtui", "logs", "--no-fold", "--from", str(tmp_path)]
@@ -198,7 +200,7 @@ FORMS = {
 }
 
 
-@pytest.mark.parametrize("form", FORMS)
+@parametrize_by_tier("form", FORMS, quick=[0, 1])
 def test_converted_log_has_the_summary_of_the_plain_one(form, tmp_path, capsys, monkeypatch):
     monkeypatch.setattr(saved_file, "BLOCK_BYTES", 70_001)
     monkeypatch.setattr(json_records, "MAX_RECORD_CHARS", 3000)

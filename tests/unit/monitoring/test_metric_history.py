@@ -101,6 +101,7 @@ def test_samples_in_the_same_interval_keep_the_worst_latency_and_latest_size():
     assert [series.points for series in history.series.values()] == [((100, 9),), ((100, 1),)]
 
 
+@pytest.mark.tier("ci")
 def test_history_stays_bounded_and_forgets_former_members():
     history = MetricHistory().add_sample(GraphMetric.READ, "former", 0, 1)
     for timestamp in range(int(2 * HISTORY_RETENTION_SECONDS)):

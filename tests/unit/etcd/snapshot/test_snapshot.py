@@ -211,6 +211,7 @@ def test_randomly_damaged_snapshot_never_passes(seed, good, times):
             assert "NOT good" in result.format_verdict(DASHBOARD_HINTS)
 
 
+@pytest.mark.tier("ci")
 @given(seed=st.integers(0, 1 << 48), good=st.sampled_from(INTACT_SNAPSHOTS), times=st.integers(1, 3))
 @scale_examples(3)
 def test_random_damage_with_a_valid_digest_raises_only_etcdtui_errors(seed, good, times):

@@ -627,6 +627,7 @@ def make_view_from_states(states: list[str], learners: int, stale: str) -> Clust
     return make_healthy_view(**(base | changes))
 
 
+@pytest.mark.tier("ci")
 @scale_examples(3)
 @given(
     st.lists(st.sampled_from([*MEMBER_STATES, *["healthy"] * 12]), min_size=1, max_size=9),
