@@ -303,7 +303,7 @@ def test_finding_of_a_starting_member_names_its_cause(simulate):
     assert [item.cause for item in findings if item.code is FindingCode.MEMBER_FAILED] == [Cause.STARTING]
 
 
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("situation", "new_leader"),
     [
         (Situation(slow=(NODE_1,)), 0xA2),
@@ -315,6 +315,7 @@ def test_finding_of_a_starting_member_names_its_cause(simulate):
         (Situation(slow=(NODE_2,)), None),
     ],
     ids=str,
+    quick=[0, 2],
 )
 def test_slow_leader_is_repaired_only_if_a_fast_member_can_take_over(simulate, situation, new_leader):
     commands, slow = Commands(situation, simulate), 0xA1 if NODE_1 in situation.slow else 0xA2

@@ -281,6 +281,7 @@ def test_wait_names_the_operator_that_never_stabilises(restored):
     assert not result.allowed and "network is progressing: rolling." in result.reason
 
 
+@pytest.mark.tier("ci")
 def test_restore_with_one_host_off_ends_with_two_members_and_the_quorum_guard_off(restored):
     cluster, etcdtui, decision = restored(NODE_3)
     assert run_steps(etcdtui, etcd_only.make_etcd_rollout_steps(decision)).ending is Ending.DONE

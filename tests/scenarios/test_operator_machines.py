@@ -8,6 +8,7 @@ from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject, start_rollout
 from tests.sim.machines import build_machine
 from tests.simulation.by_hand import approve_requests
+from tests.support.tiers import parametrize_by_tier
 
 OLD_MACHINE, NEW_MACHINE, NODE_4 = "prod-master-2", "prod-master-3", "masternode4"
 
@@ -31,8 +32,11 @@ def wait_until_gone(cluster, machine):
     cluster.advance_until(lambda: cluster.state and not cluster.store.find(MACHINES, machine))
 
 
-@pytest.mark.parametrize(
-    ("options", "joins"), [({}, False), ({"machines": "none"}, True), ({"release": "4.10"}, True)], ids=str
+@parametrize_by_tier(
+    ("options", "joins"),
+    [({}, False), ({"machines": "none"}, True), ({"release": "4.10"}, True)],
+    ids=str,
+    quick=[0],
 )
 def test_host_without_a_machine_never_gets_a_member_where_the_operator_uses_machines(start, options, joins):
     cluster = start(**options)

@@ -242,8 +242,8 @@ def test_hung_container_is_not_stopped_if_quorum_may_depend_on_it(broken):
     assert verdict.code is Refusal.QUORUM_AT_RISK and f"{NODE_2} fails the TLS handshake" in verdict.reason
 
 
-@pytest.mark.parametrize(
-    "fault", [name for name in REPAIRS if has_trait(MEMBER_FAULTS[name].cause, Trait.NEEDS_SSH)]
+@parametrize_by_tier(
+    "fault", [name for name in REPAIRS if has_trait(MEMBER_FAULTS[name].cause, Trait.NEEDS_SSH)], quick=[0]
 )
 def test_repair_that_needs_ssh_is_refused_on_a_host_reached_through_the_api(broken, monkeypatch, fault):
     probe = broken(fault)[1].monitor.probe_member(0xA3, None)  # the API alone does not reveal all causes
@@ -347,6 +347,7 @@ def test_repair_is_refused_and_names_the_holder_while_another_user_has_the_lock(
     assert "ann@desk" in etcdtui.user.last_line
 
 
+@pytest.mark.tier("ci")
 def test_certificate_is_not_renewed_if_another_member_failed_during_an_api_outage(broken):
     cluster, etcdtui = broken("expiring")
 

@@ -84,13 +84,8 @@ def record_run(etcdtui, plan, user):
     return ending, steps, user.states, questions, [*etcdtui.cluster.changes], reminder_count
 
 
-def in_ci(value):
-    return pytest.param(value, marks=pytest.mark.tier("ci"))
-
-
-@pytest.mark.parametrize(
-    "fails_at", [in_ci(""), in_ci("Waiting for container etcd"), "starting restore-etcd"]
-)
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("fails_at", ["", "Waiting for container etcd", "starting restore-etcd"])
 def test_restore_and_undo_do_not_depend_on_message_text(simulate, fails_at):
     def decide():
         cluster, etcdtui = simulate(back_up, delays=SHORT_DELAYS)

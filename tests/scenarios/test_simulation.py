@@ -103,7 +103,7 @@ def test_refused_login_makes_the_real_transport_fall_back_to_the_api(simulate):
         etcdtui.monitor.runner(NODE_2).ssh.run(("true",), timeout=5)
 
 
-@pytest.mark.parametrize("fault", MEMBER_FAULTS)
+@parametrize_by_tier("fault", MEMBER_FAULTS, quick=[0, 1, 4, 6])
 def test_each_fault_is_diagnosed_with_its_cause(simulate, fault):
     cluster, etcdtui = simulate()
     inject(cluster, fault, NODE_3)

@@ -194,7 +194,7 @@ def test_defragmentation_waits_without_a_question_for_a_member_that_restarts(fra
     assert_shrunk(cluster, "defragment")
 
 
-each_disturbance = pytest.mark.parametrize(
+each_disturbance = parametrize_by_tier(
     ("disturb", "code"),
     [
         (
@@ -206,6 +206,7 @@ each_disturbance = pytest.mark.parametrize(
         (lambda cluster: start_node_deletion(cluster, NODE_2), Refusal.NODE_DELETING),
     ],
     ids=["rollout", "update", "failed update", "deletion"],
+    quick=[0],
 )
 
 
@@ -269,7 +270,7 @@ def test_defrag_on_an_etcd_version_with_a_known_bug_needs_a_fresh_backup_and_a_t
     etcdtui.complete(etcdtui.plan(DefragmentRequest()))
 
 
-@pytest.mark.parametrize(("quota", "prompts"), [(54, False), (53, True)])
+@parametrize_by_tier(("quota", "prompts"), [(54, False), (53, True)], quick=[1])
 def test_disarming_the_alarm_prompts_only_if_a_database_is_above_90_percent_of_the_quota(
     fragmented, quota, prompts
 ):

@@ -371,12 +371,13 @@ def test_switching_off_deleting_or_taking_another_host_is_reported(plan, start, 
         world.cluster.advance(300)
 
 
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("prompt", "expected"),
     [
         ("Its disks are not erased.", Property.ANNOUNCED_ERASURE),
         ("All disks are erased.", Property.OTHER_HOSTS),
     ],
+    quick=[0],
 )
 def test_machine_deleted_before_its_host_erases_the_server_and_loses_it_to_a_worker(plan, prompt, expected):
     world, run = plan("replace-metal-new")

@@ -120,12 +120,13 @@ async def test_events_include_a_failure_that_came_and_went_behind_another_page()
 
 
 @pytest.mark.parametrize("pane", [in_tier("ci", "1"), "4"])
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("make_view", "first_key", "expected_request"),
     [
         (dashboard_views.make_wiped_member_view, "X Replace", ReplaceRequest(0xA3, (0xA3,))),
         (dashboard_views.make_stopped_kubelet_view, "F Repair", RepairRequest(0xA3)),
     ],
+    quick=[0],
 )
 async def test_footer_starts_with_the_key_that_the_finding_names(
     pane: str, make_view: Callable[[], ClusterView], first_key: str, expected_request: object
@@ -139,6 +140,7 @@ async def test_footer_starts_with_the_key_that_the_finding_names(
         assert driver.procedures.requests == [expected_request]
 
 
+@pytest.mark.tier("ci")
 async def test_replace_key_leaves_no_mark_and_prefers_a_marked_member() -> None:
     async with drive_app(dashboard_views.make_wiped_member_view()) as driver:
         await driver.press("X")
@@ -154,6 +156,7 @@ async def test_replace_key_leaves_no_mark_and_prefers_a_marked_member() -> None:
         assert driver.procedures.requests == [ReplaceRequest(0xA3, (0xA3,))] * 2
 
 
+@pytest.mark.tier("ci")
 async def test_read_only_footer_recommends_the_diagnosis() -> None:
     cluster = fakes.FakeCluster(dashboard_views.make_wiped_member_view(), read_only=True)
     async with drive_app(cluster=cluster, size=MEDIUM) as driver:
@@ -297,6 +300,7 @@ async def test_fault_that_only_drops_out_of_sight_is_not_shown_as_cleared(
         assert "07:00:09 ✓ Cleared" in driver.text and "07:00:01 ✓" not in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_fault_that_was_out_of_sight_is_not_shown_as_cleared_when_it_returns() -> None:
     slow = fakes.make_slow_disk_view()
     async with drive_app(slow, LARGE) as driver:
@@ -376,6 +380,7 @@ async def test_replace_key_on_a_member_page_leaves_no_mark() -> None:
         assert not driver.app.marks.is_marked(0xA1)
 
 
+@pytest.mark.tier("ci")
 async def test_focused_finding_keeps_the_cursor_when_another_member_fails() -> None:
     five = fakes.make_healthy_view([f"masternode{n}" for n in range(1, 6)])
     view = fakes.with_unresponsive_member(five, 3, fault=Fault.REFUSED)

@@ -100,6 +100,7 @@ async def test_graph_lines_are_drawn_with_digits_when_colour_is_off(monkeypatch:
         assert_frame(driver.app, "graphs-no-color-80x24")
 
 
+@pytest.mark.tier("ci")
 async def test_arrow_keys_cycle_through_metrics_and_t_through_time_spans() -> None:
     async with drive_app(make_view()) as driver:
         await driver.press("2", "f")

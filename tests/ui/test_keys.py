@@ -267,6 +267,7 @@ def test_dashboard_keys_are_unique_and_have_tooltips() -> None:
     assert sum(1 for binding in DASHBOARD if binding.show) <= 6
 
 
+@pytest.mark.tier("ci")
 async def test_filter_and_keys_in_a_burst_are_handled_in_order_and_trigger_no_shortcuts() -> None:
     async with drive_app() as driver:
         members = driver.app.dashboard.members

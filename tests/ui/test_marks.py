@@ -195,7 +195,6 @@ async def test_member_cannot_be_marked_before_the_member_list_is_known() -> None
         assert driver.app.state is not None and driver.app.state.marks == ()
 
 
-@pytest.mark.tier("quick")
 async def test_failed_member_is_replaced_first_when_several_are_marked() -> None:
     async with drive_app(make_reported_down_view()) as driver:
         await driver.press("g", "x")  # healthy, so it must stay while the third is down

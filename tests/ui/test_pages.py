@@ -59,6 +59,7 @@ async def test_finding_page_shows_when_the_finding_is_resolved() -> None:
         assert "no longer applies" in driver.text.splitlines()[0]
 
 
+@pytest.mark.tier("ci")
 async def test_latency_pane_is_up_to_date_after_being_hidden() -> None:
     async with drive_app(fakes.make_member_down_view()) as driver:
         await driver.press("f")
@@ -151,6 +152,7 @@ async def test_key_suggested_by_a_finding_works_on_the_finding_page() -> None:
         await driver.open_plan()
 
 
+@pytest.mark.tier("ci")
 async def test_write_key_on_a_page_shows_a_notice_in_read_only_mode() -> None:
     async with drive_app(fakes.make_member_down_view(), read_only=True) as driver:
         for pane in "14":

@@ -208,6 +208,7 @@ INCOMPLETE_HASHES = compare_key_hashes(
 )
 
 
+@pytest.mark.tier("ci")
 async def test_hash_comparison_matches_its_frame_for_each_outcome_and_can_be_retried() -> None:
     procedures = fakes.FakeProcedures(hashes=Unreachable("No host can be reached.", "Look at the findings."))
     async with drive_app(procedures=procedures) as driver:

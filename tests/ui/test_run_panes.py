@@ -210,7 +210,7 @@ async def test_step_that_the_plan_confirmed_asks_after_another_question() -> Non
         assert [answer.choice for answer in driver.answers] == [UserChoice.RETRY]
 
 
-@pytest.mark.parametrize("key", [in_tier("quick", "c"), "ctrl+q"])
+@pytest.mark.parametrize("key", ["c", "ctrl+q"])
 async def test_asking_to_stop_or_quit_withdraws_the_confirmation_of_the_plan(key: str) -> None:
     async with drive_app(procedures=fakes.FakeProcedures(make_repair_plan())) as driver:
         await driver.start_plan()

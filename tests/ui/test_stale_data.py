@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
@@ -33,6 +35,7 @@ async def test_pods_are_dimmed_and_show_their_age_when_the_api_is_down() -> None
         assert "ago" not in driver.text
 
 
+@pytest.mark.tier("ci")
 async def test_backups_on_an_unreachable_host_show_when_they_were_last_listed() -> None:
     async with drive_app(size=(100, 24)) as driver:
         await driver.press("3")

@@ -109,6 +109,7 @@ async def test_keys_that_do_not_fit_the_footer_are_in_the_border_of_the_active_p
         assert driver.text.count(": Command") == 1
 
 
+@pytest.mark.tier("ci")
 async def test_question_that_is_cut_off_cannot_be_answered_until_the_terminal_grows() -> None:
     answers: list[str | None] = []
     async with drive_app(size=(40, 10)) as driver:

@@ -66,6 +66,7 @@ async def test_key_sent_before_a_question_is_drawn_is_ignored() -> None:
         assert driver.screen_name == "DashboardScreen"
 
 
+@pytest.mark.tier("ci")
 async def test_continued_typing_does_not_start_a_plan_that_just_appeared() -> None:
     async with drive_app() as driver:
         await driver.open_plan()

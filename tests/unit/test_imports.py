@@ -148,7 +148,7 @@ AFTER_THE_FIRST_VERDICT = (
         ("import etcdtui.remote.kubernetes.api_client", ("textual", "paramiko")),
         ("import etcdtui.lab.up", ("textual", "rich", "kubernetes")),
     ],
-    quick=[1, 2, 3],
+    quick=[2],
 )
 def test_importing_a_module_does_not_load_heavy_dependencies(code, forbidden):
     assert run_python(f"{code}\nimport sys\nprint([m for m in {forbidden!r} if m in sys.modules])") == "[]"

@@ -52,6 +52,7 @@ def test_marked_in_vain(): pass
 """
 
 
+@pytest.mark.tier("ci")
 def test_logged_exception_fails_the_test_unless_it_is_marked(pytester, run_pytest):
     pytester.makepyfile(SWALLOWING)
     passed, failed = run_pytest()

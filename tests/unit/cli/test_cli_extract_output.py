@@ -121,6 +121,7 @@ def run_in_terminal(*args, stdout=None):
     return received
 
 
+@pytest.mark.tier("ci")
 def test_progress_is_shown_and_erased_while_the_output_goes_to_a_file(snapshot, tmp_path):
     with (tmp_path / "out").open("w") as file:
         shown = run_in_terminal(snapshot, stdout=file)

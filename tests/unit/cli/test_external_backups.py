@@ -109,6 +109,7 @@ def test_volume_with_an_encrypted_backup_is_not_reported_as_good(tmp_path, capsy
     assert (code, [file["good"] for file in report["files"]]) == (2, [None, None, True, True])
 
 
+@pytest.mark.tier("ci")
 def test_archive_with_oversized_headers_fails_verification(tmp_path, monkeypatch, capsys):
     monkeypatch.setattr("etcdtui.etcd.snapshot.resources_archive.MAX_UNPACKED_BYTES", 1 << 20)
     assert run_verify(capsys, write_archive(tmp_path / "large.tgz", {**PAIR, "wal": bytes(2 << 20)}))[0] == 0
@@ -128,7 +129,7 @@ def test_last_line_of_verify_gives_the_overall_result_for_all_files(tmp_path, ca
     assert last.startswith("NOT good: 1 of 4 files") and f"{tmp_path / 'a'}: {SNAPSHOT}" in last
 
 
-@pytest.mark.parametrize("name", ["night.tar.gz", "night.tgz", "night.tar"])
+@parametrize_by_tier("name", ["night.tar.gz", "night.tgz", "night.tar"], quick=[0])
 @parametrize_by_tier("under", ["", "./", "home/core/backup/"], quick=[0])
 def test_archive_with_a_snapshot_and_its_resources_passes_verification(name, under, tmp_path, capsys):
     code, report = run_verify(capsys, "--contents", write_archive(tmp_path / name, PAIR, under=under))

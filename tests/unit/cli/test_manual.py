@@ -257,6 +257,7 @@ def test_help_in_a_pipe_starts_no_pager(monkeypatch, capfd):
     assert capfd.readouterr().out == find_page("start").text
 
 
+@pytest.mark.tier("ci")
 def test_manual_package_is_not_imported_at_startup():
     script = (
         "import sys, etcdtui.cli.main as m; m.build_parser(); "

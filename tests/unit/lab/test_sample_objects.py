@@ -39,6 +39,7 @@ def test_damaged_value_is_decoded_or_raises_value_error():
             assert "metadata" in decode_object(value[:position] + rng.randbytes(1) + value[position + 1 :])
 
 
+@pytest.mark.tier("ci")
 def test_each_deployment_owns_one_replica_set_that_owns_all_its_replicas():
     bodies = [decode_object(value) for _, value in generate_entries(1000)]
     by_uid = {body["metadata"]["uid"]: body for body in bodies}

@@ -41,6 +41,7 @@ def test_both_texts_can_be_rebuilt_from_a_diff_with_full_context(difflib_limit, 
         assert [text for sign, text in diff if sign is not DiffMarker.REMOVED] == after
 
 
+@pytest.mark.tier("ci")
 def test_diff_of_huge_texts_marks_only_the_changed_lines():
     before = [f"line {n}" for n in range(40_000)]
     after = [line if n % 2 else f"other {n}" for n, line in enumerate(before)]

@@ -104,8 +104,8 @@ def test_filesystem_in_fstab_above_the_data_directory_is_expected_to_be_mounted(
 
 
 @needs_linux
-@pytest.mark.parametrize(
-    ("text", "is_edited"), [("seven", False), ('{"revision":"0"}', False), ("changed", True)]
+@parametrize_by_tier(
+    ("text", "is_edited"), [("seven", False), ('{"revision":"0"}', False), ("changed", True)], quick=[0, 2]
 )
 def test_manifest_counts_as_edited_if_it_equals_no_revision(tmp_path, text, is_edited):
     write_file(tmp_path / "etc/kubernetes/manifests/etcd-pod.yaml", text)
@@ -123,7 +123,7 @@ def test_manifest_counts_as_edited_if_it_equals_no_revision(tmp_path, text, is_e
      ("etcd-restore-20261227-031500", False), ("etcd/member-removed-archive-2026-12-27-031500", False),
      ("etcd-leftover-member-removed-archive-2026-12-27-031500", False),
      ("etcd/member.bak-20261227", True), ("etcd/member-backup", True), ("etcd-before-resize/member", True)],
-    quick=[0, 2, 4, 12],
+    quick=[0, 1],
 )  # fmt: skip
 def test_database_counts_as_moved_unless_it_is_in_place_or_superseded(tmp_path, directory, is_moved):
     write_file(tmp_path / "var/lib" / directory / "snap/db", "data")

@@ -115,6 +115,7 @@ def test_load_script_finds_etcd_by_its_open_database_when_crictl_lists_nothing(h
     assert read_measured_pids(host) == [member]
 
 
+@pytest.mark.tier("ci")
 @needs_proc
 def test_load_of_another_etcd_is_not_measured_while_the_member_is_down(host, tmp_path, start_process):
     host.start(*HOSTED_POD, "etcd", pid=start_process(tmp_path / "hosted/member/snap/db"))

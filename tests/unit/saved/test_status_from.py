@@ -28,6 +28,7 @@ from tests.support.must_gather import (
     make_list,
     make_object,
 )
+from tests.support.tiers import parametrize_by_tier
 from tests.support.waiting import WAIT_TIMEOUT
 
 WAL_ERROR = {"message": "failed to read WAL, cannot be repaired", "error": "wal: crc mismatch"}
@@ -74,8 +75,10 @@ def test_healthy_must_gather_is_healthy_at_its_own_time_and_names_its_gaps_once(
     assert "pending" not in {check["state"] for check in status["invariants"]}
 
 
-@pytest.mark.parametrize(
-    ("mode", "tar_format"), [("w:gz", tarfile.PAX_FORMAT), ("w:xz", tarfile.GNU_FORMAT), ("zip", None)]
+@parametrize_by_tier(
+    ("mode", "tar_format"),
+    [("w:gz", tarfile.PAX_FORMAT), ("w:xz", tarfile.GNU_FORMAT), ("zip", None)],
+    quick=[0],
 )
 def test_archive_gives_the_status_of_its_directory(gather, tmp_path, read_status, mode, tar_format):
     gather.crash("cp-c", **WAL_ERROR)
@@ -200,6 +203,7 @@ def test_list_that_is_cut_off_is_unknown_and_reported(gather, tmp_path, read_sta
     assert not find_findings(status, "pod-missing")
 
 
+@pytest.mark.tier("ci")
 def test_any_part_of_a_healthy_must_gather_shows_no_failed_member(gather, tmp_path, read_status):
     generator, names = random.Random(1), [name for name in gather.render() if "etcds" not in name]
     for number in range(25):

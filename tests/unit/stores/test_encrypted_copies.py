@@ -135,7 +135,7 @@ def test_objects_uploaded_before_their_manifest_are_not_sent_again(uploaded):
 
 
 @parametrize_by_tier("damaged", [0, 1], quick=[0])
-@pytest.mark.parametrize("damage", [lambda b: b[:-1], lambda b: b[:-1] + bytes([b[-1] ^ 1]), None])
+@parametrize_by_tier("damage", [lambda b: b[:-1], lambda b: b[:-1] + bytes([b[-1] ^ 1]), None], quick=[1])
 @pytest.mark.parametrize("without_local_copy", [False, True])
 def test_only_the_corrupt_object_is_uploaded_again_and_the_manifest_is_updated(
     uploaded, damaged, damage, without_local_copy

@@ -12,6 +12,7 @@ from etcdtui.stores.base import StoreFull
 from etcdtui.stores.http import make_status_error, make_transport_error
 from etcdtui.stores.nexus import NexusStore
 from tests.support.http_servers import QuietHandler, serve
+from tests.support.tiers import parametrize_by_tier
 
 
 def make_encrypted_upload_error(status, code, message):
@@ -51,7 +52,7 @@ def test_unexplained_refusal_of_an_encrypted_upload_names_sse(status, code):
     assert 'sse = "AES256"' in make_encrypted_upload_error(status, code, "").hint
 
 
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("method", "location", "expected"),
     [
         ("stat", "https://new.invalid{path}", "url to https://new.invalid/repository/etcd$"),
@@ -66,6 +67,7 @@ def test_unexplained_refusal_of_an_encrypted_upload_names_sse(status, code):
         ("stat", "{path}", "may be a login page"),
         ("stat", "http://[", "without a valid address"),
     ],
+    quick=[0, 1],
 )
 def test_redirect_names_the_new_address_of_the_repository(method, location, expected):
     class RedirectingHandler(QuietHandler):

@@ -13,6 +13,7 @@ from etcdtui.errors import AuthFailed, EtcdTuiError, NotFound
 from etcdtui.stores import s3
 from tests.support.aws import isolate_aws_environment
 from tests.support.http_servers import QuietHandler, serve
+from tests.support.tiers import parametrize_by_tier
 
 pytest.importorskip("boto3")
 pytestmark = pytest.mark.usefixtures("shared_boto_loader")
@@ -112,13 +113,13 @@ def reject_checksum_headers(method, query, headers):
     return None
 
 
-@pytest.mark.parametrize("rule", [require_checksum, reject_checksum_headers])
+@parametrize_by_tier("rule", [require_checksum, reject_checksum_headers], quick=[0])
 @pytest.mark.parametrize("size", [500, 2500])
 def test_upload_succeeds_whether_the_server_requires_or_rejects_checksums(upload, rule, size):
     assert list(upload(rule, size).objects.values()) == [b"x" * size]
 
 
-@pytest.mark.parametrize("size", [500, 2500])
+@parametrize_by_tier("size", [500, 2500], quick=[0])
 def test_upload_is_retried_after_a_conditional_write_conflict(upload, size):
     """S3 asks for a retry, and no object with that name exists yet."""
     refused = []
@@ -133,7 +134,7 @@ def test_upload_is_retried_after_a_conditional_write_conflict(upload, size):
     assert refused
 
 
-@pytest.mark.parametrize("supports_conditional_writes", [True, False])
+@parametrize_by_tier("supports_conditional_writes", [True, False], quick=[0])
 def test_multipart_upload_succeeds_when_the_completion_response_is_lost(
     upload, monkeypatch, supports_conditional_writes
 ):

@@ -196,6 +196,7 @@ def test_members_bucket_is_required_but_the_cluster_bucket_is_optional(path, ver
     assert "no bucket members" in get_failures(verify_snapshot(path))["cluster"]
 
 
+@pytest.mark.tier("ci")
 @given(seed=st.integers(0, 1 << 48), good=st.sampled_from(INTACT_SNAPSHOTS), times=st.integers(1, 3))
 @scale_examples(3)
 def test_randomly_damaged_snapshot_never_passes(seed, good, times):

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+import pytest
+
 from etcdtui.model.assessment.headline import choose_status_label
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import HealthLevel
@@ -55,6 +57,7 @@ def test_expired_peer_certificates_are_reported_next_to_the_lost_quorum():
     assert "expired 1 h ago" in critical[0].summary
 
 
+@pytest.mark.tier("ci")
 def test_no_finding_is_lost_when_symptoms_are_merged_into_their_cause():
     """The cause of a finding may itself be the effect of another."""
     gone_api = Reading(None, None, Problem(Fault.REFUSED, "connection refused"), NOW - 30)

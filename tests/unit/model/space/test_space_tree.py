@@ -155,7 +155,7 @@ def test_position_moves_up_when_its_node_is_gone_from_a_newer_tree():
     assert position.with_tree(build_tree(make_inventory(remaining))).node.name == "secrets"
 
 
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("path", "command"),
     [
         (["secrets"], "oc get secrets -A"),
@@ -168,6 +168,7 @@ def test_position_moves_up_when_its_node_is_gone_from_a_newer_tree():
             "oc get secrets -n ci-builds -o name | grep -F /builder-token-",
         ),
     ],
+    quick=[0, 1],
 )
 def test_command_lists_the_objects_of_a_row(path, command):
     assert (

@@ -219,7 +219,7 @@ def test_upload_succeeds_on_retry_when_the_store_is_back(sandbox):
     )
 
 
-@parametrize_by_tier("step", ["bring", "prove", "store share", "manifest"], quick=[0, 2])
+@parametrize_by_tier("step", ["bring", "prove", "store share", "manifest"], quick=[0])
 def test_backup_interrupted_at_any_step_resumes_without_a_second_snapshot(sandbox, step):
     human = react_to_step(step, "running", lambda engine: engine.leave())
     first, _ = sandbox.take_backup(user=human)
@@ -244,12 +244,13 @@ def test_writing_the_manifest_to_an_unreachable_host_can_be_skipped(sandbox):
     assert hash_backup_files(sandbox.local_copy) == hash_backup_files(sandbox.store_copy)
 
 
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("cluster_options", "ending"),
     [
         (None, "open it in :backups, then press h."),
         (("--cluster", "prod"), ": etcdtui --cluster prod rehearse last"),
     ],
+    quick=[0],
 )
 def test_backup_names_a_rehearsal_as_the_next_step_if_there_has_been_none(sandbox, cluster_options, ending):
     with use_hint_style(cluster_options):

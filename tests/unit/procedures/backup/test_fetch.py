@@ -40,6 +40,7 @@ from tests.support.backups.backup_sandbox import (
 from tests.support.backups.backup_sandbox import sandbox as sandbox  # a fixture
 from tests.support.clusters.views import NOW
 from tests.support.procedures.fakes import CrashingJournal, FakeUser, Killed, run_procedure
+from tests.support.tiers import parametrize_by_tier
 
 SHARE = Location(LocationKind.STORE, "share")
 MANIFEST_NAME = f"snapshot_{STAMP}{MANIFEST_SUFFIX}"
@@ -242,7 +243,7 @@ def test_full_local_disk_is_reported_and_the_fetch_can_be_resumed(store_only, mo
     assert resume_fetch(store_only)[0].ending is Ending.DONE and has_verified_local_copy(store_only)
 
 
-@pytest.mark.parametrize("how", ["before", "after"])
+@parametrize_by_tier("how", ["before", "after"], quick=[1])
 @pytest.mark.parametrize("cut", range(2, 9))
 def test_fetch_killed_at_any_journal_write_can_be_completed(store_only, cut, how):
     try:

@@ -36,6 +36,7 @@ from tests.support.procedures.fakes import (
     make_procedure,
     run_procedure,
 )
+from tests.support.tiers import parametrize_by_tier
 
 MAX_JOURNAL_LINES = 40  # more than an uninterrupted run writes
 
@@ -96,7 +97,7 @@ class PersistentHost:
         assert sorted(self.done) == ["long", "short"]
 
 
-@pytest.mark.parametrize("timing", ["before", "torn", "after"])
+@parametrize_by_tier("timing", ["before", "torn", "after"], quick=[1])
 @pytest.mark.parametrize("crash_line", range(1, MAX_JOURNAL_LINES))
 def test_run_killed_at_any_journal_line_resumes_without_repeating_a_step(
     tmp_path: Path, crash_line: int, timing: str
@@ -112,6 +113,7 @@ def test_run_killed_at_any_journal_line_resumes_without_repeating_a_step(
     assert journal.read_run("test-1").ending is Ending.DONE
 
 
+@pytest.mark.tier("ci")
 @settings(max_examples=25)
 @given(st.lists(st.tuples(st.integers(1, 25), st.sampled_from(["before", "torn", "after"])), max_size=5))
 def test_run_killed_repeatedly_finishes_without_repeating_a_step(cuts: list[tuple[int, str]]) -> None:

@@ -164,7 +164,7 @@ def make_random_namespace(generator):
     return bodies
 
 
-@parametrize_by_tier("seed", range(60), quick=range(10))
+@parametrize_by_tier("seed", range(60), quick=[0, 1, 2])
 def test_outcome_groups_add_up_to_the_objects_in_scope(cluster, seed):
     generator = random.Random(seed)
     bodies = make_random_namespace(generator)
