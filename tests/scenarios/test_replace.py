@@ -36,6 +36,7 @@ from tests.support.procedures.replacements import (
     planned,
 )
 from tests.support.records import record_plan
+from tests.support.tiers import parametrize_by_tier
 
 DONE, RUNNING, VERIFYING = StepState.DONE, StepState.RUNNING, StepState.VERIFYING
 SECRETS = [f"etcd-{kind}-masternode3" for kind in ("peer", "serving", "serving-metrics")]
@@ -184,8 +185,8 @@ def test_replacement_works_on_every_release_and_without_ssh(simulate, fault, opt
 # -- Surplus members
 
 
-@pytest.mark.parametrize(
-    ("name", "phrase"), [("etcd-bootstrap", "etcd-bootstrap"), ("", "a9"), (NODE_3, "a9")]
+@parametrize_by_tier(
+    ("name", "phrase"), [("etcd-bootstrap", "etcd-bootstrap"), ("", "a9"), (NODE_3, "a9")], quick=[0]
 )
 def test_surplus_member_is_removed_without_a_replacement(simulate, name, phrase):
     cluster, etcdtui = simulate()
@@ -273,6 +274,7 @@ def test_replacement_journaled_by_an_older_version_moves_the_data_to_the_path_it
 # -- The backup
 
 
+@pytest.mark.tier("ci")
 def test_dependent_backup_steps_are_skipped_when_no_backup_is_taken(simulate):
     _, etcdtui = simulate(replace_lost_machine)
     plan, user, _ = etcdtui.prepared
@@ -385,7 +387,7 @@ def test_another_host_queries_etcd_when_ssh_to_the_first_is_lost_after_the_remov
     assert_replaced(cluster, etcdtui)
 
 
-@pytest.mark.parametrize("fault", ["refused", "silent"])
+@parametrize_by_tier("fault", ["refused", "silent"], quick=[0])
 @pytest.mark.parametrize("choice", [UserChoice.STOP, UserChoice.RETRY])
 def test_removal_waits_and_says_why_while_the_host_it_runs_on_is_unreachable(simulate, fault, choice):
     cluster, etcdtui = simulate(planned(GONE))

@@ -37,6 +37,7 @@ from tests.support.procedures.replacements import (
 )
 from tests.support.procedures.step_checks import find_step_refusals
 from tests.support.records import record_plan
+from tests.support.tiers import parametrize_by_tier
 
 DELETION = "oc delete node masternode3"
 SECRET_NAMES = [f"etcd-{kind}-masternode3" for kind in ("peer", "serving", "serving-metrics")]
@@ -102,7 +103,7 @@ def test_plan_has_no_deletion_step_for_a_node_that_is_gone_and_warns_about_anoth
     assert "old node" not in list_keys(plan) and plan.warning.endswith("oc delete node masternode9")
 
 
-@pytest.mark.parametrize(
+@parametrize_by_tier(
     ("step", "change", "deleted"),
     [
         ("old node", boot_old_host, []),
@@ -113,6 +114,7 @@ def test_plan_has_no_deletion_step_for_a_node_that_is_gone_and_warns_about_anoth
         ("machine old", rejoin_member, []),
         ("machine old", recreate(MACHINES, "prod-master-2"), []),
     ],
+    quick=[0, 3, 4],
 )
 def test_object_is_not_deleted_if_it_changed_after_its_step_started(simulate, step, change, deleted):
     previous = {"old node": "remove", "secrets": "old node", "machine old": "secrets"}[step]
