@@ -41,9 +41,14 @@ case "$3,$6,$7" in
       exec sleep 60
     fi ;;
   */cluster-backup.sh,*)
-    if [ -e {directory}/full ]; then ulimit -f 8000; fi ;;
+    if [ -e {directory}/full ]; then ulimit -S -f 8000; PATH={directory}/bin:$PATH; fi ;;
 esac
 exec "$@"
+"""
+# The script first copies etcdctl, which is larger than the snapshot. Only the snapshot is to hit the limit.
+UNLIMITED_CP_SCRIPT = """#!/bin/sh
+ulimit -S -f unlimited
+exec /bin/cp "$@"
 """
 
 STORE = "outside"
@@ -57,6 +62,9 @@ class BackupLab:
         faulty_sudo = directory / "faulty"
         faulty_sudo.write_text(FAULTY_SUDO_SCRIPT.format(directory=directory))
         faulty_sudo.chmod(0o755)
+        (directory / "bin").mkdir(exist_ok=True)
+        (directory / "bin" / "cp").write_text(UNLIMITED_CP_SCRIPT)
+        (directory / "bin" / "cp").chmod(0o755)
         self.config = directory / "clusters.toml"
         config_text = lab.config.read_text().replace(
             "[clusters.lab.backups]\n", "[clusters.lab.backups]\nkeep = {last = 1}\n"

@@ -213,3 +213,19 @@ def test_restore_interrupted_in_an_earlier_release_can_be_undone(released, monit
     monitor.wait_until_healthy()
     assert read_wanted_keys(monitor) == {"/wanted/after"}
     assert operations.find_restore_to_undo() is None
+
+
+@with_release(FIFTH)
+def test_undo_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
+    assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
+    run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
+    run_released_program(released, monitor, state, "restore", until=("restore", "done"))
+    (restore,) = Operations(monitor.cluster, state).list_interrupted_runs()
+    run_released_program(released, monitor, state, "undo", restore.id, until=("deliver", "done"))
+    operations, plan = resume_interrupted_run(monitor, state)
+    run = PhraseTypingRun(monitor, plan, Journal(state / "journal"))
+    finished = run.run()
+    assert finished.ending is Ending.DONE, (finished.message, run.failures)
+    monitor.wait_until_healthy()
+    assert read_wanted_keys(monitor) == {"/wanted/after"}
+    assert operations.find_restore_to_undo() is None

@@ -57,6 +57,11 @@ _KNOWN_ERRORS = (
         "another directory (layout.backups).",
     ),
     (
+        r"File size limit exceeded",
+        "A limit on the size of files stopped the script on {host}, so there is no backup. Raise root's "
+        "limit there (ulimit -f), or take the backup on another host.",
+    ),
+    (
         r"[Rr]ead-only file system",
         "{folder} on {host} is on a read-only filesystem: “{line}”.",
     ),

@@ -563,6 +563,7 @@ def cancel_unless_prompted(human: FakeUser) -> None:
             "The disk of /home/core/backup",
         ),
         ("Error: write /home/core/backup/x.db.part: file too large", "The file is too large for"),
+        ("etcd-common-tools: line 24: 19688 File size limit exceededcp -L etcdctl bin/", "(ulimit -f)"),
         ("sudo: a password is required", "“sudo: a password is required”"),
         ("sudo: /usr/local/bin/cluster-backup.sh: command not found", "cannot be run on masternode2"),
         ("error finding static-pod-resources for the etcd pod. please check", "After a restore, wait"),
