@@ -235,6 +235,7 @@ def test_plan_shows_the_cause_the_quorum_counts_and_the_machine_and_warns_of_a_r
     plan = simulate(planned(OFF))[1].prepared
     reasons = " ".join(plan.reasons)
     assert "masternode3, ID a3, https://192.168.50.12:2380: the node is not ready." in reasons
+    assert "Evidence: masternode3 does not answer over SSH, but other hosts do." in plan.reasons
     assert "2 of 2 healthy afterwards" in reasons
     assert "deleted, a new machine is created" in reasons
     assert plan.warning.startswith("masternode3's machine is stopped. Start its machine.")

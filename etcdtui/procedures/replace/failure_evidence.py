@@ -238,7 +238,7 @@ def _collect_node_evidence(facts: PlatformFacts, name: str) -> list[FailureEvide
 
 
 def describe_evidence(observations: Sequence[FailureEvidence]) -> str:
-    """List all evidence that the member is down, for the plan."""
+    """List all evidence that the member is down."""
     return join_with_and([observation.description for observation in observations if observation.is_down])
 
 

@@ -16,7 +16,7 @@ from etcdtui.procedures.accept_steps import summarise_risks
 from etcdtui.procedures.engine.procedure import LabelledLines
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import ReplaceDecision, ReplacementCase
-from etcdtui.procedures.replace.failure_evidence import collect_view_evidence, describe_evidence
+from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
 from etcdtui.procedures.replace.inventory import count_node_members
 from etcdtui.procedures.replace.providers import get_provider
 from etcdtui.procedures.replace.steps.backup_steps import BACKUP_OFFER_SUMMARY, describe_reused_backup
@@ -129,7 +129,7 @@ def list_reasons(
     """Explain one replacement: why the member counts as down, why it may be removed, and the method."""
     if decision.is_exchange or not decision.has_member:
         return f"{decision.label}: {_summarize_cause(view, decision)}.", _describe_method(decision)
-    evidence = describe_evidence(collect_view_evidence(view, decision.target))
+    observations = collect_view_evidence(view, decision.target)
     # Members earlier in the order are already removed at that point.
     view_at_removal = replace(
         view, members=replace(view.members, value=_build_member_list_at_removal(view, decision))
@@ -137,8 +137,8 @@ def list_reasons(
     verdict = assess_member_removal(view_at_removal, decision.target.id, decision.marked_ids, now=now)
     target = decision.target
     return (
-        f"{decision.name}, ID {target.hex_id}, {join_with_and(target.peer_urls)}: {decision.case.value}. "
-        f"{evidence[:1].upper()}{evidence[1:]}.",
+        f"{decision.name}, ID {target.hex_id}, {join_with_and(target.peer_urls)}: {decision.case.value}.",
+        *(f"Evidence: {observation.description}." for observation in observations if observation.is_down),
         verdict.member_counts if has_risks else verdict.reason,
         _describe_method(decision),
     )

@@ -76,7 +76,8 @@ def render_phase_preview(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]
     if phase is run.phases[0] and run.procedure.summary and run.procedure.reasons and not run.has_started:
         paragraphs.append(Paragraph((("Why this plan", Role.STRONG),)))
         paragraphs += [
-            Paragraph(((f"  {sanitize(reason, 1000)}", Role.PLAIN),), 2) for reason in run.procedure.reasons
+            Paragraph((("· ", Role.MUTED), (sanitize(reason, 1000), Role.PLAIN)), 2)
+            for reason in run.procedure.reasons
         ]
         return paragraphs
     return paragraphs[:-1]
