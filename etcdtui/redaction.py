@@ -34,6 +34,7 @@ _ASSIGNMENT_PATTERN = re.compile(
     re.IGNORECASE,
 )
 _NO_VALUE_PATTERN = re.compile(r"(?:[{\[&*]|true|false|null|nil)(?:\W.*)?|[{\[].*|&\w+\{.*")
+_ERROR_WORDS = frozenset({"unauthorized", "forbidden", "expired", "timeout", "eof"})
 _PROSE_PATTERN = re.compile(r"[A-Za-z][a-z]{0,14}[.,:;]?")
 _PRIVATE_KEY_PATTERN = re.compile(
     r"-----BEGIN [A-Z ]{0,20}PRIVATE KEY[A-Z ]{0,9}-----"
@@ -155,6 +156,8 @@ def _is_secret_value(match: re.Match[str]) -> bool:
         return False
     if match["separator"] != ": ":
         return True
+    if value.lower() in _ERROR_WORDS:
+        return False
     follows_word = match.string[max(0, match.start() - 1) : match.start()] in ("", " ")
     names_a_secret = name == "secret" and follows_word and value == value.lower() and "-" in value
     return not (names_a_secret or (_PROSE_PATTERN.fullmatch(value) and match.end() < len(match.string)))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import errno
+import json
 import random
 import re
 import socket
@@ -175,6 +176,14 @@ class LabLayout:
 def get_lab_file_path(directory: Path) -> Path:
     """Return the path of the file that marks a directory as a lab and holds its control port."""
     return directory / "lab.json"
+
+
+def is_lab_directory(directory: Path) -> bool:
+    """Return whether a lab has published itself there. Another program's lab.json does not count."""
+    try:
+        return set(json.loads(get_lab_file_path(directory).read_bytes())) == {"port", "token", "pid"}
+    except (OSError, ValueError, TypeError):
+        return False
 
 
 def create_layout(

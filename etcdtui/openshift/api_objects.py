@@ -153,8 +153,8 @@ def parse_conditions(resource: Any) -> tuple[OperatorCondition, ...]:
 
 
 def _redact_quoted_log(message: str) -> str:
-    """An operator quotes the end of the log of a static pod's container that has failed."""
-    if " is terminated: " not in message:
+    """An operator quotes the end of the log of a static pod's container, or of an installer, that has failed."""
+    if " is terminated: " not in message and "installer: " not in message:
         return message
     from etcdtui.redaction import redact_text  # slow to import
 

@@ -86,7 +86,7 @@ def _format_pod_label(sudo: str, args: Sequence[str]) -> str:
 
 def _format_usual_pod(sudo: str, args: Sequence[str]) -> str:
     manifest, resources = map(shlex.quote, args[:2])
-    return f"{sudo}cp {resources}/etcd-pod-…/etcd-pod.yaml {manifest}  # keeps the revision label"
+    return f"{sudo}cp {resources}/etcd-pod-…/etcd-pod.yaml {manifest}  # then resets its revision label"
 
 
 @cache

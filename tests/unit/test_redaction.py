@@ -66,6 +66,7 @@ def test_secret_is_removed_also_inside_a_json_log_line(text):
         "missing required resources: secrets: etcd-all-certs-3",
         "secret: etcd-peer-master-0 is invalid",
         "failed to fetch token: connection refused",
+        "failed to fetch token: Unauthorized",
         "podman run --user 1000:1000 etcd",
         "sudo: a password is required",
         "Permission denied (publickey,password).",

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
 import sys
 import time
 from functools import partial
@@ -103,12 +102,14 @@ def _collect_live_view(options: argparse.Namespace) -> ClusterView:
 
 def _choose_findings(options: argparse.Namespace, assessment: Assessment) -> tuple[Finding, ...]:
     """Return the findings to print. The user of a lab is not told to upgrade its etcd."""
-    from etcdtui.drill.lab_findings import collect_lab_findings
-    from etcdtui.lab.paths import get_lab_file_path
+    from etcdtui.lab.paths import is_lab_directory
 
     config = vars(options).get("config")
-    is_lab = config is not None and os.path.exists(get_lab_file_path(config.parent))
-    return collect_lab_findings(assessment) if is_lab else assessment.findings
+    if config is None or not is_lab_directory(config.parent):
+        return assessment.findings
+    from etcdtui.drill.lab_findings import collect_lab_findings
+
+    return collect_lab_findings(assessment)
 
 
 def _run_status_command(options: argparse.Namespace) -> int:

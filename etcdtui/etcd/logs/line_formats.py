@@ -11,6 +11,7 @@ from datetime import UTC, datetime
 from etcdtui.model.logs.entries import LogLevel
 
 ISO_TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)"
+COLOUR_PATTERN = re.compile(r"\x1b\[[\d;]*m")
 MONTHS = ("Jan", "Feb", "Mar", "Apr", "May", "Jun", "Jul", "Aug", "Sep", "Oct", "Nov", "Dec")
 MAX_EPOCH_SECONDS = 4e9  # Later times are corrupt, and some could not be formatted.
 _DAY_SECONDS = 86400

@@ -12,6 +12,7 @@ from functools import lru_cache
 
 from etcdtui.etcd.logs.classification import MAX_CLASSIFIED_CHARS, classify_message
 from etcdtui.etcd.logs.line_formats import (
+    COLOUR_PATTERN,
     ISO_TIME,
     LEVELS_BY_NAME,
     MONTHS,
@@ -30,7 +31,6 @@ MAX_LINE_CHARS = 16_384  # Longer lines are cut.
 _PREFIX_PATTERN = re.compile(rf"({ISO_TIME})(?: std(?:out|err) ([FP]))?(?: |$)")
 # Older kubelets also add the time to each further piece of a line.
 _INNER_TIME_PATTERN = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(?:Z|[+-]\d\d:\d\d) ")
-_COLOUR_PATTERN = re.compile(r"\x1b\[[\d;]*m")
 _JSON_STRING = r'([^"\\]*(?:\\.[^"\\]*)*)"'
 _ZAP_PATTERN = re.compile(
     r'\{"level":"(\w+)","ts":"?([^",]+)"?,(?:"logger":"[^"]*",)?(?:"caller":"[^"]*",)?'
@@ -117,7 +117,7 @@ class LogParser:
     def _parse_prefixed_line(self, line: str) -> LogEntry | None:
         at = None
         if "\x1b" in line or "\xa0" in line:  # copied from a terminal or a web page
-            line = _COLOUR_PATTERN.sub("", line).replace("\xa0", " ")
+            line = COLOUR_PATTERN.sub("", line).replace("\xa0", " ")
         if prefix := _PREFIX_PATTERN.match(line):
             time_text, tag = prefix.groups()
             at = parse_log_time(time_text)

@@ -13,6 +13,10 @@ def test_password_at_the_cut_is_not_shown_in_part():
     assert quote_log_text("dial https://root:hunter2@host failed", 24) == "dial https://…@host fai…"
 
 
+def test_password_in_a_coloured_line_is_redacted():
+    assert quote_log_text("\x1b[36mpassword\x1b[0m=hunter2") == "password=…"
+
+
 def test_line_with_a_redacted_password_is_still_found_in_the_log():
     error = "wal: crc mismatch password=hunter2 again"
     line = make_line(NOW, "fatal", "failed to read WAL, cannot be repaired", error=error)

@@ -37,7 +37,7 @@ TYPED_FORMS = {
         *run_script("restore/take_backup", "/backup.sh", "/dir")[2:],
     ),
     r"""sudo sed -i -E 's/^( +revision:).*/\1 "0"/' /pod""": run_script("restore/set_pod_label", "/pod", "0"),
-    "sudo cp /all/etcd-pod-…/etcd-pod.yaml /pod  # keeps the revision label": run_script(
+    "sudo cp /all/etcd-pod-…/etcd-pod.yaml /pod  # then resets its revision label": run_script(
         "restore/usual_pod", "/pod", "/all", "/old"
     ),
     "sudo sh [script etcdtui-name] /pod": run_script("restore/pod_label", "/pod"),

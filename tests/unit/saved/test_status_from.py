@@ -432,6 +432,8 @@ def test_password_in_etcds_log_is_not_quoted(gather, tmp_path, capsys, message, 
     gather.pods["cp-c"]["status"]["containerStatuses"][0]["lastState"]["terminated"]["message"] = error
     quote = f'pod/etcd-cp-c container "etcd" is terminated: Error: {error}'
     gather.etcd["status"]["conditions"].append(make_condition("StaticPodsDegraded", "True", message=quote))
+    quote = f"1 nodes are failing on revision 8:\ninstaller: {error}"
+    gather.etcd["status"]["conditions"].append(make_condition("NodeInstallerDegraded", "True", message=quote))
     path = gather.save(tmp_path, without)
     for command in (["status", "--json"], ["diagnose"]):
         main([*command, "--from", str(path)])
