@@ -153,7 +153,7 @@ def parse_conditions(resource: Any) -> tuple[OperatorCondition, ...]:
 
 
 def _redact_quoted_log(message: str) -> str:
-    """An operator quotes the end of the log of a static pod's container, or of an installer, that has failed."""
+    """An operator quotes the end of the log of a failed container of a static pod, or of an installer."""
     if " is terminated: " not in message and "installer: " not in message:
         return message
     from etcdtui.redaction import redact_text  # slow to import
