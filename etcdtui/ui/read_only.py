@@ -38,7 +38,8 @@ class Restriction(Enum):
         help_text = next(
             (command.help for command in COMMANDS if command.action == action.removeprefix("app.")), ""
         )
-        detail = f" Disabled: {help_text[:1].lower()}{help_text[1:]}." if help_text else ""
+        purpose = help_text.partition(";")[0]  # the rest says how it works
+        detail = f" Disabled: {purpose[:1].lower()}{purpose[1:]}." if purpose else ""
         if self is Restriction.SAVED_FILES:
             return NotAllowed(f"These are saved files.{detail}", SAVED_FILES_HINT, code=Refusal.READ_ONLY)
         return NotAllowed(

@@ -327,6 +327,14 @@ async def test_small_terminal_shows_the_last_failure_that_came_and_went() -> Non
         assert "07:00:09 ✓ Cleared: masternode3" in driver.text
 
 
+def test_event_names_a_member_without_its_domain() -> None:
+    view = fakes.make_healthy_view([f"cp{n}.prod.example.com" for n in (1, 2, 3)], now=fakes.NOW + 3)
+    finding = Finding(FindingCode.MEMBER_SLOW, "slow", Severity.WARNING, "cp2.prod.example.com is slow.")
+    changes = (FindingEvent(fakes.NOW + 1, appeared=True, finding=finding),)
+    state = ScreenState(view, assess_cluster_health(view), finding_events=changes)
+    assert [event.text for event in list_recent_events(state, 1)] == ["cp2 is slow."]
+
+
 def test_end_of_a_warning_is_an_event_even_if_it_first_eased_to_advice() -> None:
     warning = Finding(FindingCode.MEMBER_SLOW, "slow", Severity.WARNING, "It is slow.")
     advice = replace(warning, severity=Severity.ADVICE, summary="It was slow.")

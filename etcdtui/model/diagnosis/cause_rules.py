@@ -473,7 +473,7 @@ def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:
     healthy = Diagnosis(
         Cause.HEALTHY,
         f"{evidence.name} is healthy{caveat}",
-        (*response_reasons, EvidenceRow("Quorum read", "just completed")),
+        (*response_reasons, EvidenceRow("Quorum read", "succeeded")),
         Confidence.CERTAIN if is_fully_checked else Confidence.LIKELY,
     )
     return slow_rules.add_observed_period(evidence, healthy)

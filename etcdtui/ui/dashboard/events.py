@@ -13,7 +13,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding, Severity
 from etcdtui.text import sanitize
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, fit_to_width, truncate_lines, wrap_line
-from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
+from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS, shorten_host_names
 from etcdtui.ui.screen_state import ScreenState
 
 MAX_BACKUP_EVENTS = 3
@@ -47,12 +47,21 @@ def list_recent_events(
         events.append(RecentEvent(event.at, (symbol, Role.ADVICE), text))
     if view.started:
         events.append(RecentEvent(view.started, ("○", Role.MUTED), "Monitoring started"))
-    return sorted(events, key=lambda event: -event.at)[:limit]
+    return [_shorten_names(state, event) for event in sorted(events, key=lambda event: -event.at)[:limit]]
+
+
+def _shorten_names(state: ScreenState, event: RecentEvent) -> RecentEvent:
+    """A full domain name would leave no room for what happened."""
+    text = event.text
+    for name, short_name in shorten_host_names([row.member.label for row in state.health.members]).items():
+        text = text.replace(name, short_name)
+    return replace(event, text=text)
 
 
 def find_last_ended_fault(state: ScreenState) -> RecentEvent | None:
     """Return the newest fault that is over, and so has no finding any more."""
-    return next((event for event in reversed(_list_finding_events(state)) if event.ends_fault), None)
+    ended = (event for event in reversed(_list_finding_events(state)) if event.ends_fault)
+    return next((_shorten_names(state, event) for event in ended), None)
 
 
 def render_event(event: RecentEvent, now: float, width: int, max_lines: int = 1) -> list[Line]:
