@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.current_hints import format_key, get_hint_style
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -59,7 +59,8 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
                     for member in new_members
                     if context.view().find_member_host(member) is None
                 ),
-                f"Older backups have the old member list. Take a new one: {format_key(WriteKey.BACKUP)}",
+                "Older backups have the old member list. "
+                + get_hint_style().format_instruction(WriteKey.BACKUP, "take a new one", read_only=False),
             ),
         )
 

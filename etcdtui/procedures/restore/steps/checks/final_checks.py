@@ -7,7 +7,7 @@ from typing import Any
 
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.current_hints import format_key, get_hint_style
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
@@ -380,7 +380,7 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
         view.hints.advise_node_command(WriteKey.REPLACE, node.node, "replace it", read_only=False)
         for node in missing_hosts
     ]
-    return [*steps, f"Take a backup: {format_key(WriteKey.BACKUP)}"]
+    return [*steps, get_hint_style().format_instruction(WriteKey.BACKUP, "take a backup", read_only=False)]
 
 
 def list_remaining_tasks(decision: RestoreTargets, context: StepContext) -> list[str]:

@@ -354,6 +354,6 @@ def test_no_backup_is_offered_while_a_host_is_off() -> None:
     assert steps[:3] == [
         "Keep masternode2 off: the old data must not start again.",
         "Run :replace masternode2 to replace it.",
-        "Take a backup: b",
+        "Press b to take a backup.",
     ]
     assert final_checks.list_remaining_tasks(decision, context)[:3] == steps[:3]
