@@ -13,6 +13,8 @@ from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.ui.procedure.facts import render_facts
+from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.widgets.item_list import ItemList
 from tests.support.ui import fakes
 from tests.support.ui.driver import AppDriver, drive_app, in_tier
@@ -476,6 +478,13 @@ async def test_running_step_stays_visible_in_a_long_plan() -> None:
             )
             assert f"● {n + 1:>2}  Step" in driver.text, driver.text
             await driver.emit([StepChanged(f"s{n}", StepState.DONE, "Done.")])
+
+
+async def test_truncated_question_with_an_input_field_says_to_leave_the_field_first() -> None:
+    async with drive_app() as driver:
+        await run_to_gate(driver)
+        lines = render_facts(driver.app.controller.run, 80, 3)
+        assert "  … press tab, d for the rest" in map(to_plain_text, lines)
 
 
 async def test_truncated_final_message_is_shown_in_full_in_the_step_details() -> None:

@@ -77,15 +77,16 @@ def render_facts(
         kept_confirmation = confirmation[-max(1, available_lines - 1) :]
         other_lines = lines[: len(lines) - len(kept_confirmation)]
         height_for_others = available_lines - len(kept_confirmation)
-        lines = [*shorten_to_height(other_lines, height_for_others), *kept_confirmation]
+        details_key = "tab, d" if has_input else "d"  # the input field takes every letter
+        lines = [*shorten_to_height(other_lines, height_for_others, details_key), *kept_confirmation]
     return [(), *lines, *margin]
 
 
-def shorten_to_height(lines: list[Line], height: int) -> list[Line]:
+def shorten_to_height(lines: list[Line], height: int, details_key: str = "d") -> list[Line]:
     """Cut the lines to ``height``. If any are dropped, the last line says where to find them."""
     if len(lines) <= height:
         return lines
-    return [*lines[: max(0, height - 1)], (("  … press d for the rest", Role.MUTED),)]
+    return [*lines[: max(0, height - 1)], ((f"  … press {details_key} for the rest", Role.MUTED),)]
 
 
 def _render_facts_for_state(run: DisplayedRun, width: int, reason_for: UserChoice | None) -> list[Line]:
