@@ -481,7 +481,7 @@ async def test_running_step_stays_visible_in_a_long_plan() -> None:
 
 
 async def test_truncated_question_with_an_input_field_says_to_leave_the_field_first() -> None:
-    async with drive_app() as driver:
+    async with drive_phrase_plan() as driver:
         await run_to_gate(driver)
         lines = render_facts(driver.app.controller.run, 80, 3)
         assert "  … press tab, d for the rest" in map(to_plain_text, lines)
