@@ -223,7 +223,8 @@ def test_undo_interrupted_in_an_earlier_release_is_finished(released, monitor: L
     (restore,) = Operations(monitor.cluster, state).list_interrupted_runs()
     run_released_program(released, monitor, state, "undo", restore.id, until=("deliver", "done"))
     operations, plan = resume_interrupted_run(monitor, state)
-    run = PhraseTypingRun(monitor, plan, Journal(state / "journal"))
+    # The run keeps its command for the fresh backup, which fails while a restore pod runs.
+    run = PhraseTypingRun(monitor, plan, Journal(state / "journal"), skipped_step="fresh")
     finished = run.run()
     assert finished.ending is Ending.DONE, (finished.message, run.failures)
     monitor.wait_until_healthy()
