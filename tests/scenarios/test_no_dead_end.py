@@ -298,6 +298,13 @@ def test_commands_agree_with_each_other_and_their_advice_never_leads_in_a_circle
     check_advice_ends(commands)
 
 
+@pytest.mark.tier("ci")
+def test_repair_that_needs_a_debug_pod_is_not_advised_during_nospace_while_a_vote_is_unknown(simulate):
+    commands = Commands(Situation("frozen", "untrusted", "NOSPACE", ssh=False), simulate)
+    assert commands.diagnose(0xA2).kind is not NextStepKind.REPAIR
+    check_advice_ends(commands)
+
+
 def test_finding_of_a_starting_member_names_its_cause(simulate):
     findings = Commands(Situation(third="starting"), simulate).findings
     assert [item.cause for item in findings if item.code is FindingCode.MEMBER_FAILED] == [Cause.STARTING]

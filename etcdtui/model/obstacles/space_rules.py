@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.health import list_blocking_nospace_members
+from etcdtui.model.cluster.health import HealthLevel, list_blocking_nospace_members
 from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind
 from etcdtui.model.obstacles.situation import Situation, list_ids
 from etcdtui.model.obstacles.votes import is_reported_corrupt
@@ -45,7 +45,8 @@ def warn_of_alarms_for_operator(situation: Situation) -> Iterator[Obstacle]:
 def _warn_of_nospace(situation: Situation, *, needs_operator: bool) -> Iterator[Obstacle]:
     view, health = situation.view, situation.health
     rows = list_blocking_nospace_members(view, health, needs_operator=needs_operator)
-    if rows and health.quorum.has_majority:
+    # The count of healthy members does not decide: one whose certificate is rejected may still vote.
+    if rows and health.level is not HealthLevel.NO_QUORUM:
         yield _make_alarm_warning(situation, "NOSPACE", "Free space first", "maintenance", list_ids(rows))
 
 
