@@ -17,6 +17,10 @@ def test_password_in_a_coloured_line_is_redacted():
     assert quote_log_text("\x1b[36mpassword\x1b[0m=hunter2") == "password=…"
 
 
+def test_control_sequence_that_is_no_colour_is_shown_as_text():
+    assert quote_log_text("a\x1b[2Jb") == "a\\x1b[2Jb"
+
+
 def test_line_with_a_redacted_password_is_still_found_in_the_log():
     error = "wal: crc mismatch password=hunter2 again"
     line = make_line(NOW, "fatal", "failed to read WAL, cannot be repaired", error=error)

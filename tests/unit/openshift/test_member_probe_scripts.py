@@ -144,7 +144,7 @@ def test_member_probe_reports_clock_data_disk_and_containers():
     assert (newest.state, newest.attempt, newest.exit_code, newest.reason) == ("exited", 7, 2, "Error")
     assert newest.started == 1795515503.123456
     assert [s.name for s in newest.signatures] == ["wiped"] and older.exit_code == 0
-    assert "\\x1b[31m" in newest.last_lines[-1] and "\x1b" not in newest.last_lines[-1]
+    assert newest.last_lines[-1] == "panic: tocommit(10) is out of range [lastIndex(0)]"  # without its colour
     assert parse_member_probe(MEMBER_OUTPUT.encode(), "m", Layout()).clock_offset is None
 
 
