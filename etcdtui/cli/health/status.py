@@ -101,7 +101,7 @@ def _collect_live_view(options: argparse.Namespace) -> ClusterView:
 
 
 def _choose_findings(options: argparse.Namespace, assessment: Assessment) -> tuple[Finding, ...]:
-    """Return the findings to print. The user of a lab is not told to upgrade its etcd."""
+    """Return the findings to print. A lab gets no advice to upgrade its etcd."""
     from etcdtui.lab.paths import is_lab_directory
 
     config = vars(options).get("config")
