@@ -25,6 +25,7 @@ from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.sources.wait_limits import (
     DIAGNOSIS_TIMEOUT,
     ETCD_CONNECT_TIMEOUT,
+    LATE_API_TIMEOUT,
     MANIFESTS_TIMEOUT,
     SOURCES_TIMEOUT,
     SSH_GRACE_SECONDS,
@@ -41,6 +42,7 @@ from etcdtui.monitoring.readiness import (
     has_enough_metrics,
     has_tried_ssh,
     has_verdict,
+    is_api_awaited,
     is_verdict_confirmed,
     is_view_complete,
 )
@@ -71,6 +73,7 @@ def wait_for_sources(
 
 def wait_before_deciding(cluster: WatchedCluster) -> ClusterView:
     """Wait for what a plan or the maintenance check rests on."""
+    cluster.wait(lambda view: not is_api_awaited(view), LATE_API_TIMEOUT)
     wait_for_sources(cluster)
     cluster.wait(lambda view: not list_late_locks(view), ETCD_CONNECT_TIMEOUT)  # SSH may still be logging in
     cluster.wait(are_invariants_checked, INVARIANTS_WAIT_TIMEOUT)

@@ -26,11 +26,11 @@ def is_view_complete(view: ClusterView) -> bool:
 
     Stores are ignored, because a verdict about etcd does not wait for them.
     """
-    return _have_hosts_answered(view) and not _is_api_awaited(view)
+    return _have_hosts_answered(view) and not is_api_awaited(view)
 
 
 def _have_hosts_answered(view: ClusterView) -> bool:
-    if not view.hosts and (not view.api_configured or _is_api_awaited(view)):
+    if not view.hosts and (not view.api_configured or is_api_awaited(view)):
         return False
     if not view.hosts and get_seen(view.last_platform.nodes, ()):
         return False  # its hosts are about to be added
@@ -46,7 +46,7 @@ def _have_hosts_answered(view: ClusterView) -> bool:
     return are_members_queried(view)
 
 
-def _is_api_awaited(view: ClusterView) -> bool:
+def is_api_awaited(view: ClusterView) -> bool:
     """Return whether a part of the API is late. Without quorum, there is no answer to wait for."""
     if not any(unknown.is_late for _, unknown in view.platform.iter_unknown_parts()):
         return False

@@ -9,7 +9,7 @@ from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict
 from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.cluster import health_rules
-from etcdtui.model.cluster.unread_sources import list_unread_sources
+from etcdtui.model.cluster.unread_sources import SourceKind, has_late_source, list_unread_sources
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings import all_rules, unread
 from etcdtui.procedures import planning
@@ -155,3 +155,11 @@ def test_status_waits_for_a_source_that_is_two_seconds_late(trials, source):
     case = parse_case(f"one/wal+status+{source}=pending:2")
     answer = run_command(open_state(trials, case.state), case.command, case.withheld)
     assert answer.seconds >= 2 and not list_unread_names(answer)
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("source", ["api", "part:nodes"])
+def test_plan_waits_for_an_api_that_is_later_than_status_allows(trials, source):
+    case = parse_case(f"one/wal+plans+{source}=pending:25")
+    answer = run_command(open_state(trials, case.state), case.command, case.withheld)
+    assert not has_late_source(answer.view, SourceKind.API)
