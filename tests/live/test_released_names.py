@@ -1,12 +1,10 @@
 """Records that an earlier release wrote under the name "cluster" are used only for their own cluster."""
 
-import io
 import json
 import os
 import socket
 import subprocess
 import sys
-import tarfile
 from pathlib import Path
 
 import pytest
@@ -14,6 +12,7 @@ import pytest
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending
 from tests.live.labs import Lab
+from tests.live.released_source import extract_release
 from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = pytest.mark.live
@@ -24,14 +23,7 @@ ROOT = Path(__file__).parents[2]
 
 @pytest.fixture
 def released(tmp_path):
-    result = subprocess.run(
-        ["git", "archive", RELEASE, "etcdtui"], cwd=ROOT, capture_output=True, check=False
-    )
-    if result.returncode:
-        pytest.skip(f"git has no commit {RELEASE} here")
-    with tarfile.open(fileobj=io.BytesIO(result.stdout)) as archive:
-        archive.extractall(tmp_path / RELEASE, filter="data")
-    return tmp_path / RELEASE
+    return extract_release(RELEASE, tmp_path)
 
 
 @pytest.fixture

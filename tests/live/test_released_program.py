@@ -1,12 +1,10 @@
 """Runs that an earlier release left interrupted are finished, and its backups and journal can be read."""
 
-import io
 import json
 import os
 import shutil
 import subprocess
 import sys
-import tarfile
 import time
 from pathlib import Path
 
@@ -18,6 +16,7 @@ from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
+from tests.live.released_source import extract_release
 from tests.live.replacement_runs import (
     FAILED_NODE,
     AutoAnsweredRun,
@@ -42,15 +41,7 @@ def with_release(*commits):
 @pytest.fixture
 def released(request, tmp_path):
     """The directory of a released program, named after its commit."""
-    result = subprocess.run(
-        ["git", "archive", request.param, "etcdtui"], cwd=ROOT, capture_output=True, check=False
-    )
-    if result.returncode:
-        pytest.skip(f"git has no commit {request.param} here")
-    directory = tmp_path / request.param
-    with tarfile.open(fileobj=io.BytesIO(result.stdout)) as archive:
-        archive.extractall(directory, filter="data")
-    return directory
+    return extract_release(request.param, tmp_path)
 
 
 @pytest.fixture
