@@ -5,7 +5,7 @@ A message that can be fatal counts only in its context: its level, what followed
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from typing import NamedTuple
 
 from etcdtui.etcd.logs.catalogue import (
@@ -21,9 +21,9 @@ from etcdtui.etcd.logs.catalogue import (
 from etcdtui.etcd.logs.crashes import MAX_OPENING_SECONDS, Crash, judge_crash, read_progress
 from etcdtui.etcd.logs.go_stack import extract_crashed_stack, is_stack_line
 from etcdtui.etcd.logs.line_formats import PANIC_PREFIXES, SplitLine, split_line
+from etcdtui.etcd.logs.quotes import quote_log_text
 from etcdtui.model.cluster.probes.probe import KILLED_EXIT_CODES, CrashPhase, CrashSite, LogSignature
 from etcdtui.model.logs.entries import LogLevel
-from etcdtui.text import sanitize
 
 LOG_WINDOW_SECONDS = 30.0  # only this many seconds at the end of a run are considered
 _MAX_LINE_CHARS = 300  # of a displayed line
@@ -64,19 +64,18 @@ def find_signatures(
     now: float | None = None,
     exit_code: int | None = None,
     run_seconds: float = 0.0,
-    quote: Callable[[str, int], str] = sanitize,
 ) -> tuple[LogSignature, ...]:
     """Return the known messages in ``lines``, most severe first, each with its latest line.
 
     ``lines`` must be oldest first. ``now`` is the host's time, or the time at which the process exited. At
-    most one of the results is fatal. ``quote`` makes a line safe to show, and cuts it to a length.
+    most one of the results is fatal.
     """
     parsed = list(_parse_lines(lines, now or 0.0))
     recent = _select_recent(parsed, running, now)
     counted = [line for line in recent if line.symptom and not line.symptom.can_be_fatal]
     if failure := _find_failure(recent, _Run(lines, parsed, run_seconds), running, exit_code):
         counted.append(failure)
-    return tuple(sorted(_fold_by_symptom(counted, quote), key=lambda signature: -signature.weight))
+    return tuple(sorted(_fold_by_symptom(counted), key=lambda signature: -signature.weight))
 
 
 def _parse_lines(lines: Iterable[str], reference_time: float) -> Iterator[_Line]:
@@ -181,11 +180,11 @@ def _is_stop_signal(line: _Line) -> bool:
     return "signal" in line.text and SYMPTOMS.search(line.text[:_MAX_SEARCHED_CHARS]) is STOP_SIGNAL
 
 
-def _fold_by_symptom(lines: Sequence[_Line], quote: Callable[[str, int], str]) -> Iterator[LogSignature]:
+def _fold_by_symptom(lines: Sequence[_Line]) -> Iterator[LogSignature]:
     latest_by_symptom = {line.symptom: line for line in lines if line.symptom}
     for symptom, latest in latest_by_symptom.items():
         count = sum(line.symptom is symptom for line in lines)
-        text = quote(latest.text, _MAX_LINE_CHARS)
+        text = quote_log_text(latest.text, _MAX_LINE_CHARS)
         yield LogSignature(
             symptom.name,
             symptom.description,

@@ -432,8 +432,8 @@ def _describe_failed_run(terminated: Mapping[str, Any]) -> str:
     exit_code = count_at(terminated, "exitCode")
     if not exit_code:
         return ""
+    from etcdtui.etcd.logs.quotes import quote_log_text
     from etcdtui.etcd.stderr_causes import find_last_error_line  # slow to import
-    from etcdtui.openshift.logs.quotes import quote_log_text
 
     line = find_last_error_line(str(terminated.get("message") or ""), limit=4000)
     return quote_log_text(line, 200) or f"exit code {exit_code}"

@@ -5,11 +5,11 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from etcdtui.etcd.logs.quotes import quote_log_message, quote_log_text
 from etcdtui.model.cluster.probes.host_evidence import PodContainer
 from etcdtui.model.cluster.probes.probe import ContainerInfo
 from etcdtui.openshift.host.container_log import add_log, drop_stale_signatures
 from etcdtui.openshift.json_values import count_at, dict_at, dicts_at, parse_timestamp, text_at, value_at
-from etcdtui.openshift.logs.quotes import quote_log_message, quote_log_text
 from etcdtui.text import sanitize
 
 CONTAINER_NAME = "etcd"

@@ -27,8 +27,8 @@ from etcdtui.child_processes import processes
 from etcdtui.child_processes.etcd_binaries import EtcdBinaries
 from etcdtui.child_processes.reaper import Reaper
 from etcdtui.errors import Cancelled, EtcdTuiError, UnexpectedOutput
+from etcdtui.etcd.logs.quotes import quote_log_text
 from etcdtui.local_files import LocalFileError, require_free_space, translate_os_errors
-from etcdtui.redaction import redact_text
 from etcdtui.temporary_space import choose_temporary_directory
 from etcdtui.text import describe_exception, format_duration, sanitize
 
@@ -352,7 +352,7 @@ class ScratchEtcd:
             with contextlib.suppress(OSError), (self.directory / f"{name}.{suffix}").open("rb") as file:
                 file.seek(max(0, os.fstat(file.fileno()).st_size - 16_000))  # read only the end
                 lines += file.read().decode("utf-8", "replace").splitlines()
-        return sanitize(redact_text(_find_error_line(lines)), 400).rstrip(". ") or "no output"
+        return quote_log_text(_find_error_line(lines), 400).rstrip(". ") or "no output"
 
     def _sleep_unless_cancelled(self) -> None:
         if self._cancelled():

@@ -6,9 +6,9 @@ import re
 from collections.abc import Sequence
 
 from etcdtui.etcd.logs.line_formats import extract_message
+from etcdtui.etcd.logs.quotes import quote_log_text
 from etcdtui.model.cluster.probes.probe import LogSignature
 from etcdtui.model.logs.entries import LogEntry
-from etcdtui.text import sanitize
 
 _WORD_PATTERN = re.compile(r"[A-Za-z]{3,}")
 _MAX_COMPARED_CHARS = 200  # The diagnosis has only the beginning of a long line.
@@ -19,8 +19,7 @@ def find_cited_entry(entries: Sequence[LogEntry], signature: LogSignature) -> Lo
 
     The times need not be equal, because the diagnosis reads etcd's own times and not those of the runtime.
     """
-    # An ellipsis stands for a secret, or for the end of a long line.
-    beginning = signature.line.partition("…")[0][:_MAX_COMPARED_CHARS].strip()
+    beginning = signature.line.removesuffix("…")[:_MAX_COMPARED_CHARS].strip()
     if not beginning:
         return None
     word = max(_WORD_PATTERN.findall(beginning), key=len, default="")
@@ -29,6 +28,6 @@ def find_cited_entry(entries: Sequence[LogEntry], signature: LogSignature) -> Lo
         candidates.sort(key=lambda entry: abs(entry.at - at))
     for entry in candidates:
         for text in (extract_message(entry.text), entry.text):
-            if sanitize(text.strip(), 2 * _MAX_COMPARED_CHARS).startswith(beginning):
+            if quote_log_text(text.strip(), 2 * _MAX_COMPARED_CHARS).startswith(beginning):
                 return entry
     return None

@@ -8,9 +8,9 @@ from dataclasses import replace
 from etcdtui.etcd.log_signatures import LOG_WINDOW_SECONDS, find_signatures
 from etcdtui.etcd.logs.catalogue import SERVING
 from etcdtui.etcd.logs.go_stack import is_stack_line
+from etcdtui.etcd.logs.quotes import quote_log_message
 from etcdtui.model.cluster.probes.probe import FATAL_LOG_WEIGHT, ContainerInfo, StartupPhase
 from etcdtui.openshift.host.etcd_startup import parse_own_peer_url, parse_startup_phase
-from etcdtui.openshift.logs.quotes import quote_log_message, quote_log_text
 from etcdtui.text import sanitize
 
 MAX_DISPLAYED_LOG_LINES = 50
@@ -31,7 +31,6 @@ def add_log(container: ContainerInfo, log: Iterable[str], now: float | None) -> 
             now=end,
             exit_code=container.exit_code,
             run_seconds=run_seconds,
-            quote=quote_log_text,
         ),
         startup=parse_startup_phase(lines),
         peer_url=container.peer_url or sanitize(parse_own_peer_url(lines), 200),

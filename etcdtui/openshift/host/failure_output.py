@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from etcdtui.etcd.logs.quotes import quote_log_message, quote_log_text
 from etcdtui.model.cluster.probes.host_evidence import (
     KERNEL_LOG_SECONDS,
     KUBELET_LOG_SECONDS,
@@ -20,7 +21,6 @@ from etcdtui.model.cluster.probes.host_evidence import (
 from etcdtui.openshift.host.printed_values import get_first_line, group_by_keyword
 from etcdtui.openshift.host.probe_output import TIMEOUT_EXIT_CODES, parse_assignments, split_output
 from etcdtui.openshift.json_values import parse_timestamp
-from etcdtui.openshift.logs.quotes import quote_log_message, quote_log_text
 from etcdtui.openshift.paths import Layout
 from etcdtui.text import sanitize
 

@@ -3,7 +3,7 @@
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.etcd.logs.citations import find_cited_entry
 from etcdtui.etcd.logs.parser import LogParser
-from etcdtui.openshift.logs.quotes import quote_log_text
+from etcdtui.etcd.logs.quotes import quote_log_text
 from tests.support.logs.sample_lines import make_line
 
 NOW = 1_700_000_000.0
@@ -24,7 +24,18 @@ def test_control_sequence_that_is_no_colour_is_shown_as_text():
 def test_line_with_a_redacted_password_is_still_found_in_the_log():
     error = "wal: crc mismatch password=hunter2 again"
     line = make_line(NOW, "fatal", "failed to read WAL, cannot be repaired", error=error)
-    (signature,) = find_signatures([line], running=False, now=NOW, exit_code=1, quote=quote_log_text)
+    (signature,) = find_signatures([line], running=False, now=NOW, exit_code=1)
     (entry,) = LogParser("cp-a", NOW).parse([line], is_last=True)
     assert "password=… again" in signature.line
     assert find_cited_entry([entry], signature) is entry
+
+
+def test_lines_that_differ_only_after_a_secret_are_told_apart():
+    lines = [
+        make_line(NOW + seconds, "fatal", "failed to start", error=f"password=hunter2 {reason}")
+        for seconds, reason in enumerate(("permission denied", "no space left on device"))
+    ]
+    (signature,) = find_signatures(lines[1:], running=False, now=NOW + 1, exit_code=1)
+    other, cited = LogParser("cp-a", NOW).parse(lines, is_last=True)
+    assert find_cited_entry([other, cited], signature) is cited
+    assert find_cited_entry([other], signature) is None
