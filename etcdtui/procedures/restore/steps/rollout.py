@@ -153,9 +153,10 @@ def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
     # The redeployment reason contains the previous revision, so that a resumed run knows it.
     displayed_patch = operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-REVISION")
     goal = OperatorWait(partial(_check_redeployed, decision), path=path).as_goal()
+    verb = "Start redeploying" if decision.powered_off_others else "Redeploy"  # it waits for those hosts
     return Step(
         key=f"redeploy {operator_name}",
-        title=f"Redeploy {operator_name}",
+        title=f"{verb} {operator_name}",
         explanation="Its pods on the other hosts are gone, or older than the restore.",
         action=ApiWrites(
             list_redeployment_writes(decision, path),

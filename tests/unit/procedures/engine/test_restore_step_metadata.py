@@ -51,6 +51,16 @@ def test_phase_that_stops_etcd_includes_every_host_and_a_fresh_backup_is_named(p
             assert ("save the current state" in step.phase) == (step.action is not None)
 
 
+def test_redeployment_that_waits_for_a_host_that_is_off_is_only_called_started() -> None:
+    verbs = {
+        (bool(plan.decision.powered_off_others), step.title.split()[0])
+        for plan in RESTORE_VARIANTS.values()
+        for step in plan.steps
+        if plan.kind == "restore" and step.key == "redeploy kubeapiserver"
+    }
+    assert verbs == {(True, "Start"), (False, "Redeploy")}
+
+
 @pytest.mark.parametrize("plan", RESTORE_VARIANTS.values(), ids=RESTORE_VARIANTS)
 def test_plan_has_few_phases_and_short_plain_step_titles(plan: Procedure) -> None:
     assert len(group_into_phases(plan.steps)) <= 7 and all(step.phase for step in plan.steps)
