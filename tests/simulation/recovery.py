@@ -12,6 +12,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
@@ -217,6 +218,7 @@ def _follow_advice(world):
     step = next(iter(steps), None)
     world.log(f"advice: {step.kind} {step.problem}: {step.message}" if step else "advice: none")
     is_about_members = step is not None and step.kind in (*_REQUESTS, NextStepKind.WAIT, NextStepKind.MANUAL)
+    is_about_members = is_about_members and step.problem != FindingCode.BACKUP_NOT_OFF_CLUSTER
     if _take_step(world, step) or (not is_about_members and _retire_surplus_member(world)):
         return True
     # A refusal that rests on a stale API server says to restart that first.

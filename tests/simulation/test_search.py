@@ -81,6 +81,8 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "node without a member whose pod holds up the rollout": "replace-metal-new,4.16,5,ssh,resume,1231160109,"
+    "wrong-inspection,fault-snap:2:216:wait:running:200",
     "voter that a grown cluster loses during an exchange": "exchange-metal-spare,4.22,4,api,resume,851818840,"
     "ipv6,long-names,grown,voter-removed:0:502:change:running:200",
     "learner and failed voter that wait for each other": "restore-survivor,4.16,5,ssh,resume,658911168,"

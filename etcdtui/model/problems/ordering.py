@@ -99,7 +99,7 @@ def _order_problems(
             chosen[problem] = problem
         elif _can_be_repaired_manually(problem) and ready_ids.isdisjoint(awaited_ids[problem]):
             chosen[problem] = replace(problem, step=make_manual_repair(view, problem.step))
-    ready = sorted(chosen.values(), key=partial(_rank_problem, outlook))
+    ready = sorted(chosen.values(), key=partial(_rank_problem, view, outlook))
     # Nodes get their members one at a time, and a plan also deals with its node's successor.
     plan = next((problem for problem in ready if problem.step.kind in _PLAN_KINDS), None)
     later = [problem for problem in ready[ready.index(plan) + 1 :] if not problem.node.row] if plan else []
@@ -221,11 +221,14 @@ def _can_be_repaired_manually(problem: NodeProblem) -> bool:
     return has_trait(problem.cause, Trait.HAS_MANUAL_REPAIR) and problem.step.kind is not NextStepKind.REPLACE
 
 
-def _rank_problem(outlook: QuorumOutlook | None, problem: NodeProblem) -> tuple[int, _Urgency, bool, bool]:
+def _rank_problem(view: ClusterView, outlook: QuorumOutlook | None, problem: NodeProblem) -> tuple[int, ...]:
     prospects = (prospect for prospect, row in (outlook.voters if outlook else ()) if row is problem.node.row)
     prospect = max(next(prospects, Prospect.LOST), Prospect.STOPPED)
     is_stopped = problem.node.row is not None and problem.node.row.state is MemberState.DOWN
-    return prospect, _rate_urgency(problem), not is_stopped, problem.cause is Cause.TLS
+    # A rollout stays at a node whose pod waits for a member, and no other node gets a pod meanwhile.
+    pod = get_seen(view.platform.find_pod_on_node(problem.node.name), None)
+    lacks_pod = problem.node.row is None and pod is None
+    return prospect, _rate_urgency(problem), not is_stopped, problem.cause is Cause.TLS, lacks_pod
 
 
 def _rate_urgency(problem: NodeProblem) -> _Urgency:
