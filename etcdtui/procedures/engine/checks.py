@@ -22,7 +22,7 @@ from etcdtui.procedures.engine.procedure import (
     ManualTask,
     Step,
 )
-from etcdtui.procedures.engine.session import CancelRequested, RunSession, Stopwatch
+from etcdtui.procedures.engine.session import CancelRequested, Intervals, RunSession, Stopwatch
 from etcdtui.procedures.engine.step_outcome import NotNeeded, build_choices, raise_for_answer
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.text import format_duration
@@ -202,6 +202,11 @@ class Checker:
         )
 
 
+def choose_goal_pause(intervals: Intervals, waited_seconds: float) -> float:
+    """Return the seconds until the next check of a goal, which grow while the step waits."""
+    return max(intervals.goal_poll_interval, min(waited_seconds / 4, intervals.max_goal_poll_interval))
+
+
 class _GoalWaiter:
     """Waits for one step's goal, and keeps polling while the user is asked whether to continue waiting."""
 
@@ -290,7 +295,8 @@ class _GoalWaiter:
         Raises a StepOutcome if the user retries, skips or stops, and LeftRunning or CancelRequested.
         """
         session, step = self._session, self._step
-        deadline = session.runtime.monotonic() + session.intervals.goal_poll_interval
+        now = session.runtime.monotonic()
+        deadline = now + choose_goal_pause(session.intervals, now - self._wait_started)
         while (remaining := deadline - session.runtime.monotonic()) > 0:
             session.report_progress(step, self._describe_progress())
             answer = session.wait_for_answer(step, min(remaining, session.intervals.progress_interval))

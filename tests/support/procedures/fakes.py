@@ -45,6 +45,7 @@ FAST_INTERVALS = Intervals(
     progress_interval=0.02,
     job_poll_interval=0.01,
     goal_poll_interval=0.01,
+    max_goal_poll_interval=0.01,
     max_backoff=0.05,
     request_timeout=1.0,
     refresh_timeout=1.0,
