@@ -66,10 +66,11 @@ class LabAwareScheduling(LoadFileScheduling):
         )
         wanted = with_labs < (os.cpu_count() or 1)
         # A long procedure that starts last would run alone at the end.
-        for name in sorted(self.workqueue, key=lambda name: not name.startswith(FILES_WITH_LONG_LABS)):
-            if _has_labs(name) == wanted:
-                self.workqueue.move_to_end(name, last=False)
-                break
+        first = min(
+            self.workqueue,
+            key=lambda name: (_has_labs(name) != wanted, not name.startswith(FILES_WITH_LONG_LABS)),
+        )
+        self.workqueue.move_to_end(first, last=False)
         super()._assign_work_unit(node)
 
 

@@ -19,7 +19,7 @@ from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from tests.live.lab_monitor import LabMonitor
 from tests.live.labs import Lab
-from tests.support.waiting import PROCEDURE_TIMEOUT, WAIT_TIMEOUT, poll_until
+from tests.support.waiting import PROBE_INTERVAL, PROCEDURE_TIMEOUT, WAIT_TIMEOUT, poll_until
 
 
 class RepairRun:
@@ -68,7 +68,7 @@ def plan_repair(cluster: Cluster, operations: Operations, name: str) -> Procedur
             refusals.append(refusal)
             return None
 
-    plan = poll_until(try_to_plan, lambda: refusals[-1:])
+    plan = poll_until(try_to_plan, lambda: refusals[-1:], interval=PROBE_INTERVAL)
     assert plan is not None
     return plan
 

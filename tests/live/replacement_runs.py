@@ -27,7 +27,7 @@ from etcdtui.procedures.replace.steps.operator_steps import GUARD_ON_KEY
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from tests.live.lab_monitor import LabMonitor
-from tests.support.waiting import WAIT_TIMEOUT, poll_until
+from tests.support.waiting import PROBE_INTERVAL, WAIT_TIMEOUT, poll_until
 
 FAILED_NODE = "masternode3"
 RETRY_DELAY_SECONDS = 1.0  # seconds before a retry
@@ -166,7 +166,7 @@ def plan_on_fresh_data(cluster: Cluster, operations: Operations, request: Replac
             refusals.append(refusal)
             return None
 
-    return poll_until(try_to_plan, lambda: refusals[-1:])
+    return poll_until(try_to_plan, lambda: refusals[-1:], interval=PROBE_INTERVAL)
 
 
 def replace_member(

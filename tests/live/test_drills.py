@@ -34,7 +34,7 @@ from etcdtui.procedures.states import Ending, UserChoice
 from tests.live.labs import Lab
 from tests.live.repair_runs import plan_repair
 from tests.live.replacement_runs import choose_answer, plan_on_fresh_data
-from tests.support.waiting import WAIT_TIMEOUT, poll_until
+from tests.support.waiting import PROBE_INTERVAL, WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
@@ -70,7 +70,7 @@ class DrillPlayer:
             self.observed_cluster.probe_member(self.get_member_id(name), lambda probe: None)
             return self.session.diagnoses[-1].cause in self.drill.causes[name]
 
-        poll_until(has_expected_cause, lambda: (name, self.session.diagnoses[-1]))
+        poll_until(has_expected_cause, lambda: (name, self.session.diagnoses[-1]), interval=PROBE_INTERVAL)
 
     def wait_until_healthy(self, nodes: int) -> None:
         def condition(view: ClusterView) -> bool:

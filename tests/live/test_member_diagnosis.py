@@ -22,7 +22,7 @@ from etcdtui.model.diagnosis.report import (
 )
 from tests.live.lab_monitor import LabMonitor, ObservedState, monitor_lab
 from tests.live.labs import Lab
-from tests.support.waiting import WAIT_TIMEOUT, poll_until
+from tests.support.waiting import PROBE_INTERVAL, WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
@@ -80,6 +80,7 @@ def diagnose_until(
     return poll_until(
         lambda: report if condition(report := diagnose(monitor, name)) else None,
         lambda: diagnose(monitor, name),
+        interval=PROBE_INTERVAL,
     )
 
 

@@ -19,7 +19,7 @@ from tests.live.repair_runs import RepairRun, kill_at_first_command, plan_repair
 from tests.live.replacement_runs import read_key_revisions
 from tests.live.simulated_twin import SimulatedTwin
 from tests.sim.faults import inject
-from tests.support.waiting import poll_until
+from tests.support.waiting import PROBE_INTERVAL, poll_until
 
 pytestmark = pytest.mark.live
 M3 = "masternode3"
@@ -69,7 +69,11 @@ def inject_fault(monitor: LabMonitor, fault: str) -> None:
     if fault in ("stop", "hang-start"):
         monitor.wait_until(lambda observed: not observed.member(M3).is_healthy)
     if fault == "hang-start":  # etcd logs after 10 s what it is waiting for
-        poll_until(lambda: is_hung_at_startup(diagnose(monitor)), lambda: diagnose(monitor).one_line_text)
+        poll_until(
+            lambda: is_hung_at_startup(diagnose(monitor)),
+            lambda: diagnose(monitor).one_line_text,
+            interval=PROBE_INTERVAL,
+        )
     if fault == "expire-kubelet-cert":
         monitor.wait_until(lambda observed: any(finding.key == "csrs" for finding in observed.findings))
     if fault == "stop-chrony":  # an early warning: the member still works

@@ -7,6 +7,7 @@ import threading
 import time
 
 from etcdtui.lab.hosts.certificates import CertificateAuthority, generate_ssh_key, write_private_file
+from tests.live.labs import acquire_lab_slot
 from tests.rig import etcd_operator, nodes, openshift
 from tests.rig.control_plane import Kubectl, write_kubeconfig, write_pki
 from tests.rig.layout import API, BALANCER, FILES, NODES, PLAN, UP
@@ -69,6 +70,7 @@ def wait_for(description, is_ready):
 
 if os.getppid() != 1 or "ETCDTUI_RIG_GROUP" not in os.environ:
     sys.exit("The rig needs namespaces of its own. Run: tests/rig/run")
+slot = acquire_lab_slot()  # the rig counts as a lab until it ends
 start_time = time.monotonic()
 start_rig()
 print(f"The rig is up after {time.monotonic() - start_time:.0f} s.", flush=True)

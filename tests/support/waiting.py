@@ -11,6 +11,7 @@ T = TypeVar("T")
 
 WAIT_TIMEOUT = 120.0  # seconds to wait for an expected event
 PROCEDURE_TIMEOUT = 3 * WAIT_TIMEOUT  # for work that takes up to a minute on an idle machine
+PROBE_INTERVAL = 1.0  # seconds between two tries of a condition that probes a lab's hosts
 HANG_SECONDS = 600  # how long a simulated hang lasts
 NO_HANG_SECONDS = 60.0  # code that does not hang finishes within this time even on the slowest machine
 
