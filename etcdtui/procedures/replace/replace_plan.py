@@ -415,7 +415,8 @@ def _build_decision(
             # The operator goes by the last status of that node's pod, and would add the member again.
             uid = fetch_uid(cluster.get_api_client(), f"{NODES_PATH}/{node.name}")
             platform = replace(platform, blocking_nodes={node.name: uid})
-        if platform.operator and case is ReplacementCase.SURPLUS and not target.apart:
+        may_roll_out = platform.operator and not _list_failed_peers(view, target)
+        if may_roll_out and case is ReplacementCase.SURPLUS and not target.apart:
             with suppress(EtcdTuiError):  # the removal matters more than the secrets of its former node
                 platform = replace(platform, secrets=fetch_secret_uids(cluster.get_api_client(), target.name))
     else:
