@@ -81,6 +81,11 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "secrets of a surplus learner beside a failed voter": "replace-half-none,4.19,3,ssh,resume,1231161257,"
+    "member-crashes:1:14:planning:paused:0,host-renamed:3:703:decision:left:0",
+    "failed Machine of a voter whose successor was lost": "replace-half-agent,4.19,3,api,undo,1231161360,"
+    "any-fault,failing-installer,successor-removed:0:192:before:left:20,read-errors:0:192:before:paused:0,"
+    "nothing:0:425:before:left:20",
     "node without a member whose pod holds up the rollout": "replace-metal-new,4.16,5,ssh,resume,1231160109,"
     "wrong-inspection,fault-snap:2:216:wait:running:200",
     "voter that a grown cluster loses during an exchange": "exchange-metal-spare,4.22,4,api,resume,851818840,"

@@ -31,6 +31,7 @@ _CODES_FROM_API = _API_UNOBSERVED_CODES | {
     FindingCode.ALERT_FIRING,
     FindingCode.CSRS_PENDING,
     FindingCode.MACHINE_SET_STUCK,
+    FindingCode.MACHINE_FAILED,
     FindingCode.MACHINE_UNLINKED,
     FindingCode.MEMBERS_MISSING,
     FindingCode.NODES_DIFFER,

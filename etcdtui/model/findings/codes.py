@@ -70,6 +70,7 @@ class FindingCode(StrEnum):
     NODE_DISK_PRESSURE = "node-disk-pressure", 3
     NODE_LEAVING = "node-leaving", 5
     MACHINE_SET_STUCK = "machine-set-stuck", 2
+    MACHINE_FAILED = "machine-failed", 4
     MACHINE_UNLINKED = "machine-unlinked", 4
     HOST_SHARED = "host-shared", 4
     POD_MISSING = "pod-missing", 3

@@ -1,4 +1,4 @@
-"""Rules about the Machine API: a machine set that creates no successor, and a Machine without its Node."""
+"""Rules about the Machine API: a machine set that creates no successor, and a voter's faulty Machine."""
 
 from __future__ import annotations
 
@@ -8,7 +8,9 @@ from collections.abc import Iterator, Sequence
 from functools import partial
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.platform import MachineFacts, NodeFacts
 from etcdtui.model.cluster.shared_hosts import find_shared_hosts
 from etcdtui.model.cluster.unread_sources import may_procedure_be_running
@@ -16,6 +18,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.membership.members import Member
+from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import sanitize
@@ -87,6 +90,35 @@ def _may_run_on(member: Member, machine: MachineFacts) -> bool:
     return member.name == machine.node != "" or member.host_address in filter(None, machine.addresses)
 
 
+def check_failed_machines(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report a healthy voter's Machine that has failed, as after the deletion of its BareMetalHost."""
+    if health.level is not HealthLevel.HEALTHY or not health.is_confirmed_by_etcd:
+        return
+    if may_procedure_be_running(view) or list_problems(view) or isinstance(view.platform.machines, Unknown):
+        return
+    for node in join_nodes(view):
+        machine = node.machine
+        if node.row is None or machine is None or not machine.failed or node.is_being_deleted:
+            continue
+        key, code = WriteKey.EXCHANGE, FindingCode.MACHINE_FAILED
+        message = view.hints.advise_node_command(key, node.name, "give it a successor", view.read_only)
+        command = f"{key.command} {node.name}"
+        yield Finding(
+            code,
+            f"failed-{machine.name}",
+            Severity.WARNING,
+            f"The machine of {sanitize(node.name, 253)} has failed, although its member works.",
+            make_rows("Machine", sanitize(machine.name, 253))
+            + make_rows("Error", sanitize(machine.report) or "Its phase is Failed.")
+            + make_rows("Risk", "The Machine API has given up on this host for good."),
+            message,
+            node.name,
+            action=NextStep(
+                NextStepKind.EXCHANGE, message, node.member_id, node.name, command=command, problem=code
+            ),
+        )
+
+
 def check_machine_links(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report a voter's Machine that has no nodeRef. The node-link controller can overlook a namesake Node."""
     if not health.is_confirmed_by_etcd or may_procedure_be_running(view):
@@ -134,4 +166,4 @@ def _find_unlinked_machine(node: NodeFacts, machines: Sequence[MachineFacts]) ->
     return matches[0] if matches[0].provisioning and not is_shared else None
 
 
-RULES: tuple[Rule, ...] = (check_machine_set, check_machine_links)
+RULES: tuple[Rule, ...] = (check_machine_set, check_failed_machines, check_machine_links)

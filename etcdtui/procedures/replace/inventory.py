@@ -110,6 +110,12 @@ def take_inventory(
         live.remove(new)
         lost.append(new)
         old, new = new, None
+    elif new and old and is_exchange and is_listed and vacancies > 0 and new.machine is None:
+        # The member works, so its Node is no successor, although its Machine has failed.
+        live.remove(new)
+        lost.remove(old)
+        old, new = HostObjects(old.name, new.node, old.machine), None
+        lost.append(old)
     # Hosts with different names belong together only if the control plane has no place for both.
     host_count = len({host.name for host in (*live, *lost)}) + (old is None and new is None)
     if host_count > vacancies > 0:

@@ -1,4 +1,4 @@
-"""Findings about a machine set that creates nothing, and about a Machine without a nodeRef."""
+"""Findings about a machine set that creates nothing, and about a voter's faulty Machine."""
 
 from dataclasses import replace
 
@@ -99,3 +99,22 @@ def test_unlinked_machine_of_a_voter_is_a_finding_with_the_patch():
 )
 def test_machine_that_is_new_or_not_surely_a_voters_is_not_to_be_linked(view):
     assert find(view, "machine-unlinked") is None
+
+
+def test_failed_machine_of_a_healthy_voter_is_a_finding_that_advises_an_exchange():
+    failed = replace(THIRD, failed=True, report="Can't find created instance")
+    finding = find(make_view((FIRST, SECOND, failed), state="Inactive"), "machine-failed")
+    assert finding.action.command == ":exchange masternode3"
+    assert "Can't find created instance" in finding.evidence_text
+
+
+@pytest.mark.parametrize(
+    "view",
+    [
+        make_view((FIRST, SECOND, THIRD)),
+        make_view((FIRST, SECOND, replace(THIRD, failed=True, deleting=True))),
+        make_view((FIRST, SECOND, replace(THIRD, failed=True)), member_count=2),
+    ],
+)
+def test_machine_is_not_reported_as_failed_unless_that_is_its_nodes_only_fault(view):
+    assert find(view, "machine-failed") is None

@@ -111,3 +111,10 @@ def test_unlinked_machine_with_the_name_of_a_dead_node_is_its_successor_only_if_
 def test_ready_host_is_kept_despite_an_unrelated_failed_machine():
     machines = [make_machine("m-c", "c"), make_machine("other", phase=MachinePhase.FAILED, age=60)]
     assert take_inventory(make_plane([make_node("c")], machines), Member(NO_MEMBER_ID, "c")).keeps_host
+
+
+def test_running_node_of_an_exchanged_member_is_no_successor_although_its_machine_has_failed():
+    node, machine, target = make_node("c"), make_machine("m-c", "c", MachinePhase.FAILED), Member(3, "c")
+    inventory = take_inventory(make_plane([node], [machine], (*MEMBERS, target)), target, is_exchange=True)
+    assert (inventory.old.node, inventory.old.machine) == (node, machine)
+    assert (inventory.new.name, inventory.unrelated) == ("", ())
