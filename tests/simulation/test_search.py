@@ -83,6 +83,8 @@ FOUND_BUGS = {
 SLOW_FOUND_BUGS = {
     "secrets of a surplus learner beside a failed voter": "replace-half-none,4.19,3,ssh,resume,1231161257,"
     "member-crashes:1:14:planning:paused:0,host-renamed:3:703:decision:left:0",
+    "voter that fails before a surplus member's secrets": "replace-half-none,4.19,3,ssh,resume,1231161257,"
+    "member-crashes:1:703:before:paused:200",
     "failed Machine of a voter whose successor was lost": "replace-half-agent,4.19,3,api,undo,1231161360,"
     "any-fault,failing-installer,successor-removed:0:192:before:left:20,read-errors:0:192:before:paused:0,"
     "nothing:0:425:before:left:20",

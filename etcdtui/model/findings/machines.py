@@ -94,7 +94,10 @@ def check_failed_machines(view: ClusterView, health: ClusterHealth) -> Iterator[
     """Report a healthy voter's Machine that has failed, as after the deletion of its BareMetalHost."""
     if health.level is not HealthLevel.HEALTHY or not health.is_confirmed_by_etcd:
         return
-    if may_procedure_be_running(view) or list_problems(view) or isinstance(view.platform.machines, Unknown):
+    machines = view.platform.machines
+    if isinstance(machines, Unknown) or may_procedure_be_running(view):
+        return
+    if list_problems(view) or find_shared_hosts(machines):  # these come first, and may be the cause
         return
     for node in join_nodes(view):
         machine = node.machine
@@ -110,7 +113,7 @@ def check_failed_machines(view: ClusterView, health: ClusterHealth) -> Iterator[
             f"The machine of {sanitize(node.name, 253)} has failed, although its member works.",
             make_rows("Machine", sanitize(machine.name, 253))
             + make_rows("Error", sanitize(machine.report) or "Its phase is Failed.")
-            + make_rows("Risk", "The Machine API has given up on this host for good."),
+            + make_rows("Risk", "The Machine API no longer manages this host."),
             message,
             node.name,
             action=NextStep(

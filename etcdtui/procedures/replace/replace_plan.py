@@ -415,8 +415,7 @@ def _build_decision(
             # The operator goes by the last status of that node's pod, and would add the member again.
             uid = fetch_uid(cluster.get_api_client(), f"{NODES_PATH}/{node.name}")
             platform = replace(platform, blocking_nodes={node.name: uid})
-        may_roll_out = platform.operator and not _list_failed_peers(view, target)
-        if may_roll_out and case is ReplacementCase.SURPLUS and not target.apart:
+        if platform.operator and case is ReplacementCase.SURPLUS and not target.apart:
             with suppress(EtcdTuiError):  # the removal matters more than the secrets of its former node
                 platform = replace(platform, secrets=fetch_secret_uids(cluster.get_api_client(), target.name))
     else:
@@ -427,6 +426,9 @@ def _build_decision(
             case = ReplacementCase.UNNEEDED
         if inventory and not inventory.has_member:
             target = _describe_removed_member(inventory)
+    ailing = _list_failed_peers(view, target)
+    if ailing and case in (ReplacementCase.SURPLUS, ReplacementCase.UNNEEDED):
+        platform = replace(platform, secrets={})  # they do no harm, and their deletion restarts every member
     other_members = [other for other in assess_cluster(view).health.members if other.member.id != target.id]
     urls = [
         other.member.client_urls[0] for other in other_members if other.is_voting and other.member.client_urls
@@ -461,7 +463,7 @@ def _build_decision(
         platform=platform,
         add=add,
         learner=learner,
-        ailing=_list_failed_peers(view, target),
+        ailing=ailing,
         beside=can_move_data_out(view, member_host),
         is_mount_unknown=is_data_mount_unknown(view, member_host),
         hostname=find_alias(view, member_host, target.name),
