@@ -42,10 +42,11 @@ def run_python(code: str) -> str:
     return subprocess.check_output([sys.executable, "-c", code], text=True, timeout=120, cwd=ROOT).strip()
 
 
-@pytest.mark.parametrize("package", ["model", "etcd", "guidance", "errors"])
+@pytest.mark.parametrize("package", ["model", "etcd", "guidance", "errors", "redaction"])
 def test_model_and_parsers_import_only_the_standard_library(imports, package):
     allowed = {f"etcdtui.{name}" for name in ("model", "etcd", "text", "errors", "guidance")}
     allowed |= {"crc32c"} if package == "etcd" else set()  # etcd's hash of a snapshot
+    allowed |= {"etcdtui.redaction"} if package == "etcd" else set()  # for the lines that it quotes from logs
     assert list_dependencies(imports, f"etcdtui.{package}") <= allowed
 
 

@@ -97,7 +97,7 @@ def check_failed_machines(view: ClusterView, health: ClusterHealth) -> Iterator[
     machines = view.platform.machines
     if isinstance(machines, Unknown) or may_procedure_be_running(view):
         return
-    if list_problems(view) or find_shared_hosts(machines):  # these come first, and may be the cause
+    if list_problems(view) or any(find_shared_hosts(machines)):  # these come first, and may be the cause
         return
     for node in join_nodes(view):
         machine = node.machine
