@@ -57,6 +57,7 @@ class Referee:
         self._history.append(truth.read_facts(self._cluster))
 
     def note_action(self, step_key):
+        self.observe()  # the run may have taken over stale locks since the last round
         self._steps.append((self._cluster.scheduler.elapsed, self._run, step_key))
 
     def note_deletion(self):
