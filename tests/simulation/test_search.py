@@ -81,6 +81,8 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "secrets of a Ready node whose Machine is being deleted": "replace-half-api,4.16,3,ssh,resume,1231170864,"
+    "slow-learner,ipv6,all-backups-deleted:0:743:decision:killed:200",
     "secrets of a surplus learner beside a failed voter": "replace-half-none,4.19,3,ssh,resume,1231161257,"
     "member-crashes:1:14:planning:paused:0,host-renamed:3:703:decision:left:0",
     "voter that fails before a surplus member's secrets": "replace-half-none,4.19,3,ssh,resume,1231161257,"

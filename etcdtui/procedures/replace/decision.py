@@ -119,6 +119,8 @@ class ReplaceDecision:
     is_mount_unknown: bool = False
     has_stopped_pod: bool = False  # the host stays, and has neither a member nor etcd's manifest
     merges_questions: bool = False  # older runs keep a question for each change
+    # An unneeded Node may be Ready, and then goes only with its Machine. Older runs keep their order.
+    deletes_secrets_last: bool = False
     # A machine set creates the new hosts of ``together`` at once, and only when all old Machines are gone.
     has_parallel_successors: bool = False
 

@@ -464,6 +464,7 @@ def _build_decision(
         add=add,
         learner=learner,
         ailing=ailing,
+        deletes_secrets_last=case is ReplacementCase.UNNEEDED,
         beside=can_move_data_out(view, member_host),
         is_mount_unknown=is_data_mount_unknown(view, member_host),
         hostname=find_alias(view, member_host, target.name),

@@ -178,13 +178,7 @@ def _make_exchange_steps(decision: ReplaceDecision) -> Iterator[Step]:
         yield exchange.make_power_off_step(decision)
         yield _make_remove_member_step(decision)
         yield from node_steps.make_early_node_deletion_steps(decision)
-    retirement = _add_effect(provider.make_retire_steps(), Effect.RETIRES_HOST)
-    yield from retirement
-    # The operator issues the secrets again for as long as the Node exists.
-    waiting = machine_steps.make_machine_gone_step(decision)
-    if decision.platform.machine and all(step.key != waiting.key for step in retirement):
-        yield replace(waiting, phase=exchange.RETIREMENT_PHASE)
-    yield from _make_secret_steps(decision)
+    yield from _make_final_retirement_steps(decision, exchange.RETIREMENT_PHASE)
     if decision.leaves_before_successor:
         yield from _make_addition_steps(decision)
 
@@ -209,7 +203,20 @@ def _make_secret_steps(decision: ReplaceDecision) -> Iterator[Step]:
         yield operator_steps.make_delete_secrets_step(decision)
 
 
+def _make_final_retirement_steps(decision: ReplaceDecision, phase: str = "") -> Iterator[Step]:
+    """Delete the secrets last, because the operator issues them again for as long as the Node exists."""
+    retirement = _add_effect(get_provider(decision).make_retire_steps(), Effect.RETIRES_HOST)
+    yield from retirement
+    waiting = machine_steps.make_machine_gone_step(decision)
+    if decision.platform.machine and all(step.key != waiting.key for step in retirement):
+        yield replace(waiting, phase=phase)
+    yield from _make_secret_steps(decision)
+
+
 def _make_retirement_steps(decision: ReplaceDecision) -> Iterator[Step]:
+    if decision.deletes_secrets_last:
+        yield from _make_final_retirement_steps(decision)
+        return
     yield from _make_secret_steps(decision)
     yield from _add_effect(get_provider(decision).make_retire_steps(), Effect.RETIRES_HOST)
 
