@@ -81,6 +81,8 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "Machine of a lost successor that the plan keeps": "exchange-metal-new,4.19,5,ssh,resume,1231172537,"
+    "grown,voter-removed:0:864:decision:running:0,successor-removed:0:505:change:running:200",
     "secrets of a Ready node whose Machine is being deleted": "replace-half-api,4.16,3,ssh,resume,1231170864,"
     "slow-learner,ipv6,all-backups-deleted:0:743:decision:killed:200",
     "secrets of a surplus learner beside a failed voter": "replace-half-none,4.19,3,ssh,resume,1231161257,"

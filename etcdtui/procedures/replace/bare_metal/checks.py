@@ -111,7 +111,10 @@ def check_new_host_free(context: StepContext, decision: ReplaceDecision, new: Ne
 def check_machine_missing(context: StepContext, decision: ReplaceDecision, new: NewHost) -> CheckResult:
     """Check that the new Machine is not one too many. Machines that share a host count once."""
     fleet, old_uids = fetch_fleet(context.get_api_client()), get_hosts(decision).old_uids
-    others = [m for m in fleet.machines if m.control_plane and m.is_usable and m.uid not in old_uids]
+    # The plan leaves a lost successor's Machine alone if that one's Node still had its host.
+    kept_names = decision.platform.failed_nodes.keys() - decision.platform.failed_machines.keys()
+    usable = [machine for machine in fleet.machines if machine.control_plane and machine.is_usable]
+    others = [machine for machine in usable if machine.uid not in old_uids or machine.name in kept_names]
     host_uids = {host.uid for machine in others if (host := fleet.find_host_of_machine(machine))}
     if fleet.find_machine(new.machine) or len(host_uids) < decision.platform.size:
         return CheckResult(True, f"The control plane has a place for {new.machine}.")
