@@ -63,7 +63,7 @@ def test_fourth_voter_is_retired_and_nothing_is_created(simulate, is_off):
     unchosen = etcdtui.plan(ReplaceRequest(node=NODE_3, exchange=not is_off))
     assert "machine new" in list_changing_keys(unchosen) and f":retire {NODE_3}" in unchosen.warning
     plan = etcdtui.plan(ReplaceRequest(node=NODE_3, retire=True))
-    expected = ["remove", "old node", "secrets", "machine old"] if is_off else ["machine old", "secrets"]
+    expected = ["remove", "old node", "machine old", "secrets"] if is_off else ["machine old", "secrets"]
     assert list_changing_keys(plan) == expected
     etcdtui.complete(plan, make_user())
     assert_complete(cluster)

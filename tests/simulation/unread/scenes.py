@@ -16,6 +16,7 @@ from tests.sim.faults import (
 )
 from tests.simulation.advice.states import FAULTS, RESTART_EXIT_CODES, STATES, compute_seed
 from tests.simulation.attendant import Attendant
+from tests.simulation.referee import Referee
 from tests.simulation.starts import KIB, MIB, RELEASES, STARTS, back_up, write_keys
 from tests.simulation.unread.moments import record_moments
 from tests.simulation.unread.snapshots import Snapshot
@@ -97,6 +98,7 @@ def _fail_in_turn(faults, world):
     cluster = world.cluster
     for number, (node, fault) in enumerate(zip((NODE_3, NODE_2, NODE_1), faults, strict=True)):
         if number == 1:
+            world.referee = Referee(world)  # the former one has not watched the faults
             world.start_etcdtui(has_store=True)
             Attendant(world, world.plan(BackupRequest())).attend()
             cluster.observers.clear()
