@@ -21,7 +21,9 @@ class Slow:
     def find_spec(self, name, *rest):
         if name == "textual":
             print("waiting for a key", flush=True)
-            select.select([0], [], [])
+            # Python handles a signal that arrives just before a system call only when that call returns.
+            while not select.select([0], [], [], 0.05)[0]:
+                pass
 sys.meta_path.insert(0, Slow())
 signal.signal(signal.SIGINT, signal.default_int_handler)
 from etcdtui.__main__ import start
