@@ -19,6 +19,7 @@ from paramiko.common import (
 )
 
 from etcdtui.errors import TimedOut, Unreachable
+from etcdtui.remote import command_wrapping
 from etcdtui.remote.ssh import command_channel, ssh_runner
 from etcdtui.remote.ssh.command_channel import SshCommand
 from etcdtui.remote.ssh.pool import ConnectionPool
@@ -193,6 +194,9 @@ def test_result_that_arrived_while_the_process_was_suspended_is_accepted(runner,
     monkeypatch.setattr(paramiko.packet.Packetizer, "read_message", when_it_is_its_turn)
     monkeypatch.setattr(SshCommand, "start", then_stopped)
     monkeypatch.setattr(ssh_runner, "EXIT_GRACE_SECONDS", WAIT_TIMEOUT)
+    # Only the wait for the result is under test, so a slow host may take its time.
+    monkeypatch.setattr(command_channel, "MIN_SESSION_TIMEOUT", WAIT_TIMEOUT)
+    monkeypatch.setattr(command_wrapping, "wrap_with_timeout", lambda argv, *_: tuple(argv))
     assert runner.run(("sh", "-c", "sleep 0.2; echo done"), timeout=1.0).stdout_text() == "done\n"
 
 

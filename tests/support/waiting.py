@@ -2,10 +2,15 @@
 
 from __future__ import annotations
 
+import subprocess
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TypeVar
+from pathlib import Path
+from typing import TYPE_CHECKING, TypeVar
+
+if TYPE_CHECKING:
+    import pytest
 
 T = TypeVar("T")
 
@@ -29,6 +34,17 @@ def poll_until(
         assert time.monotonic() < deadline, message if isinstance(message, str) else message()
         time.sleep(interval)
     return result
+
+
+def make_processes_wait_for(path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """Let the start of a process return only once it has written a line, so that no timeout comes first."""
+
+    class Popen(subprocess.Popen):
+        def __init__(self, *args, **options):
+            super().__init__(*args, **options)
+            poll_until(lambda: path.exists() and path.read_text().endswith("\n"))
+
+    monkeypatch.setattr(subprocess, "Popen", Popen)
 
 
 @contextmanager

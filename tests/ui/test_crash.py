@@ -45,6 +45,7 @@ def test_crash_is_reported_without_a_traceback_or_local_variables(tmp_path):
             assert program.wait_for_text("1 Members", timeout=WAIT_TIMEOUT), program.get_output_tail()
             program.send("?")
             assert program.wait_for_exit(WAIT_TIMEOUT), program.get_output_tail()
+            program.expect_text("etcdtui itself failed", "no such page")  # the output is read in a thread
             output = program.text()[-3000:]
     assert program.process.returncode == 70
     assert "etcdtui itself failed" in output and "no such page" in output

@@ -36,7 +36,7 @@ from tests.support.procedures.fakes import (
     make_procedure,
 )
 from tests.support.procedures.work_steps import make_work_step
-from tests.support.waiting import WAIT_TIMEOUT
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 USE_DASHBOARD_HINT = "This needs your decision. Start etcdtui and continue there."
 
@@ -69,7 +69,14 @@ def test_each_event_is_printed_on_its_own_line(tmp_path):
 
 
 def test_transfer_progress_is_shown_on_a_terminal(tmp_path):
-    _, _, output = run_unattended(make_procedure(make_work_step(succeed)), tmp_path, out=FakeTerminal())
+    terminal = FakeTerminal()
+
+    def wait_until_shown(context: StepContext, report: Reporter) -> CheckResult:
+        result = succeed(context, report)
+        poll_until(lambda: "512B" in terminal.getvalue())
+        return result
+
+    _, _, output = run_unattended(make_procedure(make_work_step(wait_until_shown)), tmp_path, out=terminal)
     assert "512B of 1.0K 256B/s 2 s left" in output and "\r" in output
 
 
@@ -206,11 +213,12 @@ def test_ctrl_c_leaves_the_restore_script_running(tmp_path):
     def start_engine(plan: Procedure, emit: Callable[[Event], None]) -> Engine:
         engine = Engine(plan, FakeContext(), Journal(tmp_path), emit, jobs=jobs, intervals=FAST_INTERVALS)
 
-        def run_engine() -> None:
-            threading.Timer(0.3, os.kill, (os.getpid(), signal.SIGINT)).start()
-            engine.run()
+        def interrupt() -> None:
+            poll_until(lambda: jobs.started)
+            os.kill(os.getpid(), signal.SIGINT)
 
-        threading.Thread(target=run_engine, daemon=True).start()
+        for target in (engine.run, interrupt):
+            threading.Thread(target=target, daemon=True).start()
         return engine
 
     finished = run_headless(Console(as_restore(make_procedure(make_job_step())), out=out), start_engine)

@@ -11,7 +11,7 @@ from etcdtui.child_processes.processes import wait_for_exit
 from etcdtui.errors import TimedOut
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.local_process import LocalProcess
-from tests.support.waiting import WAIT_TIMEOUT, poll_until
+from tests.support.waiting import WAIT_TIMEOUT, make_processes_wait_for, poll_until
 
 
 def is_running(pid: str) -> bool:
@@ -41,8 +41,9 @@ def test_unexecutable_and_missing_commands_exit_with_126_and_127(runner, tmp_pat
     assert runner.run((str(tmp_path / "none"),), timeout=WAIT_TIMEOUT).status == 127
 
 
-def test_timeout_kills_all_processes_even_if_they_ignore_sigterm(runner, tmp_path):
+def test_timeout_kills_all_processes_even_if_they_ignore_sigterm(runner, tmp_path, monkeypatch):
     pids = tmp_path / "pids"
+    make_processes_wait_for(pids, monkeypatch)
     script = f"trap '' TERM; sleep 60 & echo $! $$ >{pids}; wait; wait; sleep 60"
     with pytest.raises(TimedOut, match=r"On here, sh -c .* did not finish within 0\.5 s"):
         runner.run(("sh", "-c", script), timeout=0.5)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import threading
-import time
 from dataclasses import replace
 from pathlib import Path
 
@@ -38,7 +37,7 @@ from tests.support.procedures.fakes import (
     run_procedure,
 )
 from tests.support.procedures.work_steps import make_work_step
-from tests.support.waiting import WAIT_TIMEOUT
+from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
 
 @pytest.fixture
@@ -47,17 +46,21 @@ def journal(tmp_path: Path) -> Journal:
 
 
 def test_in_process_step_reports_its_log_progress_and_result(journal: Journal) -> None:
+    user = FakeUser()
+
+    def list_updates() -> list[Progress]:
+        return [e for e in user.events if isinstance(e, Progress) and e.measured_bytes is not None]
+
     def work(context: StepContext, report: Reporter) -> CheckResult:
         report.log("first file")
         report.report_progress(TransferProgress("snapshot.db", 5, 10, 2.5, 2.0))
-        time.sleep(0.1)
+        poll_until(list_updates)
         return CheckResult(True, "Both files are here.")
 
-    finished, user = run_procedure(make_procedure(make_work_step(work)), journal)
+    finished, _ = run_procedure(make_procedure(make_work_step(work)), journal, user=user)
     assert (finished.ending, finished.message) == (Ending.DONE, "Both files are here.")
     assert user.output == "first file\n"
-    updates = [e for e in user.events if isinstance(e, Progress) and e.measured_bytes is not None]
-    assert updates
+    updates = list_updates()
     assert (updates[-1].measured_bytes, updates[-1].total, updates[-1].rate, updates[-1].seconds_left) == (
         5,
         10,

@@ -37,7 +37,7 @@ from etcdtui.remote.kubernetes.api_client import ApiClient
 from etcdtui.remote.kubernetes.exec_login import LoginProgram
 from tests.support.http_servers import QuietHandler, find_closed_address, load_client, serve, write_kubeconfig
 from tests.support.proc import has_exited
-from tests.support.waiting import WAIT_TIMEOUT, assert_does_not_hang, poll_until
+from tests.support.waiting import WAIT_TIMEOUT, assert_does_not_hang, make_processes_wait_for, poll_until
 
 
 def make_ca(name: str):
@@ -482,8 +482,9 @@ def test_login_program_runs_non_interactively_without_a_terminal(connect, tmp_pa
     assert not (tmp_path / "plugin.tty").exists()
 
 
-def test_hanging_login_program_is_killed_with_its_children(tmp_path):
+def test_hanging_login_program_is_killed_with_its_children(tmp_path, monkeypatch):
     user = write_login_program(tmp_path, 'sleep 60 & echo $! >"$0.child"; wait\n')
+    make_processes_wait_for(tmp_path / "plugin.child", monkeypatch)
     with pytest.raises(AuthFailed, match="did not finish within"):
         LoginProgram().run(user["exec"], {}, timeout=0.5)
     child = int((tmp_path / "plugin.child").read_text())
