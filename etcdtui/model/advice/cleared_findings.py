@@ -9,7 +9,7 @@ from etcdtui.model.cluster.measurements.prometheus_data import ALERTS_MAX_AGE_SE
 from etcdtui.model.cluster.view import METRICS_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
-from etcdtui.model.sources.unknown import UnknownReason
+from etcdtui.model.sources.unknown import UnknownReason, get_seen
 
 # While one of these is reported, any other fault may be hidden.
 _CLUSTER_UNOBSERVED_CODES = frozenset(
@@ -65,7 +65,13 @@ def is_fault_solved(
     view: ClusterView, health: ClusterHealth, gone: Finding, remaining: Collection[Finding]
 ) -> bool:
     """Return whether the subject of a finding that has just gone away is seen to be healthy."""
+    if gone.code is FindingCode.MACHINE_FAILED and _has_failed_machine(view, gone.subject):
+        return False  # it is not reported beside more urgent faults
     return not _may_be_hidden(gone, remaining) and not _lacks_readings(view, health, gone)
+
+
+def _has_failed_machine(view: ClusterView, node: str) -> bool:
+    return any(machine.failed and machine.node == node for machine in get_seen(view.platform.machines, ()))
 
 
 def _may_be_hidden(gone: Finding, remaining: Collection[Finding]) -> bool:

@@ -110,7 +110,7 @@ def check_failed_machines(view: ClusterView, health: ClusterHealth) -> Iterator[
             code,
             f"failed-{machine.name}",
             Severity.WARNING,
-            f"The machine of {sanitize(node.name, 253)} has failed, although its member works.",
+            f"The Machine of {sanitize(node.name, 253)} is Failed, although its member is healthy.",
             make_rows("Machine", sanitize(machine.name, 253))
             + make_rows("Error", sanitize(machine.report) or "Its phase is Failed.")
             + make_rows("Risk", "The Machine API no longer manages this host."),

@@ -4,6 +4,8 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.model.advice.cleared_findings import is_fault_solved
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform import MachineFacts, NodeFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.membership.members import MemberList
@@ -118,3 +120,12 @@ def test_failed_machine_of_a_healthy_voter_is_a_finding_that_advises_an_exchange
 )
 def test_machine_is_not_reported_as_failed_unless_that_is_its_nodes_only_fault(view):
     assert find(view, "machine-failed") is None
+
+
+@pytest.mark.parametrize("has_failed", [True, False])
+def test_failed_machine_is_solved_only_once_it_is_no_longer_failed(has_failed):
+    finding = find(make_view((FIRST, SECOND, replace(THIRD, failed=True))), "machine-failed")
+    later = make_view((replace(FIRST, deleting=True), SECOND, replace(THIRD, failed=has_failed)))
+    assessment = assess_cluster(later)
+    assert find(later, "machine-failed") is None
+    assert is_fault_solved(later, assessment.health, finding, assessment.findings) is not has_failed
