@@ -2,7 +2,9 @@
 
 import pytest
 
+from etcdtui.errors import NotAllowed
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES, NODES
+from etcdtui.procedures.replace import inventory
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerRequired
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import StepState
@@ -170,6 +172,36 @@ def test_fourth_member_that_is_down_is_retired_without_a_successor(simulate):
     etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3, retire=True)), make_user(cluster))
     assert_restored(cluster, [OLD_HOST, "new"])
     assert not cluster.list_changes("API", "create")
+
+
+def lose_old_member_and_its_successor(cluster, etcdtui):
+    cluster.metal.add_server("new", NODE_4)
+    do_by_hand(cluster, "register_host create_machine")
+    cluster.advance_until(lambda: len(cluster.voting_hosts) == 4)
+    cluster.advance(900)
+    inject(cluster, "off", NODE_4)
+    cluster.remove_member(NODE_4)
+    inject(cluster, "off", NODE_3)
+
+
+@CI
+def test_one_plan_retires_the_old_host_and_that_of_its_lost_successor(simulate):
+    cluster, etcdtui = start(simulate, prepare=lose_old_member_and_its_successor)
+    user = make_user(cluster)
+    etcdtui.complete(plan_replacement(etcdtui), user)
+    assert f"{NODE_4} is off" in bare_metal.list_phrases(user)
+    assert_restored(cluster, [OLD_HOST, "new"])
+
+
+@CI
+def test_plan_is_refused_while_an_unready_successor_is_still_running(simulate, monkeypatch):
+    cluster, etcdtui = start(simulate, prepare=lose_old_member_and_its_successor)
+    monkeypatch.setattr(inventory, "NEW_OBJECT_SECONDS", 60)  # a newer Node would still be joining
+    conditions = cluster.store.find(NODES, NODE_4)["status"]["conditions"]
+    unready = [{**condition, "status": "False", "reason": "KubeletNotReady"} for condition in conditions]
+    cluster.store.patch(NODES, NODE_4, {"status": {"conditions": unready}})
+    with pytest.raises(NotAllowed, match=f"{NODE_4} was installed as a successor"):
+        plan_replacement(etcdtui)
 
 
 @ALL

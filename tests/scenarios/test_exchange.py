@@ -11,10 +11,12 @@ from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.support.procedures.replacements import (
+    CRASHING,
     OFF,
     assert_complete,
     get_refusal,
     list_changing_keys,
+    list_keys,
     list_written,
     make_exchanging_user,
     make_user,
@@ -75,6 +77,67 @@ def test_exchange_is_refused_if_the_deletion_would_skip_the_hook(simulate):
     assert get_refusal(etcdtui, REQUEST).code is Refusal.QUORUM_AT_RISK
 
 
+def fail_machine(cluster, etcdtui, **status):
+    cluster.store.patch(MACHINES, "prod-master-2", {"status": {"phase": "Failed", **status}})
+    etcdtui.wait(60)
+
+
+@CI
+@pytest.mark.parametrize("status", [{}, {"addresses": None}])
+def test_host_of_a_failed_machine_is_powered_off_before_that_is_deleted(simulate, status):
+    cluster, etcdtui = simulate()
+    fail_machine(cluster, etcdtui, **status)
+    plan = etcdtui.plan(REQUEST)
+    keys = list_keys(plan)
+    assert keys.index("machine new") < keys.index("power off") < keys.index("machine old")
+    etcdtui.complete(plan, make_user().at("power off", StepState.WAITING, cluster.hosts[NODE_3].power_off))
+    assert_complete(cluster)
+
+
+@CI
+def test_machine_set_replaces_a_failed_machine_that_the_hook_still_holds(simulate):
+    cluster, etcdtui = simulate(machines="set")
+    fail_machine(cluster, etcdtui)
+    counts = set()
+    cluster.observers.append(lambda: counts.add(len(cluster.state.voters)))
+    plan = etcdtui.plan(REQUEST)
+    assert "may leave the host running" in plan.warning
+    etcdtui.complete(plan, make_user())
+    assert_complete(cluster)
+    assert counts == {3, 4}
+
+
+@CI
+def test_failed_machine_without_addresses_is_replaced_by_its_set_only_once_its_host_is_off(simulate):
+    cluster, etcdtui = simulate(machines="set")
+    fail_machine(cluster, etcdtui, addresses=None)
+    assert "power its host off" in get_refusal(etcdtui, REQUEST).hint
+    inject(cluster, OFF, NODE_3)
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(node=NODE_3)), make_user())
+    assert_complete(cluster)
+
+
+@CI
+def test_machine_that_loses_its_addresses_during_an_exchange_is_not_deleted(simulate):
+    cluster, etcdtui = simulate()
+    failure = {"status": {"phase": "Failed", "addresses": None}}
+    user = make_user().at(
+        "settle", StepState.DONE, lambda: cluster.store.patch(MACHINES, "prod-master-2", failure)
+    )
+    assert etcdtui.run(etcdtui.plan(REQUEST), user).ending is Ending.STOPPED
+    assert not list_written(cluster, "delete")
+
+
+@CI
+def test_fourth_voter_whose_machine_has_failed_is_retired(simulate):
+    cluster, etcdtui = simulate(reach_four_voters)
+    fail_machine(cluster, etcdtui, addresses=None)
+    plan = etcdtui.plan(ReplaceRequest(node=NODE_3, exchange=True, retire=True))
+    assert "Done" not in dict(plan.summary)
+    etcdtui.complete(plan, make_user().at("power off", StepState.WAITING, cluster.hosts[NODE_3].power_off))
+    assert_complete(cluster)
+
+
 @CI
 def test_request_to_power_off_is_withdrawn_when_another_member_fails(simulate):
     cluster, etcdtui = simulate(machines="none")
@@ -84,13 +147,33 @@ def test_request_to_power_off_is_withdrawn_when_another_member_fails(simulate):
     assert f"Keep {NODE_3} running" in user.questions[-1].message
 
 
-@CI
-def test_removal_of_a_fourth_voter_whose_node_is_gone_deletes_its_secrets(simulate):
-    cluster, etcdtui = simulate(machines="none")
+def lose_fourth_voter_and_its_node(cluster, etcdtui):
     cluster.build_host(4).kubelet_certificates = set(cluster.hosts[NODE_2].kubelet_certificates)
     cluster.advance_until(lambda: len(cluster.voting_hosts) == 4 and cluster.stays_stable(60))
     inject(cluster, OFF, NODE_3)
     cluster.delete_object(NODES, NODE_3)
     etcdtui.wait(120)
+
+
+@CI
+def test_removal_of_a_fourth_voter_whose_node_is_gone_deletes_its_secrets(simulate):
+    cluster, etcdtui = simulate(lose_fourth_voter_and_its_node, machines="none")
     etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3)), make_user())
     assert cluster.store.find(SECRETS, f"etcd-peer-{NODE_3}") is None
+
+
+@CI
+def test_removal_beside_a_failed_member_keeps_the_secrets_and_says_so(simulate):
+    cluster, etcdtui = simulate(machines="none")
+    cluster.build_host(4).kubelet_certificates = set(cluster.hosts[NODE_2].kubelet_certificates)
+    cluster.advance_until(lambda: len(cluster.voting_hosts) == 4 and cluster.stays_stable(60))
+    cluster.etcd.quorum.update_member(0xA3, learner=True)
+    inject(cluster, OFF, NODE_3)
+    inject(cluster, CRASHING, NODE_2)
+    cluster.delete_object(NODES, NODE_3)
+    etcdtui.wait(120)
+    plan = etcdtui.plan(ReplaceRequest(0xA3))
+    assert dict(plan.summary)["Secrets"].startswith("kept") and "secrets" not in list_keys(plan)
+    finished = etcdtui.run(plan, make_user())
+    assert f"oc delete secret -n openshift-etcd etcd-peer-{NODE_3}" in " ".join(finished.next_steps)
+    assert cluster.store.find(SECRETS, f"etcd-peer-{NODE_3}")

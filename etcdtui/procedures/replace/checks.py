@@ -148,9 +148,10 @@ def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> Che
             "That takes a few minutes. If it does not come back, "
             f"diagnose it ({format_diagnosis_hint('its row')})."
         )
+    work = "replacement" if decision.needs_successor else "removal"
     return CheckResult(
         False,
-        f"{blocker.reason}, so the replacement of {decision.name} cannot continue. "
+        f"{blocker.reason}, so the {work} of {decision.name} cannot continue. "
         f"Bring it back ({format_diagnosis_hint('its row')} shows how), then try again. "
         f"To repair or replace it with etcdtui, first abandon this run ({format_key(WriteKey.ABANDON)}).",
         code=Refusal.QUORUM_AT_RISK,

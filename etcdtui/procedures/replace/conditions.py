@@ -153,7 +153,8 @@ def _make_rejoin_conditions(decision: ReplaceDecision, steps: StepSelector) -> I
     elif decision.is_removal_only:
         check_quorum = _check_while_listed(decision, checks.check_removal_allowed(decision))
         yield require("quorum is kept", check_quorum, Effect.DELETES_OTHER_NODE, may_recover=True)
-        check_others = checks.check_others_healthy(decision)
+        # An older run may have planned to delete the secrets beside a member that had already failed.
+        check_others = checks.check_others_healthy(replace(decision, ailing=()))
         yield require("others are healthy", check_others, Effect.STARTS_ROLLOUT, may_recover=True)
         yield require("member is removed", check_removed, _DISRUPTION | Effect.RETIRES_HOST)
         return

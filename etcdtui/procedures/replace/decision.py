@@ -64,6 +64,7 @@ class PlatformDecision:
     guard: bool = False  # the quorum guard has to be turned off
     overrides: Any = None
     secrets: Mapping[str, str] = field(default_factory=dict)
+    kept_secrets: tuple[str, ...] = ()  # not deleted, because that would restart all members
     csrs: str = ""  # API path of certificate requests
     rebuild: MachineReplacement = MachineReplacement.NONE
     machine: str = ""  # the old Machine

@@ -174,8 +174,8 @@ def describe_missing_hook(machine: Machine) -> str:
     if machine.deleting or machine.is_protected_by_etcd_hook:
         return ""
     return (
-        f"Deleting {machine.name} would stop its member at once. The Machine needs a Node and the etcd "
-        f"operator's hook, and must not have the annotation {machine_api.SKIP_DRAIN_ANNOTATION}."
+        f"Deleting {machine.name} would stop its member at once. The Machine needs a Node, an address and "
+        f"the etcd operator's hook, and must not have the annotation {machine_api.SKIP_DRAIN_ANNOTATION}."
     )
 
 

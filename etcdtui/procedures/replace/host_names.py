@@ -9,6 +9,8 @@ from etcdtui.text import join_with_and, sanitize
 
 
 def name_old_server(decision: ReplaceDecision, old: OldHost) -> str:
+    if old.attempt_node:
+        return f"the failed successor {sanitize(old.attempt_node)} (BareMetalHost {old.name})"
     node = f"the failed successor of {decision.name}" if old.is_attempt else decision.name
     return f"{node} (BareMetalHost {old.name})" if old.uid else node
 

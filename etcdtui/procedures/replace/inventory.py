@@ -74,6 +74,12 @@ class NodeInventory:
         return self.old.machine or next((machine for machine in siblings if not machine.is_arbiter), None)
 
     @property
+    def failed_successor_nodes(self) -> tuple[NodeFacts, ...]:
+        """The Nodes that ``failed_machines`` have under other names than this node's."""
+        names = {machine.node for machine in self.failed_machines}
+        return tuple(host.node for host in self.unrelated if host.node and host.node.name in names)
+
+    @property
     def keeps_host(self) -> bool:
         """Whether the node is Ready and lacks only a member."""
         machine, address = self.new.machine, self.new.node.address if self.new.node else ""
@@ -110,7 +116,7 @@ def take_inventory(
         live.remove(new)
         lost.append(new)
         old, new = new, None
-    elif new and old and is_exchange and is_listed and vacancies > 0 and new.machine is None:
+    elif new and old and is_exchange and is_listed and new.machine is None:
         # The member works, so its Node is no successor, although its Machine has failed.
         live.remove(new)
         lost.remove(old)

@@ -9,7 +9,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift import machine_api, machine_placement
 from etcdtui.openshift.api_objects import NODES_PATH
-from etcdtui.openshift.machine_api import Machine
+from etcdtui.openshift.machine_api import Machine, MachinePhase
 from etcdtui.procedures.engine.procedure import KubernetesApi, Step
 from etcdtui.procedures.replace.decision import MachineReplacement, PlatformDecision
 from etcdtui.procedures.replace.inventory import NodeInventory
@@ -59,7 +59,7 @@ def decide_machine(
     if base.existing_host or not inventory.needs_successor:
         return replace(base, rebuild=MachineReplacement.MACHINE_API)
     if machine_api.has_active_machine_set(list_if_supported(api, machine_api.MACHINE_SETS_PATH)):
-        return replace(base, rebuild=MachineReplacement.MACHINE_SET)
+        return _leave_to_machine_set(inventory, base)
     is_template_kept = inventory.is_exchange or template is not inventory.old.machine
     if is_template_kept and machine_placement.has_static_address(template.document):
         raise NotAllowed(
@@ -74,6 +74,25 @@ def decide_machine(
         base, rebuild=MachineReplacement.MACHINE_API, template=template.name, successor=manifest
     )
     return decision if inventory.old.machine else _choose_zone(api, inventory, decision)
+
+
+def _leave_to_machine_set(inventory: NodeInventory, base: PlatformDecision) -> PlatformDecision:
+    """A set creates nothing until the old Machine is deleted, so an exchange has to rely on the hook."""
+    decision, old = replace(base, rebuild=MachineReplacement.MACHINE_SET), inventory.old.machine
+    if not (inventory.is_exchange and old and old.phase is MachinePhase.FAILED):
+        return decision
+    if not old.is_protected_by_etcd_hook:
+        raise NotAllowed(
+            f"Cannot exchange {inventory.name}: the machine set waits for the deletion of the failed Machine "
+            f"{old.name}, and the etcd operator's hook would not keep its member.",
+            "Drain the node and power its host off, then replace it as a failed member.",
+            code=Refusal.QUORUM_AT_RISK,
+        )
+    warning = (
+        f"the Machine {old.name} has failed, so its deletion may leave the host running. Check afterwards "
+        "that the host is off."
+    )
+    return replace(decision, needs_power_off=False, warning=warning)
 
 
 def _needs_address_binding(inventory: NodeInventory, template: Machine) -> bool:

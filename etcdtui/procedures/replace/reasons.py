@@ -30,6 +30,7 @@ _CAUSE_SUMMARIES = {
     ReplacementCase.UNSTARTED: "it never started",
     ReplacementCase.SUPERSEDED: "its host has another member",
 }
+_KEPT_SECRETS_SUMMARY = "kept: deleting them restarts all members, and not all are healthy"
 
 
 def build_summary(
@@ -55,6 +56,7 @@ def build_summary(
         *summarise_risks(risks),
         ("Host", get_provider(first).summarize()),
         ("Address", _summarize_address(view, first)),
+        ("Secrets", _KEPT_SECRETS_SUMMARY if first.platform.kept_secrets else ""),
         ("Backup", describe_reused_backup(view) or new_backup),
     )
     return tuple((label, text) for label, text in lines if text)

@@ -426,9 +426,9 @@ def _build_decision(
             case = ReplacementCase.UNNEEDED
         if inventory and not inventory.has_member:
             target = _describe_removed_member(inventory)
-    ailing = _list_failed_peers(view, target)
-    if ailing and case in (ReplacementCase.SURPLUS, ReplacementCase.UNNEEDED):
-        platform = replace(platform, secrets={})  # they do no harm, and their deletion restarts every member
+    failed_ids = _list_failed_peers(view, target)
+    if failed_ids and case in (ReplacementCase.SURPLUS, ReplacementCase.UNNEEDED):
+        platform = replace(platform, secrets={}, kept_secrets=tuple(platform.secrets))
     other_members = [other for other in assess_cluster(view).health.members if other.member.id != target.id]
     urls = [
         other.member.client_urls[0] for other in other_members if other.is_voting and other.member.client_urls
@@ -463,7 +463,7 @@ def _build_decision(
         platform=platform,
         add=add,
         learner=learner,
-        ailing=ailing,
+        ailing=failed_ids,
         deletes_secrets_last=case is ReplacementCase.UNNEEDED,
         beside=can_move_data_out(view, member_host),
         is_mount_unknown=is_data_mount_unknown(view, member_host),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator, Sequence
 
 from etcdtui.guidance.check_result import CheckResult
@@ -16,7 +17,7 @@ from etcdtui.procedures.move_aside import describe_mounted_data
 from etcdtui.procedures.operator.goals import build_open_item_facts
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.machine_checks import OTHER_MACHINE_FACT
-from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE
+from etcdtui.procedures.replace.steps.operator_steps import FINAL_PHASE, build_secret_deletion_command
 from etcdtui.procedures.replace.steps.rejoin_steps import list_new_members
 from etcdtui.procedures.replace.steps.stop_etcd import apply_recorded_move
 from etcdtui.text import format_count, join_with_and
@@ -41,7 +42,9 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
             return CheckResult(
                 True,
                 f"{old_labels[0]} was removed. {_describe_cluster_health(context)}",
-                build_open_item_facts(context.view(), *_list_shared_host_warnings(context)),
+                build_open_item_facts(
+                    context.view(), *_list_shared_host_warnings(context), *_advise_on_kept_secrets(decisions)
+                ),
             )
         new_members = [row.member for row in list_new_members(decisions[0], context.view())]
         new_labels = [f"{member.label} ({member.hex_id})" for member in new_members]
@@ -98,6 +101,15 @@ def _format_report_lines(decisions: Sequence[ReplaceDecision], context: StepCont
         yield f"- new: {row.member.label}, ID {row.member.hex_id}, {join_with_and(row.member.peer_urls)}"
     yield f"- {_describe_cluster_health(context)}"
     yield from (f"- {warning}" for warning in _list_shared_host_warnings(context))
+
+
+def _advise_on_kept_secrets(decisions: Sequence[ReplaceDecision]) -> Iterator[str]:
+    for decision in decisions:
+        if names := decision.platform.kept_secrets:
+            yield (
+                f"The secrets of {decision.name} were kept. Once all members are healthy, delete them: "
+                + shlex.join(build_secret_deletion_command(names))
+            )
 
 
 def _list_shared_host_warnings(context: StepContext) -> list[str]:

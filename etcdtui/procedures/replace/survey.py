@@ -309,8 +309,11 @@ def _needs_power_off(inventory: NodeInventory) -> bool:
     old, plane = inventory.old, inventory.control_plane
     if not inventory.is_exchange and (old.node is None or not old.node.ready):
         return False
+    if old.machine is None:
+        return True
     has_hooks = plane.has_machine_api and any(machine.hooks for machine in plane.machines)  # from 4.11
-    return old.machine is None or (inventory.is_exchange and not has_hooks)
+    # A failed Machine has lost track of its host, and may have lost the addresses that the hook needs.
+    return inventory.is_exchange and (not has_hooks or old.machine.phase is machine_api.MachinePhase.FAILED)
 
 
 def _decide_host(

@@ -62,10 +62,12 @@ def check_old_host_unused(context: StepContext, decision: ReplaceDecision, old: 
 
 
 def _list_old_uids(fleet: Fleet, decision: ReplaceDecision) -> tuple[str, ...]:
-    """Include a Node that the old host has registered again, unless it is Ready."""
-    node = fleet.nodes.get(decision.target.name, {})
-    is_ready = any(facts.ready for facts in parse_nodes([node]))
-    return (*get_hosts(decision).old_uids, *([] if is_ready else [text_at(node, "metadata", "uid")]))
+    """Include a lost successor's Node, and one that the old host has registered again, unless Ready."""
+    platform = decision.platform
+    names = (decision.target.name, *(platform.blocking_nodes.keys() & platform.failed_nodes.values()))
+    nodes = [fleet.nodes.get(name, {}) for name in names]
+    unready = [node for node in nodes if not any(facts.ready for facts in parse_nodes([node]))]
+    return (*get_hosts(decision).old_uids, *(text_at(node, "metadata", "uid") for node in unready))
 
 
 @precheck(Refusal.OTHER_HOST)
@@ -111,7 +113,7 @@ def check_new_host_free(context: StepContext, decision: ReplaceDecision, new: Ne
 def check_machine_missing(context: StepContext, decision: ReplaceDecision, new: NewHost) -> CheckResult:
     """Check that the new Machine is not one too many. Machines that share a host count once."""
     fleet, old_uids = fetch_fleet(context.get_api_client()), get_hosts(decision).old_uids
-    # The plan leaves a lost successor's Machine alone if that one's Node still had its host.
+    # The plan leaves a lost successor's Machine alone if something else still used its host.
     kept_names = decision.platform.failed_nodes.keys() - decision.platform.failed_machines.keys()
     usable = [machine for machine in fleet.machines if machine.control_plane and machine.is_usable]
     others = [machine for machine in usable if machine.uid not in old_uids or machine.name in kept_names]

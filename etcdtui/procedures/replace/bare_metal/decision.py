@@ -21,6 +21,7 @@ class OldHost:
     is_reused: bool = False  # its server is installed again
     is_erased_on_release: bool = False
     becomes_available: bool = False  # to workers, once its Machine is deleted
+    attempt_node: str = ""  # the Node of an attempt, if it had one under another name
 
 
 @dataclass(frozen=True, slots=True)

@@ -36,7 +36,10 @@ def take_host_inventory(fleet: Fleet, node: NodeInventory) -> HostInventory:
     if node.new.machine and not new_machine:  # it would take whichever host becomes available
         machines.append(node.new.machine)
         old_uids.add(node.new.machine.uid)
-    free = [host for host in fleet.hosts if host != new and not fleet.describe_user(host, old_uids)]
+    # The plan deletes a lost successor's Node before it retires that host.
+    lost_names = (other.name for other in node.failed_successor_nodes if other.is_kubelet_silent)
+    unused_uids = {*old_uids, *(text_at(fleet.nodes, name, "metadata", "uid") for name in lost_names)}
+    free = [host for host in fleet.hosts if host != new and not fleet.describe_user(host, unused_uids)]
     # Deleting a Machine deprovisions the host that is reserved for it. The new one is reserved again first.
     busy_consumers = {host.consumer for host in fleet.hosts if host not in free and host != new}
     machines = [machine for machine in machines if machine.name not in busy_consumers]

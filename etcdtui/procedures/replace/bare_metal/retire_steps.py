@@ -180,13 +180,15 @@ class HostRetirement:
         # A successor may already be running under the same name.
         bmc_facts = (("BMC", old.bmc_address),) if old.bmc_address else ()
         node = decision.target.name or old.name
+        if old.is_attempt:
+            node = old.attempt_node or f"successor of {node}"
         has_successor = decision.platform.existing_host or (decision.is_exchange and not old.is_attempt)
         also = "the new server" if has_successor else ""
         if decision.is_exchange and old.is_attempt:  # the node itself is still a member
             also = describe_old_host(decision)
         return Gate(
             GateKind.PHRASE,
-            f"successor of {node} is off" if old.is_attempt else f"{node} is off",
+            f"{node} is off",
             f"Make sure that the old server of {self._name} is switched off. etcdtui cannot verify that.",
             facts=(
                 *bmc_facts,

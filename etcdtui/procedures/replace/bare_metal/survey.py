@@ -19,13 +19,7 @@ from etcdtui.openshift.bare_metal.hosts import (
     parse_host,
 )
 from etcdtui.openshift.json_values import dict_at, dicts_at, text_at
-from etcdtui.openshift.machine_api import (
-    MACHINES_PATH,
-    NAMESPACE,
-    Machine,
-    MachinePhase,
-    build_replacement_manifest,
-)
+from etcdtui.openshift.machine_api import MACHINES_PATH, NAMESPACE, Machine, build_replacement_manifest
 from etcdtui.openshift.oc_command import build_oc_command
 from etcdtui.procedures.engine.procedure import KubernetesApi
 from etcdtui.procedures.replace.bare_metal import new_server
@@ -73,6 +67,17 @@ def _require_single_machine(fleet: Fleet, node: NodeInventory) -> None:
                 "one of them would take the node down.",
                 "Drain the node and switch its server off, then replace it as a failed member.",
                 code=Refusal.OTHER_HOST,
+            )
+
+
+def _require_no_running_successor(node: NodeInventory) -> None:
+    """Its Machine holds the only free place, and cannot be deleted while its host is running."""
+    for other in node.failed_successor_nodes:
+        if not other.is_kubelet_silent:
+            raise NotAllowed(
+                f"{other.name} was installed as a successor. Its node is not Ready, but its host is running.",
+                f"Restart the kubelet on {other.name}, or power it off, then plan again.",
+                code=Refusal.NODE_NOT_READY,
             )
 
 
@@ -131,8 +136,6 @@ class _Survey:
         )
         if base.machine not in machines:
             base = replace(base, machine="", machine_uid="")
-        if node.is_exchange and node.old.machine and node.old.machine.phase is MachinePhase.FAILED:
-            base = replace(base, needs_power_off=True)  # it has no addresses, so the hook does not hold it
         if base.needs_power_off and hosts.old and hosts.old.bmc_address:
             command = shlex.join(build_oc_command("patch", hosts.old.path, {"spec": {"online": False}}))
             base = replace(base, note=f"After the drain, keep Metal3 from switching it on again: {command}")
@@ -177,6 +180,7 @@ class _Survey:
 
     def _list_old_hosts(self, new: NewHost | None, is_reinstalled: bool) -> Iterator[OldHost]:
         node, hosts = self._node, self._hosts
+        other_nodes = {m.name: m.node for m in node.failed_machines if m.node != node.name}
         for host in (hosts.old, *self._list_attempts()):
             if host is None or (new and new.uid == host.uid):
                 continue
@@ -192,6 +196,7 @@ class _Survey:
                 is_reused=new is not None and fields.is_same_bmc(new.bmc_address, host.bmc_address),
                 is_erased_on_release=host.is_erased_on_release,
                 becomes_available=host.state == "provisioned",
+                attempt_node=other_nodes.get(host.consumer, "") if host != hosts.old else "",
             )
         has_successor = hosts.new_machine or node.new.node or is_reinstalled
         if hosts.old is None and (node.is_exchange or not (has_successor or self._is_old_server_released())):
@@ -229,6 +234,7 @@ class _Survey:
         if hosts.new and hosts.new_machine:
             return _adopt(hosts.new, hosts.new_machine.name), {}
         assert template is not None
+        _require_no_running_successor(self._node)
         reserved_names = {host.consumer for host in self._fleet.hosts if host != hosts.waiting}
         machine = build_replacement_manifest(template.document, self._node.machine_names | reserved_names)
         name = machine["metadata"]["name"]

@@ -7,7 +7,7 @@ so, because nothing here is urgent.
 from __future__ import annotations
 
 import shlex
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
 from etcdtui.errors import NotFound
@@ -128,15 +128,17 @@ def make_delete_secrets_step(decision: ReplaceDecision) -> Step:
     """Build the step that deletes the secrets with the old member's certificates."""
     old_secrets = decision.platform.secrets
     description = f"the {format_count(len(old_secrets), 'secret')} of {decision.name}"
+    is_renewed = decision.needs_successor and not decision.is_exchange
+    result = "the operator issues new ones" if is_renewed else "the members then restart in turn"
     return Step(
         key="secrets",
         title=f"Delete {description}",
-        explanation="They hold the certificates of the old member; the operator issues new ones.",
+        explanation=f"They hold the certificates of the old member; {result}.",
         action=make_secret_deletions(old_secrets),
         effects=Effect.STARTS_ROLLOUT,
         gate=Gate(GateKind.CONFIRM, prompt=f"Delete {description}?", action="Delete"),
         already_done=check_secrets_deleted(old_secrets),
-        changes=(StepChange(f"{description} are deleted; the operator issues new ones"),),
+        changes=(StepChange(f"{description} are deleted; {result}"),),
     )
 
 
@@ -161,8 +163,11 @@ def make_secret_deletions(secrets: Mapping[str, str]) -> ApiWrites:
         for name in list_remaining_secrets(context, secrets):
             yield plan_deletion_by_uid(operators.build_secret_path(name), secrets[name])
 
-    argv = ("oc", "delete", "secret", "-n", NAMESPACE, *secrets)
-    return ApiWrites(list_missing, check_secrets_deleted(secrets), argv)
+    return ApiWrites(list_missing, check_secrets_deleted(secrets), build_secret_deletion_command(secrets))
+
+
+def build_secret_deletion_command(names: Iterable[str]) -> tuple[str, ...]:
+    return ("oc", "delete", "secret", "-n", NAMESPACE, *names)
 
 
 def make_single_write(write: Write, check_done: Check) -> ApiWrites:
