@@ -15,7 +15,7 @@ from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.sources.wait_limits import STORES_GRACE_SECONDS
-from etcdtui.terminal_output import ColouredText, Tone, print_wrapped, wrap_for_terminal
+from etcdtui.terminal_output import ColouredText, StatusLine, Tone, print_wrapped, wrap_for_terminal
 from etcdtui.text import join_with_and, sanitize
 
 if TYPE_CHECKING:
@@ -45,10 +45,15 @@ def open_cluster(config: ClusterConfig) -> Iterator[tuple[Cluster, Operations]]:
 
     cluster = make_cluster(config)
     operations = Operations(cluster, get_state_directory())
+    status_line = StatusLine(sys.stderr)
     cluster.start()
     try:
-        wait_before_deciding(cluster)
-        cluster.wait(are_locations_listed, STORES_GRACE_SECONDS)
+        try:
+            status_line.update(f"Waiting for {sanitize(config.name, 40)} to answer…")
+            wait_before_deciding(cluster)
+            cluster.wait(are_locations_listed, STORES_GRACE_SECONDS)
+        finally:
+            status_line.clear()
         yield cluster, operations
     finally:
         operations.close()
