@@ -99,8 +99,7 @@ class Machine:
     def is_protected_by_etcd_hook(self) -> bool:
         """Whether a deletion waits until the etcd operator has removed the member."""
         skips_drain = SKIP_DRAIN_ANNOTATION in dict_at(self.document, "metadata", "annotations")
-        is_linked = bool(self.node and self.addresses)  # the operator finds the member by the address
-        return _ETCD_HOOK_OWNER in self.hooks and is_linked and not skips_drain
+        return _ETCD_HOOK_OWNER in self.hooks and bool(self.node) and not skips_drain
 
     @property
     def report(self) -> str:

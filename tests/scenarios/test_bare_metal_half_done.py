@@ -184,9 +184,20 @@ def lose_old_member_and_its_successor(cluster, etcdtui):
     inject(cluster, "off", NODE_3)
 
 
+def report_unready_successor(cluster):
+    conditions = cluster.store.find(NODES, NODE_4)["status"]["conditions"]
+    unready = [{**condition, "status": "False", "reason": "KubeletNotReady"} for condition in conditions]
+    cluster.store.patch(NODES, NODE_4, {"status": {"conditions": unready}})
+
+
 @CI
-def test_one_plan_retires_the_old_host_and_that_of_its_lost_successor(simulate):
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_one_plan_retires_the_old_host_and_that_of_its_lost_successor(simulate, is_deleted):
     cluster, etcdtui = start(simulate, prepare=lose_old_member_and_its_successor)
+    if is_deleted:
+        cluster.patch_object(BARE_METAL_HOSTS, "new", {"spec": {"automatedCleaningMode": "metadata"}})
+        cluster.metal.servers["new"].is_bmc_dead = True
+        cluster.delete_object(MACHINES, "prod-master-7")
     user = make_user(cluster)
     etcdtui.complete(plan_replacement(etcdtui), user)
     assert f"{NODE_4} is off" in bare_metal.list_phrases(user)
@@ -197,11 +208,17 @@ def test_one_plan_retires_the_old_host_and_that_of_its_lost_successor(simulate):
 def test_plan_is_refused_while_an_unready_successor_is_still_running(simulate, monkeypatch):
     cluster, etcdtui = start(simulate, prepare=lose_old_member_and_its_successor)
     monkeypatch.setattr(inventory, "NEW_OBJECT_SECONDS", 60)  # a newer Node would still be joining
-    conditions = cluster.store.find(NODES, NODE_4)["status"]["conditions"]
-    unready = [{**condition, "status": "False", "reason": "KubeletNotReady"} for condition in conditions]
-    cluster.store.patch(NODES, NODE_4, {"status": {"conditions": unready}})
+    report_unready_successor(cluster)
     with pytest.raises(NotAllowed, match=f"{NODE_4} was installed as a successor"):
         plan_replacement(etcdtui)
+
+
+@CI
+def test_successor_that_returns_during_the_run_keeps_its_node_and_its_host(simulate):
+    cluster, etcdtui = start(simulate, prepare=lose_old_member_and_its_successor)
+    user = make_user(cluster).at("remove", StepState.DONE, lambda: report_unready_successor(cluster))
+    assert f"used by the node {NODE_4}" in etcdtui.run(plan_replacement(etcdtui), user).message
+    assert cluster.store.find(NODES, NODE_4) and get_host(cluster, "new")["spec"]["online"]
 
 
 @ALL

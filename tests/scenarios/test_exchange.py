@@ -101,16 +101,17 @@ def test_machine_set_replaces_a_failed_machine_that_the_hook_still_holds(simulat
     counts = set()
     cluster.observers.append(lambda: counts.add(len(cluster.state.voters)))
     plan = etcdtui.plan(REQUEST)
-    assert "may leave the host running" in plan.warning
+    assert "may leave the host running" in " ".join(plan.reasons)
     etcdtui.complete(plan, make_user())
     assert_complete(cluster)
     assert counts == {3, 4}
 
 
 @CI
-def test_failed_machine_without_addresses_is_replaced_by_its_set_only_once_its_host_is_off(simulate):
+@pytest.mark.parametrize("addresses", [None, [{"type": "ExternalIP", "address": "203.0.113.9"}]])
+def test_failed_machine_without_its_address_is_replaced_by_its_set_only_once_it_is_off(simulate, addresses):
     cluster, etcdtui = simulate(machines="set")
-    fail_machine(cluster, etcdtui, addresses=None)
+    fail_machine(cluster, etcdtui, addresses=addresses)
     assert "power its host off" in get_refusal(etcdtui, REQUEST).hint
     inject(cluster, OFF, NODE_3)
     etcdtui.complete(etcdtui.plan(ReplaceRequest(node=NODE_3)), make_user())
@@ -124,7 +125,8 @@ def test_machine_that_loses_its_addresses_during_an_exchange_is_not_deleted(simu
     user = make_user().at(
         "settle", StepState.DONE, lambda: cluster.store.patch(MACHINES, "prod-master-2", failure)
     )
-    assert etcdtui.run(etcdtui.plan(REQUEST), user).ending is Ending.STOPPED
+    finished = etcdtui.run(etcdtui.plan(REQUEST), user)
+    assert finished.ending is Ending.STOPPED and "Plan again" in finished.message
     assert not list_written(cluster, "delete")
 
 

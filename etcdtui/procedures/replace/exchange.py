@@ -4,14 +4,16 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.membership.members import Member
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
 from etcdtui.model.sources.unknown import Unknown, list_unknown
 from etcdtui.openshift import machine_api, quorum_guard
 from etcdtui.openshift.api_objects import ETCD_PATH
-from etcdtui.openshift.machine_api import Machine
+from etcdtui.openshift.machine_api import Machine, MachinePhase
 from etcdtui.procedures.cluster_checks import advise_new_plan, describe_api_wait
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state, refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
@@ -39,7 +41,7 @@ from etcdtui.procedures.replace.host_names import describe_kept_hosts, describe_
 from etcdtui.procedures.replace.steps import machine_steps
 from etcdtui.procedures.replace.steps.operator_steps import NEW_MEMBER_PHASE, list_if_supported
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import join_with_and
+from etcdtui.text import join_with_and, sanitize
 
 RETIREMENT_PHASE = "Retire the old member"
 POWER_OFF_TIMEOUT = 1800.0  # seconds, including the drain
@@ -155,7 +157,10 @@ def check_deletion_is_orderly(context: StepContext, decision: ReplaceDecision) -
     machine, api = machine_checks.fetch_old_machine(context, decision), context.get_api_client()
     if machine is None or machine.deleting or checks.check_member_removed(decision)(context).allowed:
         return CheckResult(True, f"{decision.name} is already leaving.")
-    obstacle = describe_missing_hook(machine)
+    obstacle = ""
+    if refusal := refuse_unless_hook_holds(machine, decision.target):
+        is_failed = machine.phase is MachinePhase.FAILED  # a new plan does without the hook
+        obstacle = f"{refusal.message} {advise_new_plan() if is_failed else refusal.hint}"
     view = context.view()
     if unread := list_unknown(view.platform.nodes, view.platform.machines):
         return refuse_as_unknown(describe_api_wait(*unread), Refusal.NO_API)
@@ -170,13 +175,23 @@ def check_deletion_is_orderly(context: StepContext, decision: ReplaceDecision) -
     return CheckResult(not obstacle, obstacle or f"The etcd operator's hook protects {machine.name}.")
 
 
-def describe_missing_hook(machine: Machine) -> str:
-    if machine.deleting or machine.is_protected_by_etcd_hook:
-        return ""
-    return (
-        f"Deleting {machine.name} would stop its member at once. The Machine needs a Node, an address and "
-        f"the etcd operator's hook, and must not have the annotation {machine_api.SKIP_DRAIN_ANNOTATION}."
-    )
+def refuse_unless_hook_holds(machine: Machine, member: Member) -> NotAllowed | None:
+    """Return why deleting the Machine would not wait until the etcd operator has removed the member."""
+    if machine.deleting:
+        return None
+    if not machine.is_protected_by_etcd_hook:
+        reason = (
+            "The Machine needs a Node and the etcd operator's hook, and must not have the annotation "
+            f"{machine_api.SKIP_DRAIN_ANNOTATION}."
+        )
+        hint = f"Fix that first: oc edit machine -n {machine_api.NAMESPACE} {machine.name}"
+    elif member.host_address not in machine.addresses:
+        reason = f"The Machine lacks the address {sanitize(member.host_address)}, which the hook goes by."
+        hint = "Drain the node and power its host off, then replace it as a failed member."
+    else:
+        return None
+    message = f"Deleting {machine.name} would stop its member at once. {reason}"
+    return NotAllowed(message, hint, code=Refusal.QUORUM_AT_RISK)
 
 
 def check_guard_on(context: StepContext) -> CheckResult:

@@ -52,6 +52,7 @@ class NodeInventory:
     """
 
     control_plane: ControlPlane
+    target: Member
     name: str
     old: HostObjects
     new: HostObjects
@@ -135,6 +136,7 @@ def take_inventory(
         failed += _list_lost_successors(old, [h for h in lost if h.name not in live_names], kept_machines)
     return NodeInventory(
         plane,
+        target,
         name,
         old or HostObjects(),
         new or HostObjects(),

@@ -81,18 +81,11 @@ def _leave_to_machine_set(inventory: NodeInventory, base: PlatformDecision) -> P
     decision, old = replace(base, rebuild=MachineReplacement.MACHINE_SET), inventory.old.machine
     if not (inventory.is_exchange and old and old.phase is MachinePhase.FAILED):
         return decision
-    if not old.is_protected_by_etcd_hook:
-        raise NotAllowed(
-            f"Cannot exchange {inventory.name}: the machine set waits for the deletion of the failed Machine "
-            f"{old.name}, and the etcd operator's hook would not keep its member.",
-            "Drain the node and power its host off, then replace it as a failed member.",
-            code=Refusal.QUORUM_AT_RISK,
-        )
-    warning = (
-        f"the Machine {old.name} has failed, so its deletion may leave the host running. Check afterwards "
+    note = (
+        f"The Machine {old.name} has failed, so its deletion may leave the host running. Check afterwards "
         "that the host is off."
     )
-    return replace(decision, needs_power_off=False, warning=warning)
+    return replace(decision, needs_power_off=False, note=note)
 
 
 def _needs_address_binding(inventory: NodeInventory, template: Machine) -> bool:

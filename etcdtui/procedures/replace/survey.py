@@ -45,7 +45,7 @@ from etcdtui.procedures.replace.decision import (
     PlatformDecision,
     ReplacementCase,
 )
-from etcdtui.procedures.replace.exchange import describe_missing_hook
+from etcdtui.procedures.replace.exchange import refuse_unless_hook_holds
 from etcdtui.procedures.replace.inventory import (
     ControlPlane,
     NodeInventory,
@@ -251,10 +251,9 @@ def _decide_with_operator(
         inventory.is_exchange
         and old_machine
         and not platform.needs_power_off
-        and (fault := describe_missing_hook(old_machine))
+        and (refusal := refuse_unless_hook_holds(old_machine, inventory.target))
     ):
-        hint = f"Fix that, then plan again: oc edit machine -n {machine_api.NAMESPACE} {old_machine.name}"
-        raise NotAllowed(fault, hint, code=Refusal.QUORUM_AT_RISK)
+        raise refusal
     for machine in filter(None, (platform.machine, *platform.failed_machines)):
         _dry_run_deletion(api, machine_api.build_machine_path(machine))
     if platform.node_uid:

@@ -12,7 +12,6 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.openshift.api_objects import parse_nodes
 from etcdtui.openshift.bare_metal.hosts import Fleet, parse_host
 from etcdtui.openshift.bare_metal.manifests import KEEP_DISKS
-from etcdtui.openshift.json_values import text_at
 from etcdtui.openshift.machine_api import NAMESPACE
 from etcdtui.openshift.oc_command import build_oc_command
 from etcdtui.procedures.engine.deferred import precheck
@@ -62,12 +61,16 @@ def check_old_host_unused(context: StepContext, decision: ReplaceDecision, old: 
 
 
 def _list_old_uids(fleet: Fleet, decision: ReplaceDecision) -> tuple[str, ...]:
-    """Include a lost successor's Node, and one that the old host has registered again, unless Ready."""
-    platform = decision.platform
-    names = (decision.target.name, *(platform.blocking_nodes.keys() & platform.failed_nodes.values()))
-    nodes = [fleet.nodes.get(name, {}) for name in names]
-    unready = [node for node in nodes if not any(facts.ready for facts in parse_nodes([node]))]
-    return (*get_hosts(decision).old_uids, *(text_at(node, "metadata", "uid") for node in unready))
+    """Include a Node that the old host has registered again unless Ready, and a lost successor's if down."""
+    hosts = get_hosts(decision)
+    lost_names = {old.attempt_node for old in hosts.old_hosts} & decision.platform.blocking_nodes.keys()
+    uids = [
+        node.uid
+        for node in parse_nodes(list(fleet.nodes.values()))
+        if (node.name == decision.target.name and not node.ready)
+        or (node.name in lost_names and node.is_kubelet_silent)
+    ]
+    return (*hosts.old_uids, *uids)
 
 
 @precheck(Refusal.OTHER_HOST)

@@ -9,6 +9,7 @@ from dataclasses import dataclass, field, replace
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS
+from etcdtui.model.membership.members import Member
 from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.openshift.bare_metal import manifests
 from etcdtui.openshift.bare_metal.hosts import (
@@ -51,7 +52,7 @@ from etcdtui.procedures.replace.bare_metal.writes import (
     plan_patch,
 )
 from etcdtui.procedures.replace.checks import do_nothing
-from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.decision import NO_MEMBER_ID, ReplaceDecision
 from etcdtui.procedures.replace.host_names import describe_kept_hosts, describe_old_host, name_old_server
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
@@ -105,6 +106,8 @@ class HostRetirement:
 
     def make_condition(self, steps: StepSelector) -> Condition:
         changes = steps.narrow_to(self.old).select(Effect.CHANGES_OLD_SERVER)
+        if node := self.old.attempt_node:  # without its Node, nothing would show that the host has returned
+            changes |= steps.narrow_to(Member(NO_MEMBER_ID, node)).select(Effect.DELETES_OTHER_NODE)
         return Condition("old host is unused", check_old_host_unused(self.decision, self.old), changes)
 
     def make_prepare_steps(self) -> Iterator[Step]:
