@@ -186,7 +186,7 @@ def refuse_unless_hook_holds(machine: Machine, member: Member) -> NotAllowed | N
         )
         hint = f"Fix that first: oc edit machine -n {machine_api.NAMESPACE} {machine.name}"
     elif member.host_address not in machine.addresses:
-        reason = f"The Machine lacks the address {sanitize(member.host_address)}, which the hook goes by."
+        reason = f"The hook needs the address {sanitize(member.host_address)}, which the Machine lacks."
         hint = "Drain the node and power its host off, then replace it as a failed member."
     else:
         return None
