@@ -101,17 +101,25 @@ def test_machine_set_replaces_a_failed_machine_that_the_hook_still_holds(simulat
     counts = set()
     cluster.observers.append(lambda: counts.add(len(cluster.state.voters)))
     plan = etcdtui.plan(REQUEST)
-    assert "may leave the host running" in " ".join(plan.reasons)
-    etcdtui.complete(plan, make_user())
+    assert dict(plan.summary)["Host"].startswith("may keep running")
+    finished = etcdtui.complete(plan, make_user())
+    assert f"the old host of {NODE_3} is off" in " ".join(finished.next_steps)
     assert_complete(cluster)
     assert counts == {3, 4}
 
 
 @CI
-@pytest.mark.parametrize("addresses", [None, [{"type": "ExternalIP", "address": "203.0.113.9"}]])
-def test_failed_machine_without_its_address_is_replaced_by_its_set_only_once_it_is_off(simulate, addresses):
+@pytest.mark.parametrize(
+    "status",
+    [
+        {"addresses": None},
+        {"addresses": [{"type": "ExternalIP", "address": "203.0.113.9"}]},
+        {"nodeRef": None},
+    ],
+)
+def test_failed_machine_that_no_hook_holds_is_replaced_by_its_set_only_once_it_is_off(simulate, status):
     cluster, etcdtui = simulate(machines="set")
-    fail_machine(cluster, etcdtui, addresses=addresses)
+    fail_machine(cluster, etcdtui, **status)
     assert "power its host off" in get_refusal(etcdtui, REQUEST).hint
     inject(cluster, OFF, NODE_3)
     etcdtui.complete(etcdtui.plan(ReplaceRequest(node=NODE_3)), make_user())

@@ -83,6 +83,7 @@ class PlatformDecision:
     existing_host: str = ""  # the Machine or Node of a successor that somebody has provided
     is_host_reinstalled: bool = False  # its kubelet has to be restarted to register a new Node
     needs_power_off: bool = False  # the old host is running, and the user has to switch it off
+    may_leave_host_running: bool = False  # the old Machine has failed, and nobody switches its host off
     needs_address_binding: bool = False  # the user has to give the new Machine a static address
     done: tuple[str, ...] = ()  # for people: what was done before this plan
     note: str = ""  # for people: why the plan is unusual

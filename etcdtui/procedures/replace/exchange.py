@@ -179,15 +179,16 @@ def refuse_unless_hook_holds(machine: Machine, member: Member) -> NotAllowed | N
     """Return why deleting the Machine would not wait until the etcd operator has removed the member."""
     if machine.deleting:
         return None
+    hint = "Drain the node and power its host off, then replace it as a failed member."
     if not machine.is_protected_by_etcd_hook:
         reason = (
             "The Machine needs a Node and the etcd operator's hook, and must not have the annotation "
             f"{machine_api.SKIP_DRAIN_ANNOTATION}."
         )
-        hint = f"Fix that first: oc edit machine -n {machine_api.NAMESPACE} {machine.name}"
+        if machine.phase is not MachinePhase.FAILED:
+            hint = f"Fix that first: oc edit machine -n {machine_api.NAMESPACE} {machine.name}"
     elif member.host_address not in machine.addresses:
         reason = f"The hook needs the address {sanitize(member.host_address)}, which the Machine lacks."
-        hint = "Drain the node and power its host off, then replace it as a failed member."
     else:
         return None
     message = f"Deleting {machine.name} would stop its member at once. {reason}"

@@ -33,6 +33,8 @@ class MachineProvider(HostProvider):
             successor = (
                 f"a new machine is created in {sanitize(zone)}" if zone else "a new machine is created"
             )
+        if platform.may_leave_host_running:
+            return f"may keep running after its failed Machine is deleted; {successor}"
         return f"deleted, {successor}" if platform.machine else successor
 
     def make_retire_steps(self) -> Iterator[Step]:
@@ -81,11 +83,7 @@ def _leave_to_machine_set(inventory: NodeInventory, base: PlatformDecision) -> P
     decision, old = replace(base, rebuild=MachineReplacement.MACHINE_SET), inventory.old.machine
     if not (inventory.is_exchange and old and old.phase is MachinePhase.FAILED):
         return decision
-    note = (
-        f"The Machine {old.name} has failed, so its deletion may leave the host running. Check afterwards "
-        "that the host is off."
-    )
-    return replace(decision, needs_power_off=False, note=note)
+    return replace(decision, needs_power_off=False, may_leave_host_running=True)
 
 
 def _needs_address_binding(inventory: NodeInventory, template: Machine) -> bool:

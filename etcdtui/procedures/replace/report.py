@@ -57,6 +57,11 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
                 context.view(),
                 *_list_shared_host_warnings(context),
                 *(
+                    f"Make sure that the old host of {decision.name} is off. Its Machine had failed."
+                    for decision in decisions
+                    if decision.platform.may_leave_host_running
+                ),
+                *(
                     f"If clusters.toml lists the hosts, add {member.label} and remove the host that it "
                     "replaced. A restore needs that."
                     for member in new_members

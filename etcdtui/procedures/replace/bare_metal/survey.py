@@ -72,7 +72,7 @@ def _require_single_machine(fleet: Fleet, node: NodeInventory) -> None:
 
 def _require_no_running_successor(node: NodeInventory) -> None:
     """Its Machine holds the only free place, and cannot be deleted while its host is running."""
-    holding_names = {machine.node for machine in node.failed_machines if machine.is_usable}
+    holding_names = {machine.node for machine in node.failed_machines if not machine.deleting}
     for other in node.failed_successor_nodes:
         if other.name in holding_names and not other.is_kubelet_silent:
             raise NotAllowed(
