@@ -141,6 +141,7 @@ _RESTORE = (
         Trait.FROZEN,
         _at("restore", "repaired-by-hand", presence="running"),
     ),
+    _scene("data in place", "restore-working", _at("begin", "restored-by-hand", 1)),
     _scene("quorum", "restore-quorum", Trait.FROZEN, _at("begin", "members-return")),
     _scene("quorum", "undo-finished", Trait.FROZEN, _at("stop-etcd", "members-return")),
     _scene("hosts off", "undo-outage", _at("restore", "members-return")),

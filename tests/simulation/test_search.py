@@ -81,6 +81,15 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 SLOW_FOUND_BUGS = {
+    "old member that returns beside a stopped restore": "undo-half-done,4.16,3,ssh,resume,1231202714,"
+    "restored-before,no-backup,command-reply-lost:0:109:command:paused:200,"
+    "members-return:0:567:before:running:200",
+    "colleague's restore on a host that is taken to be off": "restore-outage,4.16,3,ssh,abandon,1231201196,"
+    "restored-before,two-backups,restored-by-hand:1:131:decision:running:0",
+    "older cluster's data beside unreadable old data": "undo-half-done,4.16,3,ssh,undo,1231201550,lagging,"
+    "chooses-host,restored-by-hand,hosts-return,api-request-dropped:0:537:command:away:20,"
+    "repaired-by-hand:0:537:command:away:200,guard-turned-on:0:21:planning:paused:0,"
+    "repaired-by-hand:0:24:wait:killed:20",
     "Machine of a lost successor that the plan keeps": "exchange-metal-new,4.19,5,ssh,resume,1231172537,"
     "grown,voter-removed:0:864:decision:running:0,successor-removed:0:505:change:running:200",
     "secrets of a Ready node whose Machine is being deleted": "replace-half-api,4.16,3,ssh,resume,1231170864,"

@@ -56,6 +56,7 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
         from_question = select_steps(steps, first=first_question, last=SCRIPT_STEP_KEY)
         yield Condition("hosts off", check_hosts_are_off(decision), from_question)
     yield Condition("hosts as left", check_hosts_as_left(decision), stopping)
+    yield Condition("data in place", _check_data_in_place(decision), frozenset({"begin"}))
     # Later, the run's own copies take up the disk space that this asks for.
     etcd_stops = frozenset(f"stop etcd {node.host}" for node in decision.stopped_nodes)
     yield Condition("recovery host ready", check_recovery_host_ready(decision), etcd_stops)
@@ -97,6 +98,23 @@ def check_quorum_as_accepted(context: StepContext, decision: RestoreTargets) -> 
         f"Quorum was lost when this was planned, but its state is unknown now. {health.summary} "
         "Try again, or abandon this run and plan again."
     )
+
+
+@precheck(Refusal.STATE_CHANGED)
+def _check_data_in_place(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check that nobody has cleared a host. A restore on one that is out of sight leaves no other trace."""
+    for node in decision.stopped_nodes:
+        if node.host not in decision.hosts_with_data:
+            continue
+        state = read_restore_host_state(decision, node, context)
+        # While the manifest is there, etcd's pod may have archived the data by itself.
+        if not state.has_data and node.get_manifest_path("etcd") not in state.manifests:
+            return CheckResult(
+                False,
+                f"etcd's data on {node.host} has been moved since this was planned. Somebody else may be "
+                "restoring the cluster. Find out who, then abandon this run and plan again.",
+            )
+    return CheckResult(True, "Nobody has moved the data of a host.")
 
 
 @precheck(Refusal.STATE_CHANGED)

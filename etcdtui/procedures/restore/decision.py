@@ -160,6 +160,7 @@ class RestoreTargets:
     guard: bool = False  # the quorum guard has to be turned off
     etcd_only: bool = False
     beside: tuple[str, ...] = ()
+    hosts_with_data: tuple[str, ...] = ()  # seen in etcd's directory at planning time
     merges_questions: bool = False  # older runs keep a question for each change
 
     @property

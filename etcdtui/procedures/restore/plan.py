@@ -167,6 +167,7 @@ def make_restore_decision(
         highest_revision=survey.highest_revision,
         earlier_revision=max(earlier_revision, survey.data.highest_revision_of_any_cluster),
         unread_hosts=list_hosts(survey.data.unread),
+        hosts_with_data=survey.hosts_with_data,
         api=view.api_configured,
         guard=len(view.hosts) > 1 and releases.get_release_features(version).has_quorum_guard is not False,
         etcd_only=stops_only_etcd,

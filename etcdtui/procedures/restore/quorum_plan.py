@@ -199,6 +199,7 @@ def _decide_quorum_script(
         highest_revision=survey.highest_revision,
         earlier_revision=max(earlier_revision, survey.data.highest_revision_of_any_cluster),
         unread_hosts=list_hosts(survey.data.unread),
+        hosts_with_data=survey.hosts_with_data,
         accept=route.risks,
         api=view.api_configured,
         guard=len(view.hosts) > 1,

@@ -66,6 +66,10 @@ class Survey:
         return self.data.highest_revision
 
     @property
+    def hosts_with_data(self) -> tuple[str, ...]:
+        return tuple(entry.host for entry in self.data.members if entry.position)
+
+    @property
     def unread_sources(self) -> tuple[UnreadSource, ...]:
         """What the view lacks, and the hosts that answer but could not be surveyed."""
         unsurveyed = (

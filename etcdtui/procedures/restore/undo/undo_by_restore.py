@@ -82,12 +82,16 @@ def find_old_data(
     # Elsewhere, as on a host that was off, data may also be from long before the restore, or from after it.
     lowest = max((entry.revision for entry in databases), default=copied_revision or restore.highest_revision)
     start_revision = _find_start_revision(history)
+    unreadable_hosts = () if old_ids else list_hosts(entry for entry in kept if entry.unreadable)
     databases += [
         entry
         for entry in strays
         if _is_from_old_cluster(entry, old_ids, start_revision)
-        and (entry.revision >= lowest or not entry.is_moved)
+        # Only the unreadable data could show that what somebody else has moved is of the same cluster.
+        and (not entry.is_moved or (entry.revision >= lowest and not unreadable_hosts))
     ]
+    if not databases and unreadable_hosts:
+        raise _make_unreadable_data_error(restore, unreadable_hosts)
     if not databases:
         raise _make_missing_data_error(restore, nodes.values())
     files = tuple(
@@ -174,6 +178,14 @@ def _make_missing_data_error(restore: RestoreTargets, searched: Collection[Contr
     return NotAllowed(
         f"No reachable host has the data from before {restore.description}.",
         f"{remedy}, or restore a backup: {format_key(WriteKey.RESTORE)}.",
+        code=Refusal.DATA_MISSING,
+    )
+
+
+def _make_unreadable_data_error(restore: RestoreTargets, hosts: Sequence[str]) -> NotAllowed:
+    return NotAllowed(
+        f"The data from before {restore.description} cannot be read on {join_with_and(hosts)}.",
+        f"Make it readable and try again, or restore a backup or other data: {format_key(WriteKey.RESTORE)}.",
         code=Refusal.DATA_MISSING,
     )
 
