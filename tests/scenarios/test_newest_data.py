@@ -6,13 +6,14 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.snapshot.bbolt import UnreadableDatabase
+from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.surveying import databases
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.fixtures import SHORT_DELAYS
 from tests.sim.user import User
-from tests.support.restore.simulated import leave_after, lose_quorum, plan_undo
+from tests.support.restore.simulated import back_up, leave_after, lose_quorum, plan_undo
 
 CI, ALL = pytest.mark.tier("ci"), pytest.mark.tier("all")
 
@@ -147,3 +148,38 @@ def test_learner_is_never_the_survivor(simulate, is_running):
     assert etcdtui.plan_quorum_restore().decision.recovery.host == NODE_2
     with pytest.raises(NotAllowed, match="it is a learner"):
         etcdtui.plan_quorum_restore(host=NODE_1)
+
+
+@CI
+def test_restore_that_is_confirmed_again_does_not_blame_others_for_its_own_move(simulate):
+    _, etcdtui = simulate(back_up)
+    plan = etcdtui.plan_restore(host=NODE_1)
+    etcdtui.run(plan, leave_after(f"aside {NODE_2}"))
+    user = leave_after("restore")
+    etcdtui.resume(plan, user)
+    assert get_last_gate(user, "begin") and ("restore", StepState.DONE) in user.states
+
+
+@CI
+def test_old_member_beside_a_stopped_restore_is_offered_but_never_chosen_by_default(simulate):
+    cluster, etcdtui = simulate(back_up)
+    hidden = cluster.hosts[NODE_3]
+    cluster.hosts[NODE_2].is_partitioned = hidden.is_partitioned = True
+    hidden.ssh_fault = "silent"
+    etcdtui.wait(60)
+    plan = etcdtui.plan_quorum_restore(host=NODE_1)
+    etcdtui.run(plan, leave_after("etcd"))
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "a good reason")
+    cluster.hosts[NODE_1].files.remove(MANIFESTS["etcd"])
+    etcdtui.kill()
+    cluster.advance(120)
+    hidden.is_partitioned, hidden.ssh_fault = False, ""
+    etcdtui.start()  # its member list is now that of the old member
+    etcdtui.wait(60)
+    assert advise_on_survey(etcdtui.operations.survey_for_restore()).prefers_survivor
+    with pytest.raises(NotAllowed, match=f"{NODE_1} has data from a later restore"):
+        etcdtui.plan_quorum_restore()
+    assert etcdtui.plan_quorum_restore(host=NODE_3).decision.recovery.host == NODE_3
+    hidden.power_off()
+    etcdtui.wait(60)
+    assert etcdtui.plan_quorum_restore().decision.recovery.host == NODE_1

@@ -103,8 +103,12 @@ def check_quorum_as_accepted(context: StepContext, decision: RestoreTargets) -> 
 @precheck(Refusal.STATE_CHANGED)
 def _check_data_in_place(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that nobody has cleared a host. A restore on one that is out of sight leaves no other trace."""
+    if context.get_step_history(SCRIPT_STEP_KEY).has_started:
+        return CheckResult(True, "This run has moved the data itself.")
     for node in decision.stopped_nodes:
-        if node.host not in decision.hosts_with_data:
+        # A resumed run may ask for its confirmation again after it has moved some data.
+        is_moved_by_run = context.get_step_history(f"aside {node.host}").has_started
+        if is_moved_by_run or node.host not in decision.hosts_with_data:
             continue
         state = read_restore_host_state(decision, node, context)
         # While the manifest is there, etcd's pod may have archived the data by itself.

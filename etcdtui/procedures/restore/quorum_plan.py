@@ -49,6 +49,7 @@ from etcdtui.procedures.restore.plan import (
 )
 from etcdtui.procedures.restore.step_order import make_quorum_restore_steps, make_restore_procedure
 from etcdtui.procedures.restore.surveying.survey import Survey
+from etcdtui.procedures.restore.survivor_choice import require_no_later_restore
 from etcdtui.procedures.restore.survivor_route import SurvivorRoute, choose_survivor_route
 from etcdtui.text import join_with_and
 
@@ -95,6 +96,8 @@ def plan_quorum_restore(
     require_restore_possible(view, survey.has_pacemaker)
     _require_lost_quorum(view)
     route = choose_survivor_route(survey, host)
+    if host is None:  # the advice still offers the survivor, so that no older backup becomes the default
+        require_no_later_restore(survey, route.survivor)
     if route.uses_quorum_script:
         decision = _decide_quorum_script(survey, layout_of, route, stamp, earlier_revision)
         procedure = build(procedure_id, view.name, decision, route.reasons)

@@ -42,8 +42,6 @@ def choose_survivor(
             f"{other_host} a stopped member to regain quorum, or restore a backup.",
             code=Refusal.NO_HOST,
         )
-    if requested_host is None:
-        _require_no_later_restore(survey, newest)
     best_candidate = next(candidate for candidate in suitable if candidate.survivor is newest)
     reasons = (
         f"It runs on {newest.host}, whose data is at revision {format_number(newest.revision)}.",
@@ -52,15 +50,14 @@ def choose_survivor(
     return best_candidate, reasons
 
 
-def _require_no_later_restore(survey: Survey, survivor: Survivor) -> None:
+def require_no_later_restore(survey: Survey, survivor: Survivor) -> None:
     """Refuse to choose between a restored cluster and a member of the one that it replaced."""
     replaced_on = {old.host for old in survey.moved if old.is_usable and old.revision >= survivor.revision}
     for restored in survey.data.members:
         if restored.foreign and restored.host in replaced_on and restored.revision > survivor.revision:
             raise NotAllowed(
-                f"{restored.host} has data from a later restore, and {survivor.host} from before it. "
-                "Power off the hosts whose data you do not want, or undo that restore.",
-                "Then plan again.",
+                f"{restored.host} has data from a later restore, and {survivor.host} from before it.",
+                "Power off the hosts whose data you do not want, then plan again. Or undo that restore.",
                 code=Refusal.NO_HOST,
             )
 

@@ -194,6 +194,11 @@ def wipe_other_host(situation):
     situation.hosts[NODE_4].files.clear()
 
 
+def clear_other_host_by_hand(situation):
+    for path in (DATA, MANIFESTS["etcd"]):
+        situation.hosts[NODE_4].files.remove(path)
+
+
 def start_ssh_of_off_host(situation):
     situation.hosts[NODE_3].power_on()
 
@@ -246,7 +251,7 @@ OTHER_PODS = (restart_api_server, restart_controller_manager, restart_scheduler)
 COMMON_FAULTS = {
     "check": (disconnect_other_host, fill_disk, change_script),
     "off *": OFF_HOST,
-    "begin": (regain_quorum, add_member_on_new_host),
+    "begin": (regain_quorum, add_member_on_new_host, clear_other_host_by_hand),
     f"stop etcd {NODE_2}": (fill_disk,),
     "stop etcd *": (swap_machine, regain_quorum, start_installer),
     "aside *": (swap_machine, restart_etcd, silence_crictl, mount_data_directory),
@@ -301,7 +306,8 @@ SURVIVOR = {key: faults for key, faults in ALL_PODS.items() if key != "fresh"} |
     "raise": (delete_data,),
     "restore": (*ALL_PODS["restore"], advance_data_of_other_host),
 }
-SECOND_RESTORE = ETCD_ONLY | {"begin": (add_member_on_new_host,)}  # its gate shows whether there is quorum
+# Its gate shows whether there is quorum.
+SECOND_RESTORE = ETCD_ONLY | {"begin": (add_member_on_new_host, clear_other_host_by_hand)}
 MOVE_BACK = {
     "begin": (keep_job_running, wipe_other_host),
     "stop etcd *": (swap_machine, start_installer),
