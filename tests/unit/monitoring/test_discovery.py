@@ -75,6 +75,7 @@ def start_cluster(tmp_path: Path) -> Iterator[StartCluster]:
         cluster = Cluster(cluster_config, tmp_path, connect=connect)
         clusters.append(cluster)
         cluster.start()
+        cluster._watchers.wait_for_host_names(WAIT_TIMEOUT)  # or it could load what the test has just saved
         return cluster, connected
 
     yield create_and_start
