@@ -11,7 +11,7 @@ import pytest
 from etcdtui.model.advice.restore_advice import RestoreNeed, advise_restore
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore import selection
+from etcdtui.procedures.restore import host_choice, selection
 from etcdtui.procedures.restore.surveying.survey import survey_hosts
 from etcdtui.procedures.restore.undo import undo_plan
 from etcdtui.procedures.service import Operations
@@ -111,7 +111,7 @@ def test_undo_of_a_restore_brings_back_the_later_keys(monitor, simulate, tmp_pat
     assert read_wanted_keys(monitor) == {"/wanted/after"}
     assert_settled(monitor)
     # While the lab is being written to, any host can turn out to have the newest data.
-    choose_host, undo_host = selection.choose_recovery_host, undo.decision.second_restore.recovery.host
+    choose_host, undo_host = host_choice.choose_recovery_host, undo.decision.second_restore.recovery.host
     with mock.patch.object(
         selection, "choose_recovery_host", lambda *args: choose_host(*args[:-1], undo_host)
     ):

@@ -10,7 +10,7 @@ from etcdtui.model.advice.restore_advice import RestoreAdvice
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.storage.surviving_data import BackupGap, Survivor
-from etcdtui.procedures.restore import selection
+from etcdtui.procedures.restore import host_choice, selection
 from etcdtui.procedures.restore.acceptance import list_restore_risks
 from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.decision import NEWER_DATA_RISK
@@ -103,12 +103,12 @@ def _make_backup_option(survey: Survey, backup: Backup, gap: BackupGap, proposed
 def list_host_options(survey: Survey, backup: Backup) -> tuple[HostOption, ...]:
     """Return an option for every known host, the proposed one first."""
     sizes, hosts_with_copy = selection.get_backup_file_sizes(backup), selection.find_hosts_with_copy(backup)
-    assessment = selection.assess_hosts(survey, sizes, hosts_with_copy, survey.view.hosts)
+    assessment = host_choice.assess_hosts(survey, sizes, hosts_with_copy, survey.view.hosts)
     suitable = [
         HostOption(
             candidate.host.name,
             candidate.survivor,
-            checks=selection.list_host_advantages(candidate, assessment.newest_survivor, hosts_with_copy),
+            checks=host_choice.list_host_advantages(candidate, assessment.newest_survivor, hosts_with_copy),
             proposed=index == 0,
         )
         for index, candidate in enumerate(assessment.suitable)

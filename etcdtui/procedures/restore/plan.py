@@ -22,7 +22,7 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.restore import revision_bump, selection
+from etcdtui.procedures.restore import host_choice, revision_bump, selection
 from etcdtui.procedures.restore.acceptance import list_restore_risks
 from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.decision import (
@@ -95,7 +95,7 @@ def plan_restore(
     selected_backup = selection.find_backup(view, backup)
     # Refuse an unsuitable backup before hosts are considered; the copy to use depends on the host.
     selection.choose_backup_files(view, selected_backup, recovery_host="")
-    candidate, reasons = selection.choose_recovery_host(
+    candidate, reasons = host_choice.choose_recovery_host(
         survey,
         selection.get_backup_file_sizes(selected_backup),
         selection.find_hosts_with_copy(selected_backup),
@@ -132,7 +132,7 @@ def plan_restore(
 def make_restore_decision(
     survey: Survey,
     layout_of: LayoutLookup,
-    candidate: selection.RecoveryHostCandidate,
+    candidate: host_choice.RecoveryHostCandidate,
     backup_files: ChosenBackup,
     *,
     stamp: str,

@@ -12,12 +12,12 @@ from etcdtui.model.cluster.storage.surviving_data import (
 )
 from etcdtui.model.cluster.view import HostView
 from etcdtui.openshift.restore_scripts import can_restore_quorum
-from etcdtui.procedures.restore import selection
+from etcdtui.procedures.restore import host_choice
 from etcdtui.procedures.restore.decision import (
     NEWER_DATA_RISK,
     UNREADABLE_DATA_RISK,
 )
-from etcdtui.procedures.restore.selection import RecoveryHostCandidate
+from etcdtui.procedures.restore.host_choice import RecoveryHostCandidate
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.text import format_number, join_with_and
 
@@ -28,7 +28,7 @@ def choose_survivor(
     """Return the host with the newest data that can continue alone, and the reasons. Raises NotAllowed."""
     suitable: list[RecoveryHostCandidate] = []
     rejections: list[str] = []
-    for host in selection.find_hosts_by_name(survey.view, requested_host):
+    for host in host_choice.find_hosts_by_name(survey.view, requested_host):
         candidate = _assess_survivor_host(survey, host)
         if isinstance(candidate, str):
             rejections.append(f"{host.name}: {candidate}")
@@ -71,7 +71,7 @@ def can_run_quorum_script(candidate: RecoveryHostCandidate) -> bool:
 
 def _assess_survivor_host(survey: Survey, host: HostView) -> RecoveryHostCandidate | str:
     """Return the host as a candidate, or the reason against it."""
-    candidate = selection.assess_host(survey, host, sizes=(0, 0))
+    candidate = host_choice.assess_host(survey, host, sizes=(0, 0))
     if isinstance(candidate, str):
         return candidate
     survivor = candidate.survivor
@@ -84,7 +84,7 @@ def _assess_survivor_host(survey: Survey, host: HostView) -> RecoveryHostCandida
         return "it is a learner, which cannot start without a voter"
     if can_run_quorum_script(candidate):
         return candidate
-    return selection.assess_host(survey, host, sizes=(survivor.size, 0))
+    return host_choice.assess_host(survey, host, sizes=(survivor.size, 0))
 
 
 def assess_survivor_loss(

@@ -8,7 +8,7 @@ from dataclasses import dataclass
 from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.storage.surviving_data import Survivor
-from etcdtui.procedures.restore.selection import RecoveryHostCandidate
+from etcdtui.procedures.restore.host_choice import RecoveryHostCandidate
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.survivor_choice import (
     assess_survivor_loss,

@@ -21,7 +21,7 @@ from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.restore import selection
+from etcdtui.procedures.restore import host_choice
 from etcdtui.procedures.restore.decision import (
     ChosenBackup,
     ControlPlaneNode,
@@ -198,7 +198,7 @@ def decide_second_restore(
     survey = add_former_client_urls(survey, context.list_runs())
     stamp = format_name_timestamp(context.now)
     backup = _describe_planned_backup(old_data.databases[0], restored_at, stamp)
-    candidate, reasons = selection.choose_recovery_host(survey, (backup.size, 0), frozenset(), None)
+    candidate, reasons = host_choice.choose_recovery_host(survey, (backup.size, 0), frozenset(), None)
     decision = make_restore_decision(
         survey,
         context.cluster.get_layout,

@@ -14,7 +14,7 @@ from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import HostView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.restore.selection import estimate_required_bytes
+from etcdtui.procedures.restore.host_choice import estimate_required_bytes
 from etcdtui.procedures.states import GateKind
 from tests.support.clusters.api_facts import (
     change_facts,

@@ -10,7 +10,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift.restore_scripts import HostReport, can_restore_quorum
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Step, StepContext
-from etcdtui.procedures.restore import revision_bump, selection
+from etcdtui.procedures.restore import host_choice, revision_bump
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.surveying.survey import fetch_host_report, find_host_view
 from etcdtui.text import join_with_and
@@ -34,7 +34,7 @@ def _check_hosts_reachable(context: StepContext, decision: RestoreTargets) -> Ch
     nodes = (decision.recovery, *decision.reachable_others)
     for node in nodes:
         try:
-            context.runner(node.host).run(("true",), timeout=selection.HOST_TIMEOUT)
+            context.runner(node.host).run(("true",), timeout=host_choice.HOST_TIMEOUT)
         except EtcdTuiError as exc:
             return CheckResult(
                 False,
@@ -58,11 +58,11 @@ def check_recovery_host_ready(context: StepContext, decision: RestoreTargets) ->
         if context.get_step_history("deliver").is_settled:
             host_report = _add_free_space(host_report, sum(sizes))
         if revision_bump.will_raise_snapshot(decision):
-            host_report = _add_free_space(host_report, -(sizes[0] + selection.WAL_BYTES))
+            host_report = _add_free_space(host_report, -(sizes[0] + host_choice.WAL_BYTES))
     else:
         sizes, has_script = (0, 0), can_restore_quorum(host_report)
     try:
-        script = selection.require_restorable_host(context.view(), host, host_report, sizes)
+        script = host_choice.require_restorable_host(context.view(), host, host_report, sizes)
     except NotAllowed as exc:
         return CheckResult(False, f"{host.name}: {exc.message} Fix that, or plan again with another host.")
     current_settings = (

@@ -1,0 +1,239 @@
+"""Chooses the recovery host of a restore, with the reasons for and against each host."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable, Mapping
+from dataclasses import dataclass
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.storage.surviving_data import (
+    Survivor,
+    find_newest_survivor,
+)
+from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.openshift.restore_scripts import (
+    HostReport,
+    InstalledRestoreScript,
+    list_restore_obstacles,
+    recognise_restore_script,
+)
+from etcdtui.procedures.restore.surveying.survey import Survey, find_client_url, find_node_name
+from etcdtui.text import format_size, join_with_and
+
+WAL_BYTES = 128 << 20  # what a restored member writes in addition to its database
+HOST_TIMEOUT = 20.0  # seconds for a host to respond
+# Certificates and leases may fail if the clocks of two hosts differ by more than this.
+MAX_CLOCK_SKEW_SECONDS = 2.0
+
+
+@dataclass(frozen=True, slots=True)
+class RecoveryHostCandidate:
+    """A host that can run the restore."""
+
+    host: HostView
+    report: HostReport
+    script: InstalledRestoreScript
+    survivor: Survivor | None
+
+
+@dataclass(frozen=True, slots=True)
+class HostAssessment:
+    """Which hosts can run the restore.
+
+    ``suitable`` lists those that can, best first. ``unsuitable`` maps each of the others to the reason,
+    without a full stop.
+    """
+
+    suitable: tuple[RecoveryHostCandidate, ...]
+    unsuitable: Mapping[str, str]
+
+    @property
+    def newest_survivor(self) -> Survivor | None:
+        """The newest data on any suitable host."""
+        return find_newest_survivor(candidate.survivor for candidate in self.suitable if candidate.survivor)
+
+
+def assess_hosts(
+    survey: Survey, sizes: tuple[int, int], hosts_with_copy: frozenset[str], hosts: Iterable[HostView]
+) -> HostAssessment:
+    """Determine which of these hosts can restore a backup whose two files have these ``sizes``."""
+    suitable: list[RecoveryHostCandidate] = []
+    unsuitable: dict[str, str] = {}
+    for host in hosts:
+        assessment = assess_host(survey, host, sizes)
+        if isinstance(assessment, RecoveryHostCandidate):
+            suitable.append(assessment)
+        else:
+            unsuitable[host.name] = assessment
+    newest_survivor = HostAssessment(tuple(suitable), unsuitable).newest_survivor
+
+    def rank_candidate(candidate: RecoveryHostCandidate) -> tuple[bool, bool, int, int, int, str]:
+        """Rank a host, lowest first: has a member, no arbiter, etcd running, newest data, has the backup."""
+        survivor, facts = candidate.survivor, candidate.host.facts.value
+        return (
+            not find_client_url(survey.view, candidate.host),
+            facts is not None and facts.is_arbiter,
+            0 if survivor is not None and survivor.running else 1,
+            0 if newest_survivor is not None and survivor is newest_survivor else 1,
+            0 if candidate.host.name in hosts_with_copy else 1,
+            candidate.host.name,
+        )
+
+    return HostAssessment(tuple(sorted(suitable, key=rank_candidate)), unsuitable)
+
+
+def find_hosts_by_name(view: ClusterView, name: str | None) -> list[HostView]:
+    """Return the host with this name, or all hosts if no name is given.
+
+    Raises NotAllowed for an unknown name.
+    """
+    hosts = [host for host in view.hosts if name is None or name in (host.name, host.node)]
+    if not hosts:
+        known_names = join_with_and([host.name for host in view.hosts]) or "none"
+        raise NotAllowed(
+            f"{name} is not a host of {view.name}. Known hosts: {known_names}.",
+            "Choose one of them.",
+            code=Refusal.BAD_REQUEST,
+        )
+    return hosts
+
+
+def choose_recovery_host(
+    survey: Survey, sizes: tuple[int, int], hosts_with_copy: frozenset[str], requested_host: str | None
+) -> tuple[RecoveryHostCandidate, tuple[str, ...]]:
+    """Return the recovery host and the reasons for choosing it. Raises NotAllowed."""
+    view = survey.view
+    assessment = assess_hosts(survey, sizes, hosts_with_copy, find_hosts_by_name(view, requested_host))
+    rejections = [f"{name}: {reason}" for name, reason in assessment.unsuitable.items()]
+    if not assessment.suitable:
+        raise NotAllowed(
+            f"No host can run the restore now. {'; '.join(rejections)}.",
+            "Fix one of these, then plan again.",
+            code=Refusal.NO_HOST,
+        )
+    best_candidate = assessment.suitable[0]
+    passed_checks = " · ".join(
+        list_host_advantages(best_candidate, assessment.newest_survivor, hosts_with_copy)
+    )
+    script_note = f"Its cluster-restore.sh is from OpenShift {best_candidate.script.traits.variant}."
+    return best_candidate, (
+        f"{best_candidate.host.name}: {passed_checks}",
+        script_note,
+        *(f"Not possible on {line}." for line in rejections),
+    )
+
+
+def assess_host(survey: Survey, host: HostView, sizes: tuple[int, int]) -> RecoveryHostCandidate | str:
+    """Return the host as a candidate, or the reason why it is unsuitable, without a full stop."""
+    report = survey.reports.get(host.name, "it was not queried")
+    if isinstance(report, str):
+        return f"it cannot be checked: {report.rstrip('.')}"
+    try:
+        script = require_restorable_host(survey.view, host, report, sizes)
+    except NotAllowed as exc:
+        return exc.message.rstrip(".")
+    survivor = next((survivor for survivor in survey.survivors if survivor.host == host.name), None)
+    return RecoveryHostCandidate(host, report, script, survivor)
+
+
+def require_restorable_host(
+    view: ClusterView, host: HostView, report: HostReport, sizes: tuple[int, int]
+) -> InstalledRestoreScript:
+    """Return the host's restore script. Raises NotAllowed if the host cannot run the restore."""
+    script = recognise_restore_script(host.name, report.script, report.tools)
+    problems = [
+        *list_restore_obstacles(report, find_node_name(view, host)),
+        *_list_disk_space_problems(report, sizes),
+    ]
+    if report.job_directory_fault:
+        problems.append(f"{report.job_directory_fault} (layout.jobs sets another)")
+    offset = _find_clock_error(view, host)
+    if offset is not None:
+        direction = "ahead" if offset > 0 else "behind"
+        problems.append(f"its clock is {abs(offset):.0f} s {direction}")
+    if problems:
+        raise NotAllowed(f"{join_with_and(problems)}.", code=Refusal.NO_HOST)
+    return script
+
+
+def _find_clock_error(view: ClusterView, host: HostView) -> float | None:
+    """Return how many seconds the host's clock is wrong by, or None if it is correct.
+
+    If most other hosts agree with it, or none reports its time, it counts as correct: the wrong clock may be
+    this machine's, which a restore does not depend on.
+    """
+    facts = host.facts.value
+    if facts is None:
+        return None
+    offset = facts.clock_offset
+    agrees_with_local_clock = offset is not None and facts.clock_agrees_with(0.0, 0.0, MAX_CLOCK_SKEW_SECONDS)
+    if offset is None or agrees_with_local_clock:
+        return None
+    all_other_facts = (other_host.facts.value for other_host in view.hosts if other_host.name != host.name)
+    other_clocks = [other for other in all_other_facts if other and other.clock_offset is not None]
+    agreeing_count = sum(
+        other.clock_agrees_with(offset, facts.clock_error, MAX_CLOCK_SKEW_SECONDS) for other in other_clocks
+    )
+    most_hosts_disagree = 2 * agreeing_count < len(other_clocks)
+    return offset if most_hosts_disagree else None
+
+
+def estimate_required_bytes(report: HostReport, sizes: tuple[int, int]) -> Mapping[str, int]:
+    """Return the bytes needed at each location.
+
+    "data" holds the restored member. "parent" holds the copy of the current data, the script's snapshot, and
+    any data moved from another disk. "folder" holds the backup's two files.
+    """
+    snapshot_bytes, resources_bytes = sizes
+    data_bytes = report.data_size or 0
+
+    def count_bytes_to_move(location: str, size_bytes: int) -> int:
+        """Return the space that a move needs, which is none within one disk."""
+        _, source_device = report.disks.get(location, (0, ""))
+        _, target_device = report.disks.get("parent", (0, ""))
+        return size_bytes if source_device != target_device else 0
+
+    # When restoring a snapshot, the script also moves the present data away.
+    present_data_bytes = data_bytes if snapshot_bytes else 0
+    moved_bytes = count_bytes_to_move("data", report.other_files_size + present_data_bytes)
+    earlier_data_bytes = count_bytes_to_move("kept", report.old_data_size) if report.old_data_size else 0
+    return {
+        "data": snapshot_bytes + WAL_BYTES,
+        "parent": data_bytes + snapshot_bytes + moved_bytes + earlier_data_bytes,
+        "folder": snapshot_bytes + resources_bytes,
+    }
+
+
+def _list_disk_space_problems(report: HostReport, sizes: tuple[int, int]) -> list[str]:
+    """Describe each disk of the host that has too little free space for the restore."""
+    required_bytes: dict[str, int] = defaultdict(int)
+    free_bytes: dict[str, int] = {}
+    for location, size_bytes in estimate_required_bytes(report, sizes).items():
+        if location not in report.disks:
+            return ["its free disk space is unknown"]
+        available, device = report.disks[location]
+        required_bytes[device] += size_bytes
+        free_bytes[device] = available
+    return [
+        f"its {device or 'disk'} has {format_size(free_bytes[device])} free but needs "
+        f"{format_size(required_bytes[device])}"
+        for device in required_bytes
+        if free_bytes[device] < required_bytes[device]
+    ]
+
+
+def list_host_advantages(
+    candidate: RecoveryHostCandidate, newest_survivor: Survivor | None, hosts_with_copy: frozenset[str]
+) -> tuple[str, ...]:
+    """List the checks that a suitable host passed, and its advantages, in a few words each."""
+    survivor = candidate.survivor
+    advantages = ["SSH ok", "restore script ok", "certificates ok", "disk ok"]
+    if survivor is not None and survivor.running:
+        advantages.append("etcd responds")
+    if survivor is not None and survivor is newest_survivor:
+        advantages.append("newest data")
+    if candidate.host.name in hosts_with_copy:
+        advantages.append("has the backup")
+    return tuple(advantages)
