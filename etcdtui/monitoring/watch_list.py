@@ -21,7 +21,11 @@ from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.monitoring.hosts.discovery import get_url_host, list_client_urls, make_provisional_member_list
+from etcdtui.monitoring.hosts.discovery import (
+    list_client_urls,
+    list_member_hosts,
+    make_provisional_member_list,
+)
 from etcdtui.monitoring.hosts.host_keys import UnknownHostKeys
 from etcdtui.monitoring.hosts.host_registry import HostRegistry
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
@@ -234,7 +238,8 @@ class WatchList:
     def _handle_host_access(self, host: ConfiguredHost, access: HostAccess) -> None:
         """Merge the host's duplicates, and watch the endpoints that its etcd.env lists.
 
-        Those endpoints correct a saved member list until a member reports the real one.
+        Those endpoints correct a saved member list until a member reports the real one. After a power cut,
+        no member answers and the API is down, so nothing else names the other hosts.
         """
         self.merge_duplicate_hosts(host, access)
         self._record_configured_endpoints(host, access)
@@ -248,6 +253,7 @@ class WatchList:
             self._state.set_provisional_members(members)
             self._backup_watchers.recheck_backup_origins()
         self._watch_endpoints(access.endpoints)
+        self._add_member_hosts(make_provisional_member_list(access))
 
     def _record_configured_endpoints(self, host: ConfiguredHost, access: HostAccess) -> None:
         """Record where this host expects members, so that an etcd there is found even if it is not listed."""
@@ -309,15 +315,15 @@ class WatchList:
         if known_members is not None and known_members.members == member_list.members:
             return
         self._backup_watchers.recheck_backup_origins()
+        self._add_member_hosts(member_list)
+        self.persist_inventory()
+
+    def _add_member_hosts(self, member_list: MemberList) -> None:
         if self._config.discover:
             # Otherwise a configured host could be added as a discovered one.
             self.wait_for_host_names()
-            for member in member_list.members:
-                address = get_url_host(member.client_urls[0]) if member.client_urls else ""
-                # If members share a name, only the API knows which of them runs on the host.
-                if member.name and address and not member.apart:
-                    self._add_discovered_host(member.name, address)
-        self.persist_inventory()
+            for name, address in list_member_hosts(member_list):
+                self._add_discovered_host(name, address)
 
     def _watch_endpoints(self, urls: Sequence[str]) -> None:
         """Start a watcher for each new endpoint in ``urls``, and stop the watchers of all unlisted ones."""

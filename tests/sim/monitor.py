@@ -47,6 +47,7 @@ from tests.sim.api import ApiClient, ApiReader
 from tests.sim.api_pods import inspect_api_server
 from tests.sim.cluster import OPENSHIFT_ID
 from tests.sim.connections import CONNECT_TIMEOUT, ApiConnection, SshConnection
+from tests.sim.discovery import Discovery
 from tests.sim.files import LAYOUT
 from tests.sim.openshift_scripts import ETCDCTL
 
@@ -57,7 +58,11 @@ NOT_QUERIED = Problem(Fault.NOT_QUERIED, "No host can be used to query etcd.")
 
 
 class Monitor:
-    def __init__(self, cluster, runtime, config, locations, *, uses_ssh, link_interval=LINK_INTERVAL):
+    """With ``first_hosts``, it finds the others as the program does. Otherwise it knows them all."""
+
+    def __init__(
+        self, cluster, runtime, config, locations, *, uses_ssh, link_interval=LINK_INTERVAL, first_hosts=None
+    ):
         self._link_interval = link_interval
         self._cluster, self.runtime, self.config, self._uses_ssh = cluster, runtime, config, uses_ssh
         self.name, self.read_only, self.backup_locations = config.name, config.read_only, locations
@@ -72,7 +77,12 @@ class Monitor:
         self._due_at = {}  # by the method that reads a source
         self._api_readings = ApiReadings(self.now)
         self._api_source = self._api_facts = self._view = None
-        self._start_from_saved_inventory()
+        self._discovery = None
+        if first_hosts is None:
+            self._start_from_saved_inventory()
+        else:
+            self._discovery = Discovery(cluster, self._state, self.configure_host, locations.directory.parent)
+            self._discovery.start(first_hosts)
 
     def _start_from_saved_inventory(self):
         cluster = self._cluster
@@ -189,6 +199,8 @@ class Monitor:
             has_host_access = self._transports[host.name].access_method.has_host_access
             facts = observations.read_host_facts(self._cluster, host, has_host_access=has_host_access)
             self._state.update_host(host.name, partial(replace, facts=Reading(facts, self.now())))
+            if self._discovery:
+                self._discovery.read_etcd_env(host)
 
     def _read_links(self):
         for name, transport in self._transports.items():
@@ -252,6 +264,8 @@ class Monitor:
             data = best.etcd.data
             self._state.set_members(MemberList(data.state.cluster_id, data.state.members, data.member_id))
             self._state.set_endpoints(url for member in data.state.members for url in member.client_urls)
+            if self._discovery:
+                self._discovery.read_member(data.state)
         view = self._state.view()
         for endpoint in view.endpoints:
             host = self._find_host(endpoint.url)

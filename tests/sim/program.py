@@ -11,7 +11,7 @@ from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from etcdtui.stores.backup_locations import BackupLocations
-from tests.sim.monitor import LINK_INTERVAL, Monitor
+from tests.sim.monitor import Monitor
 from tests.sim.user import User
 
 # Only polls are slower than in the program, because they take most of a simulation's time.
@@ -34,13 +34,11 @@ class Etcdtui:
         """Start the program, or start it again after ``kill``."""
         options = dict(self._options)
         ssh, api, read_only, intervals = map(options.pop, ("ssh", "api", "read_only", "intervals"))
-        link_interval = options.pop("link_interval", LINK_INTERVAL)
+        watching = {name: options.pop(name) for name in ("link_interval", "first_hosts") if name in options}
         config = ClusterConfig("prod", kubeconfig="kubeconfig" if api else None, read_only=read_only)
         locations = BackupLocations("prod", self.directory / "backups", **options)
         self.runtime = self.cluster.scheduler.start_process()
-        self.monitor = Monitor(
-            self.cluster, self.runtime, config, locations, uses_ssh=ssh, link_interval=link_interval
-        )
+        self.monitor = Monitor(self.cluster, self.runtime, config, locations, uses_ssh=ssh, **watching)
         self.operations = Operations(self.monitor, self.directory, intervals)
         self.monitor.refresh_backup_listings(STARTUP_SECONDS)
 

@@ -141,6 +141,19 @@ def list_client_urls(member_list: MemberList) -> list[str]:
     return [member.client_urls[0] for member in member_list.members if member.client_urls]
 
 
+def list_member_hosts(member_list: MemberList) -> list[tuple[str, str]]:
+    """Return the name and address of each member's host.
+
+    If members share a name, only the API knows which of them runs on the host.
+    """
+    return [
+        (member.name, address)
+        for member in member_list.members
+        if member.name and member.client_urls and not member.apart
+        if (address := get_url_host(member.client_urls[0]))
+    ]
+
+
 def get_url_host(url: str) -> str:
     """Return the host of a URL without brackets, or "" if it has none."""
     try:

@@ -102,6 +102,16 @@ def test_other_hosts_are_discovered_from_the_member_list(start_cluster):
     assert [(h.user, h.port) for h in connected] == [("core", 2222)] * 3, "all use the first host's login"
 
 
+def test_other_hosts_are_discovered_from_etcd_env_while_no_member_answers(start_cluster):
+    config = clusters.make_config_from_ssh("core@192.168.50.10").get_cluster(None)
+    cluster, _ = start_cluster(config)
+    peers = tuple((f"masternode{number}", f"192.168.50.{9 + number}") for number in (1, 2, 3))
+    endpoints = tuple(f"https://{address}:2379" for address in (*dict(peers).values(), "192.168.50.99"))
+    access = HostAccess("masternode1", "masternode1", endpoints, peers)
+    cluster._watchers._handle_host_access(config.hosts[0], access)
+    assert wait_for_hosts(cluster, 3) == {"192.168.50.10": "192.168.50.10", **dict(peers[1:])}
+
+
 def test_hosts_discovered_from_the_api_are_remembered_after_a_restart(start_cluster):
     only_api = ClusterConfig("prod", discover=True)
     cluster, _ = start_cluster(only_api)
@@ -158,7 +168,7 @@ def test_expired_list_of_a_lone_member_gives_way_to_the_former_members(start_clu
     watchers.handle_member_list(MEMBERS, True)
     watchers.handle_member_list(MemberList(0xC1, (make_member(1),)), True)
     cluster._state._has_live_member_list = False
-    access = Mock(endpoints=tuple(member.client_urls[0] for member in MEMBERS.members))
+    access = HostAccess(endpoints=tuple(member.client_urls[0] for member in MEMBERS.members))
     watchers._handle_host_access(ConfiguredHost("m1", "10.0.0.1"), access)
     assert (cluster.view().members.value, cluster.view().members.read_at) == (MEMBERS, None)
 
