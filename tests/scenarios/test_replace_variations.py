@@ -8,6 +8,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.degraded_conditions import RESTART_OPERATOR_COMMAND
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.procedures.engine.jobs.job_follower import CommandOutcome, describe_command_failure
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.replace.steps.csr_steps import list_expected_nodes
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
@@ -234,3 +235,19 @@ def test_machine_set_that_a_deleted_node_blocks_is_a_finding_whose_step_cures_it
     assert f'Node "{NODE_2}" not found' in finding.evidence_text
     assert take_manual_step(cluster, finding.action)
     assert "machine-set-stuck" not in [other.code for other in assess_cluster(etcdtui.wait(900)).findings]
+
+
+@CI
+def test_ready_node_with_a_failing_disk_gets_a_new_host_once_it_is_powered_off(simulate):
+    cluster, etcdtui = simulate(delays=SHORT_DELAYS)
+    inject(cluster, "file system", NODE_3)
+    plan = etcdtui.plan(ReplaceRequest(0xA3))
+    assert "power the host off" in plan.warning
+    failure = CommandOutcome(1, "mv: cannot move 'member': Input/output error")
+    assert "Power the host off" in describe_command_failure(plan.get_step("aside"), failure)
+    etcdtui.run(plan, make_user().leave_at("stop", StepState.DONE))
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "the disk has failed")
+    inject(cluster, OFF, NODE_3)
+    etcdtui.complete(etcdtui.plan(REQUEST), make_user())
+    assert_complete(cluster)
+    assert NODE_3 not in cluster.voting_hosts

@@ -242,7 +242,7 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
     "DATA_DAMAGED": CauseInfo(RecommendedAction.REPLACE, "Replace the member", traits=Trait.FATAL_DATA),
     "FILESYSTEM_ERROR": CauseInfo(
         RecommendedAction.REPAIR,
-        "Repair the disk first: a new member would fail on it too",
+        "Repair the disk, or power the host off and then replace the member",
         "sudo journalctl -k -p err",
         traits=Trait.DATA_UNCERTAIN,
     ),

@@ -147,15 +147,17 @@ def _make_rejoin_conditions(decision: ReplaceDecision, steps: StepSelector) -> I
         return Condition(name, check, steps.select(before), may_recover)
 
     check_removed = checks.check_member_still_removed(decision)
+    # An older run may have planned to delete the secrets beside a member that had already failed.
+    check_all_others = checks.check_others_healthy(replace(decision, ailing=()))
     if decision.case is ReplacementCase.UNNEEDED:
         leaving = Effect.POWERS_OFF_HOST | Effect.REMOVES_MEMBER | Effect.DELETES_NODE | Effect.RETIRES_HOST
         yield require("complete without it", checks.check_complete_without_node(decision), leaving)
+        if decision.ailing:
+            yield require("others are healthy", check_all_others, Effect.STARTS_ROLLOUT, may_recover=True)
     elif decision.is_removal_only:
         check_quorum = _check_while_listed(decision, checks.check_removal_allowed(decision))
         yield require("quorum is kept", check_quorum, Effect.DELETES_OTHER_NODE, may_recover=True)
-        # An older run may have planned to delete the secrets beside a member that had already failed.
-        check_others = checks.check_others_healthy(replace(decision, ailing=()))
-        yield require("others are healthy", check_others, Effect.STARTS_ROLLOUT, may_recover=True)
+        yield require("others are healthy", check_all_others, Effect.STARTS_ROLLOUT, may_recover=True)
         yield require("member is removed", check_removed, _DISRUPTION | Effect.RETIRES_HOST)
         return
     for other in decision.list_blocking_nodes():

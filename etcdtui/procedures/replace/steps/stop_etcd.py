@@ -26,9 +26,11 @@ from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.shell import load_script
+from etcdtui.text import sanitize
 
 STOP_TIMEOUT = 90.0  # seconds for the kubelet to end the containers
 
+_DISK_ERRORS = ("Input/output error", "Read-only file system", "Structure needs cleaning")
 _BESIDE_FACT = "beside"
 _STATE_SCRIPT = load_script("replace/etcd_state")
 _MOVE_DATA_SCRIPT = load_script("replace/move_data")
@@ -85,7 +87,8 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
                 ),
             ),
             action=HostCommand(
-                build_move_command(sudo, decision.manifest_path, decision.moved_manifest_path)
+                build_move_command(sudo, decision.manifest_path, decision.moved_manifest_path),
+                explain=partial(_explain_failed_move, host),
             ),
             effects=Effect.STOPS_ETCD,
             host=host,
@@ -108,7 +111,9 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
             phase="Stop etcd, keep its data",
             changes=(_make_data_change(decision, decision.moved_data_path),),
             derive_changes=partial(_derive_data_changes, decision),
-            action=HostCommand(_build_move_data_command(decision)),
+            action=HostCommand(
+                _build_move_data_command(decision), explain=partial(_explain_failed_move, host)
+            ),
             effects=Effect.MOVES_DATA,
             host=host,
             prechecks=(_check_etcd_stopped(decision), _check_same_filesystem(decision)),
@@ -116,6 +121,16 @@ def make_stop_steps(decision: ReplaceDecision) -> tuple[Step, ...]:
             goal=Goal(_check_data_moved(decision)),
             skippable=False,
         ),
+    )
+
+
+def _explain_failed_move(host: str, status: int, output: str) -> str:
+    """Say how to get a new host. A replacement keeps one that answers, even if its disk has failed."""
+    if not any(error in output for error in _DISK_ERRORS):
+        return ""
+    return (
+        f"The disk of {host} is failing: {sanitize(output.strip(), 200)}. Power the host off, abandon this "
+        f"run ({format_key(WriteKey.ABANDON)}) and plan again. The new plan replaces the host too."
     )
 
 
