@@ -369,7 +369,8 @@ class _ProbeRun:
         )
 
     def _inspect_api_server(self, host: HostView) -> MemberProbeResult:
-        argv = build_api_pod_script(self._cluster.get_read_layout(host.name), API_SERVER_QUERY_TIMEOUT)
+        layout = self._cluster.get_read_layout(host.name)
+        argv = build_api_pod_script(layout, API_SERVER_QUERY_TIMEOUT, host.node)
         completed = self._cluster.runner(host.name).run(argv, timeout=PROBE_TIMEOUT)
         return MemberProbeResult(api_server=parse_api_pod(completed.stdout, host.name))
 

@@ -53,7 +53,7 @@ class HostReport:
     disks: Mapping[str, tuple[int, str]]
     data_size: int | None  # None: no data
     entries: tuple[str, ...]  # contents of the data directory
-    # state by kind (peer, serving): valid, ended, other (for another address)
+    # state by kind (peer, serving): valid, ended, other (for another address), unchecked (no openssl)
     certificates: Mapping[str, str]
     has_crictl: bool
     other_files_size: int = 0  # everything else in the data directory
@@ -61,6 +61,10 @@ class HostReport:
     raft_index: int | None = None  # highest one in revision.json, 0 if unreadable; None: no such file
     containers: tuple[RunningContainer, ...] = ()
     job_directory_fault: str = ""  # why no job can be started, as a clause
+
+    @property
+    def are_certificates_checked(self) -> bool:
+        return "unchecked" not in self.certificates.values()
 
 
 def build_report_script(layout: Layout, node: str, address: str) -> tuple[str, ...]:

@@ -28,8 +28,11 @@ _LOGIN_ERROR_PATTERN = re.compile(
 _Sections = Mapping[str, Sequence[str]]
 
 
-def build_api_pod_script(layout: Layout, seconds: int) -> tuple[str, ...]:
-    """Return the command that reads the API server's containers, certificates and readiness."""
+def build_api_pod_script(layout: Layout, seconds: int, node: str) -> tuple[str, ...]:
+    """Return the command that reads the API server's containers, certificates and readiness.
+
+    etcd's certificate is named after ``node``, which may differ from the host's name, as on AWS.
+    """
     return (
         *layout.sudo,
         "sh",
@@ -40,6 +43,7 @@ def build_api_pod_script(layout: Layout, seconds: int) -> tuple[str, ...]:
         f"{layout.resolve(layout.manifests)}/kube-apiserver-pod.yaml",
         layout.resolve(layout.resources),
         layout.resolve(layout.host_certificates),
+        node,
     )
 
 

@@ -229,7 +229,8 @@ def list_host_advantages(
 ) -> tuple[str, ...]:
     """List the checks that a suitable host passed, and its advantages, in a few words each."""
     survivor = candidate.survivor
-    advantages = ["SSH ok", "restore script ok", "certificates ok", "disk ok"]
+    certificates = "ok" if candidate.report.are_certificates_checked else "not checked (no openssl)"
+    advantages = ["SSH ok", "restore script ok", f"certificates {certificates}", "disk ok"]
     if survivor is not None and survivor.running:
         advantages.append("etcd responds")
     if survivor is not None and survivor is newest_survivor:

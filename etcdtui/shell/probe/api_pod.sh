@@ -1,13 +1,13 @@
 # shellcheck shell=sh
-# Arguments: timeout, the API server's manifest, static pod resources, etcd's certificates. Shows why the API
-# server of this host does not serve. The queries run side by side, so each line starts with its keyword. No
-# private key is read, except by oc.
+# Arguments: timeout, the API server's manifest, static pod resources, etcd's certificates, the node's name (may
+# be empty). Shows why the API server of this host does not serve. The queries run side by side, so each line
+# starts with its keyword. No private key is read, except by oc.
 
 . ./common.sh
 . ./say.sh
 . ../common/openssl.sh
 
-limit=$1 manifest=$2 resources=$3 etcd=$4
+limit=$1 manifest=$2 resources=$3 etcd=$4 node=${5:-$(name | head -n 1)}
 secrets=$resources/kube-apiserver-certs/secrets
 # A wrapper logs after the API server has exited, and a panic is followed by its stack.
 # shellcheck disable=SC2016
@@ -66,7 +66,7 @@ certificates() {
   ca=$etcd/configmaps/etcd-all-bundles/server-ca-bundle.crt
   [ -f "$ca" ] || ca=$etcd/configmaps/etcd-serving-ca/ca-bundle.crt
   verify client "$resources/$revision/secrets/etcd-client/tls.crt" "$ca"
-  for file in "$etcd"/secrets/etcd-all-*/etcd-serving-"$(name | head -n 1)".crt; do
+  for file in "$etcd"/secrets/etcd-all-*/etcd-serving-"$node".crt; do
     verify etcd "$file" "$resources/$revision/configmaps/etcd-serving-ca/ca-bundle.crt"
   done
 }

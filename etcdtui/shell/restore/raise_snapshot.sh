@@ -4,6 +4,8 @@
 # code 3 if the host's etcd cannot do that, or 4 if its tools cannot and could not be refreshed. Safe to
 # repeat: only a complete copy gets its final name.
 
+. ../common/digest.sh
+
 umask 077
 snapshot=$1 raised=$2 amount=$3 work=${2%/*}.raising-$$
 PATH=$4:$PATH
@@ -25,7 +27,7 @@ rm -rf -- "${work%-*}"-*
 trap 'rm -rf -- "$work"' EXIT
 "$tool" snapshot restore "$snapshot" --data-dir "$work" --bump-revision "$amount" --mark-compacted >&2
 database=$work/member/snap/db
-openssl dgst -sha256 -binary "$database" >"$work/digest"
-cat -- "$work/digest" >>"$database"
+digest=$(sum <"$database")
+bash -c 'printf %b "$1"' bash "$(printf '%.64s\n' "$digest" | sed 's/../\\x&/g')" >>"$database"
 sync
 mv -f -- "$database" "$raised"

@@ -45,6 +45,7 @@ ls -A "$data" 2>/dev/null | told entry
 for kind in peer serving; do
   for file in "$host"/secrets/etcd-all-*/"etcd-$kind-$node.crt"; do
     [ -f "$file" ] || continue
+    have openssl || { printf 'certificate %s unchecked\n' "$kind"; continue; }
     state=valid
     openssl x509 -noout -checkend 0 -in "$file" >/dev/null 2>&1 || state=ended
     if [ -n "$address" ]; then

@@ -16,6 +16,7 @@ from etcdtui.openshift.host.api_pod import build_api_pod_script, parse_api_pod
 from etcdtui.openshift.paths import Layout
 from tests.support.waiting import WAIT_TIMEOUT
 
+NODE = "ip-10-0-1-2.ec2.internal"  # on AWS, the host's own name is shorter
 RESOURCES = "etc/kubernetes/static-pod-resources"
 SECRETS = f"{RESOURCES}/kube-apiserver-certs/secrets"
 
@@ -26,10 +27,10 @@ def write_file(path, text):
 
 
 def inspect(root, **stubs):
-    for name, text in {"crictl": "exit 1", "oc": "exit 1", "hostname": "echo m", **stubs}.items():
+    for name, text in {"crictl": "exit 1", "oc": "exit 1", "hostname": "echo ip-10-0-1-2", **stubs}.items():
         write_file(root / "bin" / name, f"#!/bin/sh\n{text}\n")
         (root / "bin" / name).chmod(0o755)
-    argv = build_api_pod_script(Layout(root=str(root), sudo=()), 30)
+    argv = build_api_pod_script(Layout(root=str(root), sudo=()), 30, NODE)
     environment = {"PATH": f"{root}/bin:{os.environ['PATH']}"}
     result = subprocess.run(argv, capture_output=True, timeout=WAIT_TIMEOUT, env=environment)
     return parse_api_pod(result.stdout, "m")
@@ -79,7 +80,7 @@ def test_certificates_of_the_running_revision_are_verified_both_ways(tmp_path, d
     write_file(revision / "configmaps/etcd-serving-ca/ca-bundle.crt", other.pem.decode())
     for path, issuer in (
         (revision / "secrets/etcd-client/tls.crt", other if is_foreign else signer),
-        (etcd / "secrets/etcd-all-certs/etcd-serving-m.crt", signer),
+        (etcd / f"secrets/etcd-all-certs/etcd-serving-{NODE}.crt", signer),
         (tmp_path / SECRETS / "external-loadbalancer-serving-certkey/tls.crt", other),
     ):
         path.parent.mkdir(parents=True)

@@ -21,6 +21,7 @@ from etcdtui.openshift.restore_scripts import (
     parse_report,
     recognise_restore_script,
 )
+from tests.support.programs_path import make_path_without
 
 FILES = Path(etcdtui.lab.__file__).parent / "files"
 SCRIPT = (FILES / "cluster-restore.sh").read_text()
@@ -123,6 +124,19 @@ def test_host_report_lists_scripts_data_and_disk_space(tmp_path):
     assert "it has no peer and serving certificate for masternode1" in list_restore_obstacles(
         report, "masternode1"
     )
+
+
+def test_certificates_are_not_checked_and_no_obstacle_on_a_host_without_openssl(tmp_path):
+    layout = Layout(root=str(tmp_path), sudo=())
+    secrets = Path(layout.resolve(layout.host_certificates)) / "secrets/etcd-all-certs"
+    secrets.mkdir(parents=True)
+    for kind in ("peer", "serving"):
+        (secrets / f"etcd-{kind}-masternode1.crt").touch()
+    environment = {"PATH": make_path_without("openssl", tmp_path / "bin")}
+    argv = build_report_script(layout, "masternode1", "127.0.0.1")
+    report = parse_report(subprocess.check_output(argv, text=True, env=environment))
+    assert not report.are_certificates_checked
+    assert "certificate" not in " ".join(list_restore_obstacles(report, "masternode1"))
 
 
 def test_custom_scripts_with_openshift_names_are_ignored(tmp_path):

@@ -21,6 +21,7 @@ from etcdtui.remote.local import LocalRunner
 from etcdtui.shell import load_script
 from tests.support.backups.snapshot_files import REAL_SNAPSHOTS
 from tests.support.clusters.views import make_endpoint, make_member_status, make_view_with_endpoints
+from tests.support.programs_path import make_path_without
 from tests.support.waiting import WAIT_TIMEOUT
 
 NEWER_ETCD = os.environ.get("ETCDTUI_TEST_NEWER_ETCD")
@@ -136,6 +137,14 @@ def test_raised_snapshot_has_the_same_keys_and_is_accepted_by_etcd(root):
     status, raised = raise_snapshot(root, raised.read_bytes(), NEWER_ETCD)  # as the restore pod then does
     position = read_database_file(LocalRunner("masternode1"), (), str(raised)).position
     assert (status, position.revision) == (0, before.revision + 2 * BUMP)
+
+
+@NEEDS_NEWER_ETCD
+@pytest.mark.tier("ci")
+def test_snapshot_is_raised_on_a_host_without_openssl(root, tmp_path, monkeypatch):
+    monkeypatch.setenv("PATH", f"{tmp_path}/bin:{make_path_without('openssl', tmp_path / 'programs')}")
+    status, raised = raise_snapshot(root, REAL_SNAPSHOTS["3.5.1"], NEWER_ETCD)
+    assert status == 0 and verify_snapshot(raised).is_good
 
 
 @NEEDS_NEWER_ETCD

@@ -73,7 +73,8 @@ def check_recovery_host_ready(context: StepContext, decision: RestoreTargets) ->
     planned_settings = (decision.waiting_pods, decision.moved_manifests, decision.moved_data)
     if current_settings != planned_settings or not has_script:
         return CheckResult(False, f"The scripts on {host.name} have changed since planning. Plan again.")
-    return CheckResult(True, f"{host.name} has the script, certificates and enough disk space.")
+    unchecked = "" if host_report.are_certificates_checked else " Without openssl, their validity is unknown."
+    return CheckResult(True, f"{host.name} has the script, enough disk space and certificates.{unchecked}")
 
 
 def _add_free_space(report: HostReport, backup_bytes: int) -> HostReport:
