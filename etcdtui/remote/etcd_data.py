@@ -7,29 +7,32 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 
 from etcdtui.errors import CommandFailed, NotFound
+from etcdtui.etcd.cluster_version import CLUSTER_VERSION_KEY, parse_value
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, PageReader, UnreadableDatabase
 from etcdtui.etcd.snapshot.position import ConcurrentWrite, read_position
+from etcdtui.etcd.snapshot.stored_value import locate_value_after_key
 from etcdtui.model.cluster.storage.surviving_data import DataPosition
+from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.remote.runner import Runner
 from etcdtui.shell import load_script
 
 MAX_READ_ATTEMPTS = 5  # a running member writes every 100 ms, which can invalidate a read
 READ_TIMEOUT = 15.0  # seconds for one read
 SECTOR_BYTES = 512
+MAX_OBJECT_BYTES = 2 << 20  # etcd accepts 1.5 MiB
 
 _STAT_DATABASE_SCRIPT = load_script("restore/data")
 _READ_PAGE_SCRIPT = load_script("restore/page")
+_FIND_KEY_SCRIPT = load_script("restore/find_key")
 
+_KEY_LINE_PATTERN = re.compile(r"^(\d{1,15}) ((?:[0-9a-f]{2})+)$", re.MULTILINE)
 _DATABASE_LINE_PATTERN = re.compile(r"^db (\d{1,15}) (\d{1,12})$", re.MULTILINE)
 
 
 @dataclass(frozen=True, slots=True)
 class DatabaseOnDisk:
-    """The position of a member's data. ``modified_at`` is the file's mtime by the host's clock."""
-
     position: DataPosition
     size: int
-    modified_at: float
 
 
 class RemotePages(PageReader):
@@ -76,10 +79,10 @@ def read_database_file(runner: Runner, sudo: Sequence[str], path: str) -> Databa
         if size_and_mtime is None:
             directory = path.removesuffix("/member/snap/db")
             raise NotFound(f"There is no etcd database in {directory} on {runner.host}.")
-        size, modified_at = size_and_mtime
+        size, _ = size_and_mtime
         pages = RemotePages(runner, sudo, path, size)
         try:
-            return DatabaseOnDisk(read_position(pages), size, modified_at)
+            return DatabaseOnDisk(read_position(pages), size)
         except ConcurrentWrite as exc:
             if not attempts_left:
                 raise UnreadableDatabase(
@@ -89,6 +92,34 @@ def read_database_file(runner: Runner, sudo: Sequence[str], path: str) -> Databa
         except DamagedDatabase as exc:
             raise DamagedDatabase(f"The database on {runner.host} is damaged: {exc.message}") from exc
     raise AssertionError("unreachable")
+
+
+def read_cluster_version_on_host(runner: Runner, sudo: Sequence[str], path: str) -> ClusterVersion | None:
+    """Return the OpenShift cluster and release that a database or a snapshot holds.
+
+    The result is empty if it holds none, and None if that is unknown. The host reads the whole file. Raises
+    the Runner's errors.
+    """
+    args = ("sh", "-c", _FIND_KEY_SCRIPT, "etcdtui-find-key", path, CLUSTER_VERSION_KEY.decode())
+    result = runner.run((*sudo, *args), timeout=READ_TIMEOUT)
+    output = result.stdout_text()
+    if not result.ok or not output.endswith("end\n"):
+        return None
+    values = []
+    for key_offset, following in _KEY_LINE_PATTERN.findall(output):
+        if located := locate_value_after_key(bytes.fromhex(following)):
+            revision, offset, length = located
+            values.append((revision, int(key_offset) + len(CLUSTER_VERSION_KEY) + offset, length))
+    # Free pages keep old revisions, and copies that are partly overwritten.
+    for _, offset, length in sorted(values, reverse=True)[:MAX_READ_ATTEMPTS]:
+        pages = RemotePages(runner, sudo, path, offset + length)
+        try:
+            value = pages.read(offset, min(length, MAX_OBJECT_BYTES))
+        except UnreadableDatabase:
+            continue
+        if (version := parse_value(value)).cluster_id:
+            return version
+    return None if values else ClusterVersion()
 
 
 def stat_file(runner: Runner, sudo: Sequence[str], path: str) -> tuple[int, float] | None:

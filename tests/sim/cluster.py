@@ -140,7 +140,8 @@ class SimulatedCluster:
         self.api.update_caches()
         can_write = self.api.is_up and not self.etcd.quorum.state.alarms
         if can_write:
-            self.etcd.quorum.commit(writes=WRITES_PER_STEP)
+            renewal = (self.etcd.quorum.state.revision + WRITES_PER_STEP, self.now)
+            self.etcd.quorum.commit(writes=WRITES_PER_STEP, renewal=renewal)
             self.nodes.step()
             self.machines.step()
         else:

@@ -11,6 +11,7 @@ from etcdtui.model.membership.members import Member
 from tests.support.bbolt_pages import (
     PAGE_BYTES,
     encode_key_value,
+    encode_lease,
     pack_inline_bucket,
     pack_leaf,
     pack_meta_page,
@@ -44,6 +45,7 @@ class EtcdState:
     history_bytes: int = 0  # what a compaction frees
     inherited_writes: tuple[tuple[str, int], ...] = ()  # how many writes it has of each earlier origin
     base_revision: int = 0  # how many of its revisions are not writes of this origin
+    renewal: tuple[int, float] | None = None  # the revision and the time of the last renewal of a Lease
 
     def __deepcopy__(self, memo):
         return self
@@ -83,9 +85,14 @@ class EtcdState:
 
     def with_heartbeat(self):
         """Return the state with a key at its last revision, from which a database file takes its revision."""
-        if self.revision in (self.log[-1][0], self.compacted):
-            return self
-        return replace(self, log=(*self.log, (self.revision, HEARTBEAT_KEY, "alive")))
+        log, renewed_revision = self.log, self.renewal[0] if self.renewal else 0
+        if renewed_revision > self.compacted and all(entry[0] != renewed_revision for entry in log):
+            log = tuple(
+                sorted((*log, (renewed_revision, HEARTBEAT_KEY, "alive")), key=lambda entry: entry[0])
+            )
+        if self.revision not in (log[-1][0], self.compacted):
+            log = (*log, (self.revision, HEARTBEAT_KEY, "alive"))
+        return self if log is self.log else replace(self, log=log)
 
 
 @dataclass(eq=False)
@@ -109,10 +116,15 @@ class MemberData:
 def encode_database(state):
     """Return a bbolt file with the state's keys, members and position."""
     entries = sorted(
-        (revision, key, value) for key, (revision, value) in state.read_keys(state.revision).items()
+        (
+            revision,
+            key,
+            encode_lease(state.renewal[1]) if key == HEARTBEAT_KEY and state.renewal else value.encode(),
+        )
+        for key, (revision, value) in state.read_keys(state.revision).items()
     )
     keys = [
-        (_encode_revision(revision), encode_key_value(key.encode(), revision, len(value)) + value.encode())
+        (_encode_revision(revision), encode_key_value(key.encode(), revision, len(value)) + value)
         for revision, key, value in entries
     ]
     members = sorted(

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import io
 import posixpath
+import re
 import tarfile
 import time
 from dataclasses import replace
@@ -210,6 +211,15 @@ def stat_database(shell, path):
     if (content := _read(shell, path)) is not None:
         shell.print(f"db {len(content)} {shell.files[path.removesuffix('/snap/db')].modified:.0f}")
     shell.print("end")
+
+
+@imitates("restore/find_key")
+def find_key(shell, path, key):
+    content = _read(shell, path)
+    if content is None or _is_unreadable(shell, path):
+        return 1
+    matches = re.finditer(re.escape(key.encode()), content)
+    return _print_state(shell, [f"{match.start()} {content[match.end() :][:48].hex()}" for match in matches])
 
 
 @imitates("restore/databases")

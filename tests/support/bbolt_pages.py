@@ -48,6 +48,14 @@ def encode_key_value(key: bytes, revision: int, value_size: int) -> bytes:
     return b"\x0a%c%s\x10%s\x18%s\x20\x01\x2a%s" % fields
 
 
+def encode_lease(renewed_at: float) -> bytes:
+    """Return a Lease with only its renewTime, as an API server stores it."""
+    message = b"\x08" + _encode_varint(int(renewed_at))
+    for tag in (0x22, 0x12, 0x12):  # renewTime, spec, and the envelope's raw
+        message = bytes([tag, len(message)]) + message
+    return b"k8s\0" + message
+
+
 def _encode_varint(value: int) -> bytes:
     out = bytearray()
     while value > 0x7F:

@@ -7,6 +7,7 @@ It verifies nothing; for that see ``verify``.
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import chain, islice
 
 from etcdtui.etcd.snapshot.bbolt import BRANCH, LEAF, DamagedDatabase, MetaPage, PageReader, read_meta_pages
 from etcdtui.etcd.snapshot.bbolt_pages import (
@@ -16,6 +17,7 @@ from etcdtui.etcd.snapshot.bbolt_pages import (
     parse_inline_leaf,
     parse_leaf,
 )
+from etcdtui.etcd.snapshot.leases import find_last_renewal
 from etcdtui.etcd.snapshot.meta_buckets import (
     KEY_BUCKET,
     parse_compaction_revision,
@@ -29,6 +31,7 @@ from etcdtui.model.cluster.storage.surviving_data import DataPosition
 
 MAX_TREE_DEPTH = 16  # a database of 8 GiB has five levels
 MAX_SMALL_BUCKET_PAGES = 64
+MAX_PAGES_FOR_LEASE = 6  # each is a request to the host, and most writes renew a Lease
 
 
 def read_position(pages: PageReader) -> DataPosition:
@@ -58,11 +61,12 @@ def _parse_position(pages: PageReader, root: int) -> DataPosition:
     members = parse_members(_read_bucket(pages, buckets, b"members"))
     # The members bucket cannot tell: etcd 3.5.1 to 3.5.19 do not record a promotion there.
     _, learner_ids = parse_raft_members(raft)
+    last_revision, last_write_time = _read_last_write(pages, buckets.get(KEY_BUCKET))
     return DataPosition(
         index=parse_number(raft, b"consistent_index"),
         # A compaction may have removed the entry of the last revision.
         revision=max(
-            _read_last_revision(pages, buckets.get(KEY_BUCKET)),
+            last_revision,
             parse_compaction_revision(raft, b"finishedCompactRev") or 0,
             parse_compaction_revision(raft, b"scheduledCompactRev") or 0,
         ),
@@ -70,6 +74,7 @@ def _parse_position(pages: PageReader, root: int) -> DataPosition:
         members=tuple(member.id for member in members),
         version=parse_text(_read_bucket(pages, buckets, b"cluster"), b"clusterVersion"),
         learners=tuple(member.name for member in members if member.id in learner_ids),
+        last_write_time=last_write_time,
     )
 
 
@@ -105,7 +110,7 @@ def _read_entries(pages: PageReader, root: int, inline: bytes) -> dict[bytes, by
     return content
 
 
-def _iter_leaves(pages: PageReader, root: int, depth: int = 0) -> Iterator[Leaf]:
+def _iter_leaves(pages: PageReader, root: int, depth: int = 0, *, backwards: bool = False) -> Iterator[Leaf]:
     header, data = pages.read_page(root)
     if header.id != root or header.flags not in (BRANCH, LEAF) or depth > MAX_TREE_DEPTH:
         raise DamagedDatabase(f"page {root} says it is page {header.id}, {header.kind}.")
@@ -113,30 +118,19 @@ def _iter_leaves(pages: PageReader, root: int, depth: int = 0) -> Iterator[Leaf]
         yield parse_leaf(pages, header, data, root)
         return
     _, children = parse_branch(pages, header, data, root)
-    for child in children:
-        yield from _iter_leaves(pages, child, depth + 1)
+    for child in reversed(children) if backwards else children:
+        yield from _iter_leaves(pages, child, depth + 1, backwards=backwards)
 
 
-def _read_last_revision(pages: PageReader, value: bytes | None) -> int:
-    """Return the revision of the last entry in the key bucket, or 0 if the bucket is empty."""
+def _read_last_write(pages: PageReader, value: bytes | None) -> tuple[int, float | None]:
+    """Return the revision of the key bucket's last entry, or 0, and the time of its last Lease, or None."""
     if value is None:
-        return 0
+        return 0, None
     root, _ = parse_bucket_header(value)
-    last_leaf = _read_last_leaf(pages, root) if root else parse_inline_leaf(value)
-    if not last_leaf.keys:
-        return 0
+    leaves = _iter_leaves(pages, root, backwards=True) if root else iter((parse_inline_leaf(value),))
+    last_leaf = next(leaves, None)
+    if last_leaf is None or not last_leaf.keys:
+        return 0, None
     main_revision, _ = parse_revision(last_leaf.keys[-1])
-    return main_revision
-
-
-def _read_last_leaf(pages: PageReader, root: int) -> Leaf:
-    """Follow the last child of each branch down to the leaf with the highest keys."""
-    for _ in range(MAX_TREE_DEPTH):
-        header, data = pages.read_page(root)
-        if header.id != root or header.flags not in (BRANCH, LEAF):
-            break
-        if header.flags == LEAF:
-            return parse_leaf(pages, header, data, root)
-        _, children = parse_branch(pages, header, data, root)
-        root = children[-1]
-    raise DamagedDatabase(f"page {root} does not belong to the key bucket.")
+    renewals = map(find_last_renewal, islice(chain((last_leaf,), leaves), MAX_PAGES_FOR_LEASE))
+    return main_revision, next(filter(None, renewals), None)

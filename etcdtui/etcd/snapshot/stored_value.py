@@ -74,3 +74,21 @@ def parse_key_value(value: bytes) -> tuple[dict[int, int], dict[int, bytes]]:
         else:
             raise DamagedDatabase("an entry in the key bucket is not readable.")
     return numbers, strings
+
+
+def locate_value_after_key(data: bytes) -> tuple[int, int, int] | None:
+    """Return the mod revision of a KeyValue, and the offset and length of its value in ``data``.
+
+    ``data`` starts right after the key. The result is None unless the fields of a KeyValue follow.
+    """
+    offset, numbers = 0, []
+    for tag in (0x10, 0x18, 0x20, 0x2A):  # create revision, mod revision, version, the value's length
+        if data[offset : offset + 1] != bytes([tag]):
+            return None
+        try:
+            number, offset = parse_varint(data, offset + 1)
+        except DamagedDatabase:
+            return None
+        numbers.append(number)
+    _, mod_revision, _, length = numbers
+    return mod_revision, offset, length

@@ -2,9 +2,9 @@
 
 Raft applies the same entries in the same order on every member, and only entries that a quorum has. So among
 the members of one cluster, the one that has applied the most has everything that the others have. Members are
-ordered by the term of the last applied entry (if all report it), its index, and the key revision. The current
-term of a running member is ignored, because it grows with each election even without a quorum, and in etcd
-3.4 even on a member that is merely cut off.
+ordered by the key revision, then by the term of the last applied entry (if all report it) and its index. The
+revision comes first because a member that has diverged can have the highest index. The current term of a
+running member is ignored, because it grows with each election even without a quorum.
 """
 
 from __future__ import annotations
@@ -12,10 +12,10 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from datetime import datetime
-from itertools import combinations
 
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.backups.revision_bump import format_revision_count, includes_revision_bump
+from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.text import format_duration, format_number, join_with_and
 
 FIRST_REVISION = 1  # of an etcd without any write
@@ -36,6 +36,7 @@ class DataPosition:
     members: tuple[int, ...] = ()
     version: str = ""  # of the cluster, for example 3.5.0
     learners: tuple[str, ...] = ()
+    last_write_time: float | None = None  # of its last Lease, in epoch seconds by the writer's clock
 
 
 @dataclass(frozen=True, slots=True)
@@ -43,7 +44,7 @@ class Survivor:
     """A database on one host: read, certainly absent, damaged, or unknown.
 
     If ``running`` is set, the member responds and reported ``position`` itself. Otherwise the position was
-    read from disk. ``last_write_time`` is in epoch seconds.
+    read from disk. ``last_write_time`` is in epoch seconds, and comes from the data, never from its file.
     """
 
     name: str
@@ -62,6 +63,7 @@ class Survivor:
     is_learner: bool = False
     path: str = ""  # of the database file
     is_moved: bool = False  # old data that is not in etcd's own directory
+    openshift: ClusterVersion | None = None  # as stored in it: empty if it has none, None if not read
 
     @property
     def revision(self) -> int:
@@ -98,6 +100,10 @@ class Survivor:
     def is_usable(self) -> bool:
         return self.position is not None and not self.foreign
 
+    def is_from_other_cluster(self, known: ClusterVersion) -> bool:
+        """Return whether it holds the ID of an OpenShift cluster other than ``known``."""
+        return self.openshift is not None and self.openshift.is_different_cluster(known)
+
     @property
     def state(self) -> str:
         """The state as a phrase that follows the member's name."""
@@ -122,24 +128,37 @@ def is_same_cluster(member_ids: Collection[int], other_member_ids: Collection[in
     return None if ids & other_ids else False
 
 
+def find_current_database(databases: Iterable[Survivor], known: ClusterVersion) -> Survivor | None:
+    """Return the database that shows which etcd cluster the hosts ran last, or None if none does.
+
+    ``known`` is the OpenShift cluster, which stays the same when every member gets a new ID.
+    """
+    candidates = [
+        database
+        for database in databases
+        if database.member_ids and not database.is_empty and not database.is_from_other_cluster(known)
+    ]
+    # etcd may have been started on an empty directory, and then have received a few writes.
+    candidates = [database for database in candidates if database.openshift != ClusterVersion()] or candidates
+    # A restore may have lowered the revision.
+    are_all_dated = all(database.last_write_time is not None for database in candidates)
+    return max(
+        candidates,
+        key=lambda database: (database.last_write_time if are_all_dated else 0, database.revision),
+        default=None,
+    )
+
+
 def rank_survivors(survivors: Iterable[Survivor]) -> tuple[Survivor, ...]:
     """Sort the survivors by how new their data is. Data that cannot be compared comes last."""
     candidates = list(survivors)
     usable = [candidate for candidate in candidates if candidate.is_usable]
-    all_have_terms = all(
-        candidate.position is not None and candidate.position.term is not None for candidate in usable
-    )
-
-    # After a restore, the old members may count on with a raft log of their own.
-    member_lists = (candidate.member_ids for candidate in usable if candidate.member_ids)
-    have_one_log = all(is_same_cluster(*pair) for pair in combinations(member_lists, 2))
+    positions = [candidate.position for candidate in usable if candidate.position]
+    all_have_terms = all(position.term is not None for position in positions)
 
     def sort_key(survivor: Survivor) -> tuple[int, int, int]:
-        position = survivor.position
-        if position is None or not have_one_log:
-            return (0, 0, survivor.revision)
-        term = position.term if all_have_terms else None
-        return term or 0, position.index or 0, position.revision
+        position = survivor.position or DataPosition(None, 0)
+        return position.revision, (position.term or 0) if all_have_terms else 0, position.index or 0
 
     ordered = sorted(usable, key=lambda candidate: candidate.name)
     # The sort is stable, so members with equally new data stay in the order of their names.

@@ -8,12 +8,17 @@ from dataclasses import replace
 from etcdtui.errors import CommandFailed, NotFound, Unreachable
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
 from etcdtui.model.advice.data_inventory import DataInventory
-from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor, is_same_cluster
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.storage.surviving_data import (
+    DataPosition,
+    Survivor,
+    find_current_database,
+    is_same_cluster,
+)
+from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
-from etcdtui.remote.etcd_data import READ_TIMEOUT, read_database_file
+from etcdtui.remote.etcd_data import READ_TIMEOUT, read_cluster_version_on_host, read_database_file
 from etcdtui.shell import load_script
 
 MAX_MOVED_DATABASES_PER_HOST = 12  # the most recently written ones; each takes about ten requests
@@ -41,9 +46,19 @@ def read_database(cluster: ClusterAccess, host: str, path: str) -> Survivor:
         return replace(entry, error=error.message)
     except (UnreadableDatabase, CommandFailed) as error:
         return replace(entry, error=error.message, unreadable=True)
-    return replace(
-        entry, position=database.position, last_write_time=database.modified_at, size=database.size
-    )
+    position = database.position
+    return replace(entry, position=position, last_write_time=position.last_write_time, size=database.size)
+
+
+def add_openshift_identity(cluster: ClusterAccess, database: Survivor) -> Survivor:
+    """Return the entry with the OpenShift cluster and release that it holds, if those can be read."""
+    if database.position is None:
+        return database
+    runner, sudo = cluster.runner(database.host), cluster.get_layout(database.host).sudo
+    try:
+        return replace(database, openshift=read_cluster_version_on_host(runner, sudo, database.path))
+    except Unreachable:
+        return database  # a large file on a slow disk must not cost the rest of the entry
 
 
 def read_moved_databases(cluster: ClusterAccess, host: str) -> tuple[Survivor, ...]:
@@ -73,6 +88,17 @@ def mark_foreign(databases: Iterable[Survivor], member_ids: Collection[int]) -> 
         else database
         for database in databases
     )
+
+
+def is_member_list_current(view: ClusterView) -> bool:
+    """Return whether a member has just reported it. An older list may have outlived all its members."""
+    return view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS) is not None
+
+
+def find_own_member_ids(view: ClusterView, databases: Iterable[Survivor]) -> Collection[int]:
+    """Return the members of this cluster. If none of them answers, the data on the hosts tells."""
+    current = None if is_member_list_current(view) else find_current_database(databases, view.openshift)
+    return current.member_ids if current else list_member_ids(view)
 
 
 def accept_unseen_restore(own: Sequence[Survivor], moved: Iterable[Survivor]) -> tuple[Survivor, ...]:

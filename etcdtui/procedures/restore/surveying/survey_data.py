@@ -13,7 +13,11 @@ from urllib.parse import urlsplit
 from etcdtui.errors import EtcdTuiError, InternalError
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.probes.probe import CrashPhase
-from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
+from etcdtui.model.cluster.storage.surviving_data import (
+    DataPosition,
+    Survivor,
+    find_current_database,
+)
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.diagnosis.report import DiagnosisReport
@@ -23,8 +27,10 @@ from etcdtui.monitoring.readiness import are_logins_finished, is_awaiting_login
 from etcdtui.parallel import BackgroundCall, Failure, Finished, Outcome, Timeout, Value
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.restore.surveying.databases import (
+    add_openshift_identity,
+    find_own_member_ids,
     get_own_database_path,
-    list_member_ids,
+    is_member_list_current,
     make_unlisted_entry,
     mark_foreign,
     read_database,
@@ -80,6 +86,11 @@ def find_survivors(
     probes = diagnose_members(cluster, timeout).probes
     all_data = [_make_host_data(host, call.wait()) for host, call in zip(hosts, calls, strict=True)]
     view = replace(cluster.view(), probes=probes)
+    view = _add_stored_identity(view, all_data)
+    all_data = [
+        replace(data, foreign=data.foreign or data.is_from_other_cluster(view.openshift))
+        for data in mark_foreign(all_data, find_own_member_ids(view, all_data))
+    ]
     current_hosts = {host.name: host for host in view.hosts}
     member_list = view.members.value
     survivors = (
@@ -90,6 +101,14 @@ def find_survivors(
         for host, data in zip(hosts, all_data, strict=True)
     )
     return view, (*survivors, *_list_members_without_host(view, member_list))
+
+
+def _add_stored_identity(view: ClusterView, databases: Sequence[Survivor]) -> ClusterView:
+    """Return the view with the OpenShift cluster and release of the hosts' data, if it lacks them."""
+    current = find_current_database(databases, view.openshift)
+    if view.openshift.version or current is None or not (current.openshift and current.openshift.cluster_id):
+        return view
+    return replace(view, stored_openshift=current.openshift)
 
 
 def start_moved_data_search(
@@ -106,7 +125,6 @@ def start_moved_data_search(
         for host in view.hosts
     ]
     names = {survivor.host: survivor.name for survivor in survivors}
-    stored_ids = {member_id for survivor in survivors for member_id in survivor.member_ids}
 
     def collect() -> tuple[Survivor, ...]:
         moved: list[Survivor] = []
@@ -117,7 +135,8 @@ def start_moved_data_search(
             else:
                 moved.append(make_unlisted_entry(host.name, _describe_failure(host, outcome)))
         named = (replace(database, name=names.get(database.host, database.name)) for database in moved)
-        return mark_foreign(named, list_member_ids(view) or stored_ids)
+        own_ids = find_own_member_ids(view, survivors)
+        return mark_foreign(named, own_ids or {id_ for survivor in survivors for id_ in survivor.member_ids})
 
     return collect
 
@@ -138,7 +157,11 @@ def _read_own_database(
     cluster: ClusterAccess, host_name: str, on_progress: SurveyProgressCallback
 ) -> Survivor:
     on_progress(SurveyProgress(host_name, "Reading its data in place."))
-    return read_database(cluster, host_name, get_own_database_path(cluster, host_name))
+    database = read_database(cluster, host_name, get_own_database_path(cluster, host_name))
+    view = cluster.view()
+    if view.openshift.version and is_member_list_current(view):
+        return database
+    return add_openshift_identity(cluster, database)
 
 
 def _make_host_data(host: HostView, outcome: Outcome[Survivor]) -> Survivor:
@@ -187,10 +210,7 @@ def _make_survivor(
     endpoint = view.find_endpoint(member) if member else None
     status = endpoint.status.get_if_fresh(view.now, endpoint.max_age) if endpoint else None
     name = member.label if member else host.node or host.name
-    (survivor,) = mark_foreign((replace(disk, name=name),), list_member_ids(view))
-    if disk.last_write_time is not None:
-        clock_offset = host.facts.value.clock_offset if host.facts.value else None
-        survivor = replace(survivor, last_write_time=disk.last_write_time - (clock_offset or 0.0))
+    survivor = replace(disk, name=name)
     if status is None or endpoint is None:
         diagnosis = assess_cluster(view).get_diagnosis(member.id) if member else None
         # It may not have applied its own promotion, and would then start as a learner.
@@ -208,7 +228,9 @@ def _make_survivor(
         host=host.name,
         running=True,
         position=_merge_positions(status, disk.position),
-        last_write_time=survivor.last_write_time if disk.position else endpoint.status.read_at,
+        # A member that has a leader writes faster than its file can be read.
+        last_write_time=disk.last_write_time or (endpoint.status.read_at if status.leader_id else None),
+        openshift=disk.openshift,
         size=disk.size or status.db_size,
         current_term=status.raft_term,
         foreign=survivor.foreign or has_other_id,

@@ -11,12 +11,21 @@ import pytest
 
 from etcdtui.errors import NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, PagedFile, UnreadableDatabase, fnv64a
+from etcdtui.etcd.snapshot.bbolt_pages import Leaf, parse_inline_leaf
+from etcdtui.etcd.snapshot.leases import find_last_renewal
 from etcdtui.etcd.snapshot.position import read_position
 from etcdtui.etcd.snapshot.verify import verify_snapshot
-from etcdtui.remote.etcd_data import MAX_READ_ATTEMPTS, read_database_position
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.remote.etcd_data import MAX_READ_ATTEMPTS, read_cluster_version_on_host, read_database_position
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.runner import CommandResult
-from tests.support.backups.snapshot_files import REAL_SNAPSHOTS
+from tests.support.backups.snapshot_files import (
+    OPENSHIFT_SNAPSHOT,
+    REAL_SNAPSHOTS,
+    SNAPSHOT_OPENSHIFT_ID,
+    write_snapshot_file,
+)
+from tests.support.bbolt_pages import encode_key_value, encode_lease, pack_inline_bucket
 
 
 @pytest.fixture(params=sorted(REAL_SNAPSHOTS))
@@ -65,7 +74,6 @@ def test_reading_the_raft_position_on_a_host_transfers_only_a_few_pages(data_dir
     with PagedFile(path) as local:
         assert on_disk.position == read_position(local)
     assert on_disk.size == 256 << 20
-    assert abs(on_disk.modified_at - path.stat().st_mtime) <= 1
     assert runner.bytes_read < 200_000
 
 
@@ -105,3 +113,48 @@ def test_read_is_retried_up_to_a_limit_when_the_database_changes(data_directory)
     with pytest.raises(UnreadableDatabase, match="changing faster than it can be read"):
         read_database_position(always_changing, (), str(data_directory))
     assert always_changing.command_count > MAX_READ_ATTEMPTS
+
+
+def make_leaf(*entries: tuple[str, bytes]) -> Leaf:
+    values = [encode_key_value(key.encode(), 5, len(value)) + value for key, value in entries]
+    bucket = pack_inline_bucket([(bytes([n]), value, len(value)) for n, value in enumerate(values)])
+    return parse_inline_leaf(bucket)
+
+
+LEASE_KEY = "/kubernetes.io/leases/kube-node-lease/masternode1"
+
+
+@pytest.mark.parametrize(
+    "lease",
+    [encode_lease(1_700_000_000), b'{"spec": {"renewTime": "2023-11-14T22:13:20.000000Z"}}'],
+    ids=["protobuf", "json"],
+)
+@pytest.mark.parametrize("other", [b"", b"k8s\0\xff", b"k8s:enc:aescbc:v1:", b"[1]", b'{"spec": {}}'])
+def test_data_is_dated_by_its_last_lease_that_has_a_time(lease, other):
+    page = make_leaf(
+        (LEASE_KEY, encode_lease(1_600_000_000)),
+        (LEASE_KEY, lease),
+        (LEASE_KEY, other),
+        ("/kubernetes.io/configmaps/default/lease", encode_lease(1_800_000_000)),
+    )
+    assert find_last_renewal(page) == 1_700_000_000
+
+
+def test_database_without_a_lease_has_no_time_although_its_file_is_new(data_directory):
+    assert read_database_position(CountingRunner(), (), str(data_directory)).position.last_write_time is None
+
+
+def test_newest_cluster_version_is_found_on_the_host_without_transferring_the_file(tmp_path):
+    path, runner = write_snapshot_file(tmp_path, OPENSHIFT_SNAPSHOT + bytes(64 << 20)), CountingRunner()
+    assert read_cluster_version_on_host(runner, (), str(path)) == ClusterVersion(
+        SNAPSHOT_OPENSHIFT_ID, "4.16.3"
+    )
+    assert runner.bytes_read < 20_000
+
+
+def test_cluster_version_is_absent_from_plain_etcd_and_unknown_for_an_unreadable_file(tmp_path):
+    path = write_snapshot_file(
+        tmp_path, REAL_SNAPSHOTS["3.4.23"].replace(b"clusterversions", b"somethingorelse")
+    )
+    assert read_cluster_version_on_host(CountingRunner(), (), str(path)) == ClusterVersion()
+    assert read_cluster_version_on_host(CountingRunner(), (), f"{path}.gone") is None

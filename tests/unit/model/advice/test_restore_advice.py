@@ -454,10 +454,11 @@ def test_host_scan_combines_the_status_of_running_members_with_data_on_disk(monk
             ),
         ),
     )
+    dated_position = DataPosition(960, 860, 7, (0xA1, 0xA2, 0xA3), last_write_time=NOW - 100)
     disks = {
-        "masternode1": DatabaseOnDisk(DataPosition(960, 860, 7, (0xA1, 0xA2, 0xA3)), 4096, NOW - 100),
+        "masternode1": DatabaseOnDisk(dated_position, 4096),
         "masternode2": Unreachable("masternode2 does not answer."),
-        "masternode3": DatabaseOnDisk(DataPosition(940, 845, 7, (0xA1, 0xA2, 0xA3)), 8192, NOW - 90),
+        "masternode3": DatabaseOnDisk(DataPosition(940, 845, 7, (0xA1, 0xA2, 0xA3)), 8192),
     }
 
     def read_position(runner: FakeRunner, sudo: tuple[str, ...], path: str) -> DatabaseOnDisk:
@@ -470,11 +471,11 @@ def test_host_scan_combines_the_status_of_running_members_with_data_on_disk(monk
     monkeypatch.setattr(databases, "read_database_file", read_position)
     context = FakeContext(view, *(FakeRunner(f"masternode{n}") for n in (1, 2, 3)))
     _, (first, second, third) = find_survivors(context)
-    assert not first.running and first.position == DataPosition(960, 860, 7, (0xA1, 0xA2, 0xA3))
+    assert not first.running and first.position == dated_position
     assert second.position is None and second.error == "masternode2 does not answer." and second.unreadable
     assert third.running and third.current_term == 37
     assert third.position == DataPosition(950, 850, 7, (0xA1, 0xA2, 0xA3))
-    assert first.last_write_time == pytest.approx(NOW - 100.01)  # by our clock
+    assert (first.last_write_time, third.last_write_time) == (NOW - 100, None)
     assert find_newest_survivor((first, second, third)) is first
 
 
@@ -511,7 +512,7 @@ def test_data_of_another_cluster_is_recognized_by_its_member_ids(monkeypatch):
         if runner.host == "masternode2":
             raise NotFound("There is no database of etcd in /var/lib/etcd on masternode2.")
         ids = (0xA1, 0xA2) if runner.host == "masternode1" else (0xB1,)
-        return DatabaseOnDisk(DataPosition(1, 1, 1, ids), 4096, NOW)
+        return DatabaseOnDisk(DataPosition(1, 1, 1, ids), 4096)
 
     monkeypatch.setattr(databases, "read_database_file", read_position)
     view = replace(

@@ -11,7 +11,6 @@ from etcdtui.model.cluster.storage.surviving_data import DataPosition, find_newe
 from etcdtui.procedures.restore.surveying import databases, survey_data
 from tests.support.clusters.host_evidence import SOUND_HOST_EVIDENCE
 from tests.support.clusters.views import (
-    NOW,
     make_down_endpoint,
     make_leaderless_endpoint,
     make_view_with_endpoints,
@@ -47,7 +46,7 @@ def test_member_with_a_damaged_log_is_not_started(logs, need, started, survivor,
 
     def read_position(runner, sudo, directory):
         revision = 900 if runner.host == "masternode1" else 901
-        return SimpleNamespace(position=DataPosition(revision + 100, revision), modified_at=NOW, size=1)
+        return SimpleNamespace(position=DataPosition(revision + 100, revision), size=1)
 
     context = FakeContext(
         make_view_with_endpoints(make_leaderless_endpoint(1), make_down_endpoint(2), make_down_endpoint(3))

@@ -95,7 +95,7 @@ def test_host_scan_before_a_restore_reports_progress_for_each_host(
     def read(runner: FakeRunner, sudo: tuple[str, ...], directory: str) -> DatabaseOnDisk:
         if runner.host == "masternode2":
             raise Unreachable("masternode2 does not answer.")
-        return DatabaseOnDisk(DataPosition(1000, 900, 7), 4096, NOW)
+        return DatabaseOnDisk(DataPosition(1000, 900, 7), 4096)
 
     def fetch_report(context: object, host: Any) -> object:
         if host.name != "masternode1":
