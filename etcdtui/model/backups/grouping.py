@@ -6,10 +6,32 @@ from collections import defaultdict
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
+from etcdtui.model.backups.copy_readings import CopyReading, make_files_key
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.manifest import Manifest
 
 _LOCATION_ORDER = {kind: number for number, kind in enumerate(LocationKind)}
+
+
+def apply_readings(copies: Iterable[BackupCopy], readings: Sequence[CopyReading]) -> list[BackupCopy]:
+    """Give each copy what was learned from its files. A manifest beside them takes precedence."""
+    if not readings:
+        return list(copies)
+    by_files = {make_files_key(reading.files): reading for reading in readings}
+
+    def apply_reading(copy: BackupCopy) -> BackupCopy:
+        reading = by_files.get(make_files_key(copy.file_set.files))
+        if reading is None:
+            return copy
+        return replace(
+            copy,
+            manifest=copy.manifest or reading.manifest,
+            contents=reading.contents,
+            damage=reading.damage,
+            read_error=reading.error,
+        )
+
+    return [apply_reading(copy) for copy in copies]
 
 
 def group_copies_into_backups(all_copies: Iterable[BackupCopy]) -> tuple[Backup, ...]:
@@ -56,15 +78,20 @@ def _split_by_backup(group: list[BackupCopy]) -> list[list[BackupCopy]]:
     for copies in by_digest.values():
         by_size[_get_plain_sizes(copies[0])].append(copies)
     for copy in without_manifest:
-        same_size = by_size[_get_plain_sizes(copy)]
+        size_groups = by_size[_get_plain_sizes(copy)]
+        same_size = [copies for copies in size_groups if _may_have_same_revision(copy, copies)]
         matching_group = _find_matching_group(copy, same_size)
         if copy.encrypted or (same_size and matching_group is None):
             separate.append([copy])
         elif matching_group is None:
-            same_size.append([copy])
+            size_groups.append([copy])
         else:
             matching_group.append(copy)
     return [*separate, *(copies for size_groups in by_size.values() for copies in size_groups)]
+
+
+def _may_have_same_revision(copy: BackupCopy, others: Sequence[BackupCopy]) -> bool:
+    return copy.revision is None or all(other.revision in (None, copy.revision) for other in others)
 
 
 def _find_matching_group(copy: BackupCopy, same_size: Sequence[list[BackupCopy]]) -> list[BackupCopy] | None:

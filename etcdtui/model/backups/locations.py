@@ -13,6 +13,7 @@ from enum import StrEnum
 from functools import cached_property
 from typing import Final
 
+from etcdtui.model.backups.copy_readings import SnapshotContents
 from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX
 from etcdtui.model.backups.host_files import PRE_RESTORE_PREFIX, PRE_UPDATE_PREFIX, BackupSet, ListedFile
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
@@ -70,7 +71,8 @@ class BackupCopy:
 
     ``file_set.host`` is the location's name, and ``file_set.directory`` is a directory or a prefix.
     ``manifest_error`` says why the manifest is invalid. If the copy is ``encrypted``, ``file_set`` has the
-    original file names, without ENCRYPTED_SUFFIX, but the sizes of the encrypted files.
+    original file names, without ENCRYPTED_SUFFIX, but the sizes of the encrypted files. ``contents``,
+    ``damage`` and ``read_error`` come from a ``CopyReading``.
     """
 
     location: Location
@@ -79,6 +81,9 @@ class BackupCopy:
     manifest_error: str = ""
     encrypted: bool = False
     manifest_unread: bool = False  # the manifest exists but has not been read yet
+    contents: SnapshotContents | None = None
+    damage: str = ""
+    read_error: str = ""
 
     @property
     def is_complete(self) -> bool:
@@ -105,9 +110,29 @@ class BackupCopy:
     @property
     def is_verified(self) -> bool:
         """Whether the copy is complete and its sizes match those recorded by a successful verification."""
-        return (
-            self.manifest is not None and self.manifest.is_good and self.matches_manifest and self.is_complete
-        )
+        is_good = self.manifest is not None and self.manifest.is_good and not self.damage
+        return is_good and self.matches_manifest and self.is_complete
+
+    @property
+    def revision(self) -> int | None:
+        if self.manifest is not None and self.matches_manifest:
+            return self.manifest.revision
+        return self.contents.revision if self.contents else None
+
+    @property
+    def known_fault(self) -> str:
+        """Why a complete copy cannot be restored, or "" if nothing is known against it."""
+        if self.damage or self.read_error or self.manifest is None:
+            return self.damage or self.read_error
+        if not self.matches_manifest:
+            return "Its files do not match its manifest."
+        failed = (check for check in self.manifest.checks if not (check.ok or check.is_origin_unknown))
+        return next((check.message for check in failed), "")
+
+    @property
+    def is_usable(self) -> bool:
+        """Whether it is verified, or may pass a verification."""
+        return self.is_complete and not self.known_fault
 
     def get_stored_name(self, file: ListedFile) -> str:
         """Return the name that a file actually has in this location."""
@@ -202,7 +227,25 @@ class Backup:
 
     @property
     def revision(self) -> int | None:
-        return self.manifest.revision if self.manifest else None
+        """From its manifest or its contents; None if neither was read."""
+        description = self.description
+        return description.revision if description else None
+
+    @property
+    def member_ids(self) -> tuple[int, ...]:
+        """The members in the snapshot; empty if unknown."""
+        description = self.description
+        return tuple(member.id for member in description.members) if description else ()
+
+    @cached_property
+    def description(self) -> Manifest | SnapshotContents | None:
+        """What tells its revision and its cluster."""
+        return self.manifest or next((copy.contents for copy in self.copies if copy.contents), None)
+
+    @property
+    def is_damaged(self) -> bool:
+        """Whether damage was found, and no other copy may be intact."""
+        return any(copy.damage for copy in self.copies) and not any(copy.is_usable for copy in self.copies)
 
     @property
     def is_database_copy(self) -> bool:
@@ -216,18 +259,18 @@ class Backup:
         """Whether a restore took it to save the previous state. Such a backup is forced, so it is always
         dirty.
         """
-        directories = (copy.file_set.directory for copy in self.copies if copy.location.is_host)
-        return any(posixpath.basename(path).startswith(PRE_RESTORE_PREFIX) for path in directories)
+        return self._has_host_directory(PRE_RESTORE_PREFIX)
 
     @cached_property
     def is_pre_update(self) -> bool:
-        """Whether OpenShift took it before an update. It is forced too, and no procedure removes any copy.
+        """Whether OpenShift took it before an update. It is forced too, and no procedure removes any copy."""
+        return self._has_host_directory(PRE_UPDATE_PREFIX)
 
-        The manifest still shows where it came from once that host is gone.
-        """
+    def _has_host_directory(self, prefix: str) -> bool:
+        """The manifest still shows where it came from once that host is gone."""
         directories = [copy.file_set.directory for copy in self.copies if copy.location.is_host]
         directories += [copy.location for copy in self.manifest.copies] if self.manifest else []
-        return any(posixpath.basename(path).startswith(PRE_UPDATE_PREFIX) for path in directories)
+        return any(posixpath.basename(path).startswith(prefix) for path in directories)
 
     @property
     def failed_rehearsal(self) -> Check | None:
@@ -248,7 +291,7 @@ class Backup:
 
     def is_foreign_to(self, cluster: RunningCluster) -> bool | None:
         """Return whether the backup belongs to another cluster, or None if that is unknown."""
-        return identify_origin(self.manifest, cluster).is_foreign
+        return identify_origin(self.description, cluster).is_foreign
 
 
 @dataclass(frozen=True, slots=True)

@@ -6,8 +6,15 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from enum import StrEnum
 
+from etcdtui.model.backups.copy_readings import SnapshotContents
 from etcdtui.model.backups.manifest import Manifest
-from etcdtui.model.backups.verification import IDENTITY_CHECK, Check, CheckOutcome, SnapshotFacts
+from etcdtui.model.backups.verification import (
+    EXTERNAL_CHECK,
+    IDENTITY_CHECK,
+    Check,
+    CheckOutcome,
+    SnapshotFacts,
+)
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import Member
 from etcdtui.text import join_with_and
@@ -25,12 +32,17 @@ class Origin(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class RunningCluster:
-    """What identifies the running cluster. Unknown values are empty, and ``etcd_id`` is in hex."""
+    """What identifies the running cluster. Unknown values are empty, and ``etcd_id`` is in hex.
+
+    ``stored_member_ids`` are those in the databases on its hosts. They are current even if ``members`` is a
+    list that an earlier run saved.
+    """
 
     name: str = ""
     members: tuple[Member, ...] = ()
     openshift: ClusterVersion = field(default_factory=ClusterVersion)
     etcd_id: str = ""
+    stored_member_ids: tuple[int, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
@@ -54,7 +66,9 @@ class OriginVerdict:
         return Check(IDENTITY_CHECK, outcome, self.evidence)
 
 
-def identify_origin(backup: Manifest | SnapshotFacts | None, cluster: RunningCluster) -> OriginVerdict:
+def identify_origin(
+    backup: Manifest | SnapshotFacts | SnapshotContents | None, cluster: RunningCluster
+) -> OriginVerdict:
     """Compare a backup, given by its manifest or its snapshot, with the running cluster.
 
     A different OpenShift ID is conclusive, even though a reinstalled cluster has the same addresses and maybe
@@ -68,8 +82,13 @@ def identify_origin(backup: Manifest | SnapshotFacts | None, cluster: RunningClu
         return OriginVerdict(
             Origin.OTHER, f"Taken from another cluster: {backup.openshift}; this one's ID is {running_id}."
         )
+    stored_ids = set(cluster.stored_member_ids) - {member.id for member in cluster.members}
+    if any(member.id in stored_ids for member in backup.members):
+        return OriginVerdict(Origin.THIS, "Taken from this cluster: the data on its hosts has the same IDs.")
     if isinstance(backup, SnapshotFacts):
         return _compare_members(backup.members, cluster.members, backup.removed)
+    if isinstance(backup, SnapshotContents) or any(check.name == EXTERNAL_CHECK for check in backup.checks):
+        return _compare_members(backup.members, cluster.members)
     # A manifest has no cluster name if it was corrected because it named the wrong cluster.
     if not backup.cluster and not cluster.openshift.cluster_id:
         return OriginVerdict(

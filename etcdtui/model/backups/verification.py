@@ -17,6 +17,8 @@ IDENTITY_CHECK: Final = "identity"
 """Name of the check that identifies the cluster of a backup."""
 OPENSHIFT_CHECK: Final = "openshift"
 """Name of the check for the OpenShift cluster ID in the snapshot; absent if the snapshot has none."""
+EXTERNAL_CHECK: Final = "source"
+"""Name of the check that marks the manifest of a backup that etcdtui did not take."""
 ADDED_DIGEST_CHECK: Final = "added digest"
 """Name of the digest check for a copy of a database file. It says nothing about earlier damage."""
 DATABASE_COPY_CAVEAT: Final = (

@@ -9,7 +9,8 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from etcdtui.guidance.hints import DASHBOARD_HINTS, HintStyle
-from etcdtui.model.backups.grouping import group_copies_into_backups
+from etcdtui.model.backups.copy_readings import CopyReading
+from etcdtui.model.backups.grouping import apply_readings, group_copies_into_backups
 from etcdtui.model.backups.host_files import BackupSet, ListedFile, group_files_into_sets, parse_stamp
 from etcdtui.model.backups.listing import WRITE_IDLE_SECONDS
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
@@ -138,6 +139,8 @@ class ClusterView:
     backups_in_progress: frozenset[tuple[str, str]] = frozenset()  # (host, stamp) pairs
     # This machine and the stores. For hosts, it holds only the backups that have a manifest.
     locations: tuple[LocationView, ...] = ()
+    copy_readings: tuple[CopyReading, ...] = ()  # of the same files, the last one counts
+    stored_member_ids: tuple[int, ...] = ()  # in this cluster's databases, if a survey has read them
     max_backup_age: float = DEFAULT_MAX_BACKUP_AGE_SECONDS
     stored_openshift: ClusterVersion = field(default_factory=ClusterVersion)
     planned_size: PlannedSize = field(default_factory=PlannedSize)
@@ -348,7 +351,8 @@ class ClusterView:
         utc_offsets = {host.facts.value.utc_offset for host in self.hosts if host.facts.value}
         shared_utc_offset = utc_offsets.pop() if len(utc_offsets) == 1 else None
         clock = HostClock(shared_utc_offset)
-        return _merge_backup_locations(IdentityKey(self.backups), copies_by_location, clock)
+        readings = IdentityKey(self.copy_readings)
+        return _merge_backup_locations(IdentityKey(self.backups), copies_by_location, readings, clock)
 
     def _find_backups_being_written(self) -> Iterator[tuple[str, str]]:
         """Yield (host, stamp) for each backup that is being copied to a host or written by a running job.
@@ -393,6 +397,7 @@ def _group_host_files(
 def _merge_backup_locations(
     host_backups: IdentityKey[tuple[BackupSet, ...]],
     copies_by_location: tuple[IdentityKey[tuple[BackupCopy, ...]], ...],
+    readings: IdentityKey[tuple[CopyReading, ...]],
     clock: HostClock,
 ) -> tuple[Backup, ...]:
     """Merge the backups on the hosts with the copies in all other locations.
@@ -420,7 +425,7 @@ def _merge_backup_locations(
             host_copies.append(replace(copy, file_set=backup))
         else:  # the files have changed since the manifest was read
             host_copies.append(BackupCopy(Location(LocationKind.HOST, backup.host), backup))
-    return group_copies_into_backups([*host_copies, *other_copies])
+    return group_copies_into_backups(apply_readings([*host_copies, *other_copies], readings.value))
 
 
 def _make_backup_key(backup: BackupSet) -> tuple[str, str, str, bool]:

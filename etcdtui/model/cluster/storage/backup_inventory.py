@@ -21,7 +21,8 @@ def get_cluster_identity(view: ClusterView) -> RunningCluster:
     """Return the name, members and IDs that identify the viewed cluster."""
     member_list = view.members.value
     etcd_id = f"{member_list.cluster_id:x}" if member_list and member_list.cluster_id else ""
-    return RunningCluster(view.name, member_list.members if member_list else (), view.openshift, etcd_id)
+    members = member_list.members if member_list else ()
+    return RunningCluster(view.name, members, view.openshift, etcd_id, view.stored_member_ids)
 
 
 def find_unavailable_locations(view: ClusterView) -> frozenset[Location]:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from functools import partial
 from urllib.parse import urlsplit
 
@@ -31,6 +31,7 @@ from etcdtui.openshift.restore_scripts import (
 )
 from etcdtui.parallel import BackgroundCall, Failure, Finished, Outcome, Timeout
 from etcdtui.procedures.engine.procedure import ClusterAccess
+from etcdtui.procedures.restore.surveying.backup_contents import start_backup_reading
 from etcdtui.procedures.restore.surveying.databases import accept_unseen_restore
 from etcdtui.procedures.restore.surveying.survey_data import (
     SurveyProgress,
@@ -96,6 +97,7 @@ def survey_hosts(cluster: ClusterAccess, on_progress: SurveyProgressCallback = i
     Blocks for two rounds of at most half a minute each. ``on_progress`` receives the progress of each host.
     """
     view, survivors = find_survivors(cluster, SURVEY_TIMEOUT, on_progress)
+    collect_backup_readings = start_backup_reading(cluster, view)
     collect_moved_data = start_moved_data_search(cluster, view, survivors)
 
     def query_host(host: HostView) -> HostReport:
@@ -124,7 +126,14 @@ def survey_hosts(cluster: ClusterAccess, on_progress: SurveyProgressCallback = i
         for host, call in zip(view.hosts, calls, strict=True)
     }
     moved = collect_moved_data()
-    return Survey(view, accept_unseen_restore(survivors, moved), reports, moved=moved)
+    survivors = accept_unseen_restore(survivors, moved)
+    stored_ids = {member_id for entry in survivors if entry.is_usable for member_id in entry.member_ids}
+    view = replace(
+        view,
+        copy_readings=(*view.copy_readings, *collect_backup_readings()),
+        stored_member_ids=tuple(sorted(stored_ids)),
+    )
+    return Survey(view, survivors, reports, moved=moved)
 
 
 def _get_report_or_reason(host: HostView, outcome: Outcome[HostReport]) -> HostReport | str:

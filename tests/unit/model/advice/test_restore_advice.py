@@ -501,6 +501,7 @@ def test_host_scan_uses_the_same_status_reading_to_rank_members_and_count_lost_w
     monkeypatch.setattr(databases, "read_database_file", read_position)
     monkeypatch.setattr(survey_data, "read_moved_databases", lambda cluster, host: ())
     monkeypatch.setattr(survey, "fetch_host_report", lambda context, host: None)
+    monkeypatch.setattr(survey, "start_backup_reading", lambda cluster, view: tuple)
     result = survey_hosts(FakeWritingCluster(None, *(FakeRunner(f"masternode{n}") for n in (1, 2, 3))))
     newest, member_status = find_newest_survivor(result.survivors), result.view.endpoints[0].status.value
     assert newest is not None and newest.position is not None and member_status is not None

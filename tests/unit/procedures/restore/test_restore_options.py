@@ -105,6 +105,7 @@ def test_host_scan_before_a_restore_reports_progress_for_each_host(
     monkeypatch.setattr(databases, "read_database_file", read)
     monkeypatch.setattr(survey_data, "read_moved_databases", lambda cluster, host: ())
     monkeypatch.setattr(survey, "fetch_host_report", fetch_report)
+    monkeypatch.setattr(survey, "start_backup_reading", lambda cluster, view: tuple)
     context = FakeContext(make_view_without_quorum(), *(FakeRunner(f"masternode{n}") for n in (1, 2, 3)))
     context.name, context.read_only = "prod", False  # type: ignore[attr-defined]
     updates: list[SurveyProgress] = []

@@ -1,0 +1,30 @@
+"""Reads what a snapshot says about itself from a few pages, wherever it is. This verifies nothing."""
+
+from __future__ import annotations
+
+from etcdtui.etcd.snapshot.bbolt import PageReader, read_meta_pages
+from etcdtui.etcd.snapshot.meta_buckets import parse_members
+from etcdtui.etcd.snapshot.position import _read_bucket, _read_entries, read_position
+from etcdtui.model.backups.copy_readings import SnapshotContents
+
+
+class _CachedPages(PageReader):
+    """A snapshot never changes, so no page has to cross the network twice."""
+
+    def __init__(self, pages: PageReader) -> None:
+        self._pages, self.size = pages, pages.size
+        self._cache: dict[tuple[int, int], bytes] = {}
+
+    def read(self, offset: int, length: int) -> bytes:
+        if (offset, length) not in self._cache:
+            self._cache[offset, length] = self._pages.read(offset, length)
+        return self._cache[offset, length]
+
+
+def read_snapshot_contents(pages: PageReader) -> SnapshotContents:
+    """Return its revision and members. Raises DamagedDatabase and the errors of ``pages``."""
+    cached = _CachedPages(pages)
+    position = read_position(cached)
+    (meta, *_), _ = read_meta_pages(cached)
+    members = parse_members(_read_bucket(cached, _read_entries(cached, meta.root, b""), b"members"))
+    return SnapshotContents(position.revision, members)

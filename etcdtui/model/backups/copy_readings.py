@@ -1,0 +1,43 @@
+"""What was learned from the files of a backup themselves, whoever took it. Pure."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import dataclass, field
+
+from etcdtui.model.backups.host_files import ListedFile
+from etcdtui.model.backups.manifest import Manifest
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.membership.members import Member
+
+FilesKey = frozenset[tuple[str, str, str, int, float]]
+
+
+@dataclass(frozen=True, slots=True)
+class SnapshotContents:
+    """What a snapshot says about itself. ``last_write_time`` is in epoch seconds, or None if unknown."""
+
+    revision: int
+    members: tuple[Member, ...] = ()
+    openshift: ClusterVersion = field(default_factory=ClusterVersion)
+    last_write_time: float | None = None
+
+
+@dataclass(frozen=True, slots=True)
+class CopyReading:
+    """The result of reading one copy, which holds while its ``files`` keep their sizes and times.
+
+    ``contents`` takes only a few pages, whereas ``manifest`` comes from a verification of every byte.
+    ``damage`` says what is wrong with the files, and ``error`` why they cannot be read from this machine.
+    """
+
+    files: tuple[ListedFile, ...]
+    contents: SnapshotContents | None = None
+    manifest: Manifest | None = None
+    damage: str = ""
+    error: str = ""
+
+
+def make_files_key(files: Iterable[ListedFile]) -> FilesKey:
+    """Return what tells these files from any others, and from themselves after a write."""
+    return frozenset((file.host, file.directory, file.name, file.size, file.modified) for file in files)
