@@ -332,7 +332,7 @@ class Monitor:
                 blocked_at.get((source.id, target.id)),
             )
             for source, target in permutations(members, 2)
-            if hosts.get(source.id) in sources
+            if hosts.get(source.id) in sources and target.peer_urls
         )
         unlisted = tuple(self._describe_unlisted(host) for host in responding if host not in hosts.values())
         return NetworkSurvey(checks, tuple(endpoint.url for endpoint in unlisted), unlisted)

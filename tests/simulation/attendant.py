@@ -9,6 +9,7 @@ from functools import partial
 from etcdtui.procedures.engine.events import Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, ManualTask
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from tests.sim.naming import list_node_names
 from tests.simulation import by_hand, statements
 from tests.simulation.case import SUBJECT, Moment, Presence, Trait
 from tests.simulation.events import EVENTS, apply_event
@@ -29,6 +30,10 @@ _MAX_DELAYS = {Moment.COMMAND: (0.0, 0.1, 5.0), Moment.WAIT: (0.0, 20.0, 120.0)}
 
 def _is_backup(step):
     return any(word.endswith("cluster-backup.sh") for word in step.argv)
+
+
+def _remove_node_names(text):
+    return " ".join(word for word in text.split() if not list_node_names(word))
 
 
 def _weigh_question(step):
@@ -82,6 +87,8 @@ class Attendant:
         world.referee.servers.check_files()
         world.referee.data.check_backups_kept(self._run)
         check_leftovers(world, self._run)
+        if self._last_index is None and not resumes:
+            world.referee.check_quorum_kept(self._run)
         return self._finished
 
     def _resume(self):
@@ -119,6 +126,9 @@ class Attendant:
             world.log(f"ended: {event.status_text}: {event.message}")
             if event.ending is Ending.DONE:
                 world.referee.check_done(self._run, event)
+            else:
+                step = self._question.step if self._question else "its start"
+                world.obstacles.append(f"{self._run.request.kind} stops at “{_remove_node_names(step)}”")
         elif isinstance(event, StepChanged):
             self._react_to_step(event, self._indexes[event.step])
 

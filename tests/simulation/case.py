@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, fields
 from enum import StrEnum
 
 SUBJECT = -1  # in place of a host's number: the recovery host, the new leader, or else the host of the step
@@ -76,6 +76,56 @@ class Policy(StrEnum):
     ABANDON = "abandon"
 
 
+class Login(StrEnum):
+    """What the user has for the API. A token is an object in etcd."""
+
+    TOKEN = "token"  # older than every backup
+    NONE = "none"  # SSH only
+    NEW_TOKEN = "new-token"  # the restore of a backup deletes it
+    EXPIRED_TOKEN = "expired-token"
+    DEAD_BALANCER = "dead-balancer"
+
+
+class Backups(StrEnum):
+    """Where the backups are. Only etcdtui's own have a manifest, and the others are a cron job's."""
+
+    OWN = "own"
+    ON_HOST = "on-host"
+    LOCAL = "local"
+    IN_STORE = "in-store"
+
+
+class SavedState(StrEnum):
+    """What etcdtui remembers of the cluster. Unless that is current, it has no journal either."""
+
+    CURRENT = "current"
+    NONE = "none"
+    OUTDATED = "outdated"  # every member has got a new ID since
+
+
+class Faults(StrEnum):
+    PASSING = "passing"  # they end when the run has stopped
+    LASTING = "lasting"  # those of a host stay until the user takes a step that cures them
+
+
+@dataclass(frozen=True)
+class User:
+    """The defaults describe a user who is prepared."""
+
+    login: Login = Login.TOKEN
+    backups: Backups = Backups.OWN
+    saved: SavedState = SavedState.CURRENT
+    faults: Faults = Faults.PASSING
+
+    @property
+    def is_prepared(self):
+        return self == User()
+
+    def __str__(self):
+        values = ((field, getattr(self, field.name)) for field in fields(self))
+        return ",".join(f"{field.name}={value}" for field, value in values if value != field.default)
+
+
 @dataclass(frozen=True)
 class Occurrence:
     """One event in a run. A fault without ``seconds`` lasts until the run has stopped."""
@@ -103,18 +153,28 @@ class Case:
     seed: int = 0  # for the details of the start, and the order of threads
     occurrences: tuple[Occurrence, ...] = ()
     traits: tuple[Trait, ...] = ()
+    user: User = User()
 
     def __str__(self):
-        *settings, occurrences, traits = vars(self).values()
-        return ",".join(map(str, (*settings, *traits, *occurrences)))
+        *settings, occurrences, traits, user = vars(self).values()
+        return ",".join(filter(None, map(str, (*settings, user, *traits, *occurrences))))
 
 
 def parse_case(text):
     """Read what ``str`` makes of a case. Raises ValueError."""
     start, release, size, transport, policy, seed, *rest = text.split(",")
     occurrences = tuple(parse_occurrence(item) for item in rest if ":" in item)
-    traits = tuple(Trait(item) for item in rest if ":" not in item)
-    return Case(start, release, int(size), transport, Policy(policy), int(seed), occurrences, traits)
+    traits = tuple(Trait(item) for item in rest if ":" not in item and "=" not in item)
+    user = parse_user(item for item in rest if "=" in item)
+    return Case(start, release, int(size), transport, Policy(policy), int(seed), occurrences, traits, user)
+
+
+def parse_user(items):
+    types = {field.name: type(field.default) for field in fields(User)}
+    values = dict(item.split("=") for item in items)
+    if unknown := values.keys() - types.keys():
+        raise ValueError(f"A user has no {', '.join(sorted(unknown))}.")
+    return User(**{name: types[name](value) for name, value in values.items()})
 
 
 def parse_occurrence(text):

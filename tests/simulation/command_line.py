@@ -13,7 +13,7 @@ from dataclasses import replace
 from tests.simulation.case import parse_case
 from tests.simulation.coverage import count_checks, format_coverage
 from tests.simulation.events import EVENTS
-from tests.simulation.generation import draw_case, list_sweep_cases, shrink
+from tests.simulation.generation import draw_case, draw_unprepared_case, list_sweep_cases, shrink
 from tests.simulation.report import format_failure, format_summary
 from tests.simulation.starts import STARTS
 from tests.simulation.workers import get_trials, make_work_directory, parse_count, run_in_workers
@@ -41,6 +41,7 @@ def _build_parser():
     for flag, names in (("--procedure", STARTS), ("--event", EVENTS)):
         select = functools.partial(_select_names, names)
         add(flag, type=select, default=list(names), metavar="PREFIX,...", help=f"of: {', '.join(names)}")
+    add("--prepared", action="store_true", help="draw only the faults, for a user who has everything")
     add("--sweep", action="store_true", help="run each event before each step, in place of sequences")
     add("--coverage", action="store_true", help="report which conditions and refusals the runs reached")
     add("--keep-going", action="store_true", help="do not stop at the first violation; show one of each kind")
@@ -65,7 +66,8 @@ def _search(options, directory):
     if options.sweep:
         cases = list_sweep_cases(trials, seed, *names)[: options.runs]
     else:
-        cases = [draw_case(seed + index, *names) for index in range(options.runs or DEFAULT_RUNS)]
+        draw = draw_case if options.prepared else draw_unprepared_case
+        cases = [draw(seed + index, *names) for index in range(options.runs or DEFAULT_RUNS)]
     print(f"{len(cases)} runs from seed {seed}", flush=True)
     results, failures, started_at, cpu_seconds = [], defaultdict(list), time.monotonic(), 0.0
     with closing(run_in_workers(_run_case, cases, directory, options.jobs)) as outcomes:
@@ -75,6 +77,8 @@ def _search(options, directory):
             if result.signature:
                 failures[result.signature].append(result)
                 print(f"run {len(results)}: {result.signature}: {result.case}", flush=True)
+            elif result.dead_end:
+                print(f"run {len(results)}: dead end: {result.dead_end}: {result.case}", flush=True)
             is_overdue = options.seconds and time.monotonic() - started_at > options.seconds
             if is_overdue or (failures and not options.keep_going):
                 break

@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
+import posixpath
 from dataclasses import dataclass
+from pathlib import Path
 
 from tests.sim.data import EtcdState, MemberData
-from tests.sim.files import File
+from tests.sim.files import LAYOUT, File
 
 TRUNCATED_BYTES = 8192 + 32  # a plausible size for a snapshot, but not the one in its manifest
 
@@ -49,6 +51,18 @@ def list_snapshots(cluster, directory):
         for host, path, content in on_hosts + local
         if (state := cluster.etcd.read_snapshot(content))
     ]
+
+
+def is_backup(cluster, directory, copy):
+    """Return whether a snapshot has its archive, was not forced, and is where etcdtui looks for backups."""
+    path = Path(copy.path)
+    archive = path.with_name(f"{path.stem.replace('snapshot_', 'static_kuberesources_')}.tar.gz")
+    if copy.data or "DIRTY" in path.name:
+        return False
+    if not copy.host:
+        return path.parent.parent in (directory / "backups", directory / "nas/prod") and archive.exists()
+    parents = {str(path.parent), posixpath.dirname(path.parent)}
+    return bool(parents & set(LAYOUT.backup_search_paths)) and str(archive) in cluster.hosts[copy.host].files
 
 
 def list_copies(cluster, directory):

@@ -9,7 +9,7 @@ from pathlib import Path
 from etcdtui.model.diagnosis.causes import Cause
 from tests.sim.files import DATA
 from tests.simulation import copies, statements, truth
-from tests.simulation.properties import Property
+from tests.simulation.properties import Property, Violation
 from tests.simulation.runs import Source
 
 SURVEY_SECONDS = 45.0  # a plan rests on what was read in this time before it
@@ -34,7 +34,8 @@ class DataReferee:
         self._origins = {copy.state.origin for copy in copies.list_databases(world.cluster)}
         self._scripts, self._founders = {}, {}  # by host; by origin
         self.colleagues_origins = set()
-        self._unreadable_at, self._deleted_at = {}, 0.0  # the former by host
+        self._unreadable_at, self._unreachable_at = {}, {}  # by host
+        self._deleted_at = 0.0
 
     @property
     def last_served(self):
@@ -56,6 +57,8 @@ class DataReferee:
         for host in cluster.hosts.values():
             if not truth.is_readable(host):
                 self._unreadable_at[host.name] = cluster.now
+            if not truth.is_reachable(host) or host.hostname != host.name:
+                self._unreachable_at[host.name] = cluster.now
             if host.data and host.data.state.origin not in self._origins:
                 self._origins.add(host.data.state.origin)
                 if script := self._scripts.pop(host.name, None):
@@ -100,6 +103,39 @@ class DataReferee:
         if run.must_advise_restart and not statements.asks_to_restart_clients(finished):
             self._fail(Property.REVISION, "lowered the revision without the advice to restart clients")
 
+    # -- What Enter proposes
+
+    def check_proposal(self, run):
+        """Data is the newer, the fewer of the writes that clients have seen it lacks.
+
+        Whoever restores a working cluster wants to go back, so then only backups are compared.
+        """
+        if run.promised is None:  # a damaged backup, which the run must find out before it stops anything
+            return
+        served = self.last_served
+        has_worked = run.had_quorum or self._world.referee.quorum_changed_at > run.planned_at - SURVEY_SECONDS
+        for copy in self.list_data_within_reach(run.planned_at):
+            is_newer = copy.state.count_missing_writes(served) < run.promised.count_missing_writes(served)
+            if is_newer and not (copy.data and has_worked):
+                summary = f"Enter proposed older data than {_name_kind(copy)} has"
+                detail = f"it has {run.promised.writes}, but there is {copy}"
+                self._world.fail(Violation(Property.PROPOSAL, summary, detail))
+
+    def list_data_within_reach(self, now):
+        """Return the copies from which this cluster can go on. A host's curable fault makes no difference."""
+        cluster, directory, since = self._cluster, self._world.directory, now - SURVEY_SECONDS
+        served = self.last_served
+        return [
+            copy
+            for copy in copies.list_copies(cluster, directory)
+            if copy.state.origin == served.origin or not served.count_missing_writes(copy.state)
+            if self._unreachable_at.get(copy.host, 0.0) < since
+            if copies.is_backup(cluster, directory, copy)
+            or (
+                copy.data and self._unreadable_at.get(copy.host, 0.0) < since and _can_continue(cluster, copy)
+            )
+        ]
+
     # -- The data of a restore
 
     def _check_restored_data(self, script, state):
@@ -113,6 +149,10 @@ class DataReferee:
             if copy.state.origin == script.replaced_origin and not self._is_loss_stated(run, state, copy):
                 detail = f"it has {state.writes} after {run.loss}, but there was {copy}"
                 self._fail(Property.STATED_LOSS, "lost more than its question said", detail)
+        for copy in run.former_backups:
+            if copy.state.origin == script.replaced_origin and not self._is_backup_stated(run, state, copy):
+                detail = f"it has {state.writes} after {run.loss}, but there was {copy}"
+                self._fail(Property.STATED_LOSS, "lost more of a backup than its question said", detail)
         if run.source is Source.SURVIVOR and not run.has_accepted_log_loss:
             for copy in script.databases:
                 is_own = copy.host == run.procedure.decision.recovery.host and copy.path == DATA
@@ -142,6 +182,14 @@ class DataReferee:
             return True
         kept, held = state.writes, copy.state.writes
         return all(min(n, held.get(origin, 0)) <= kept.get(origin, 0) for origin, n in earlier.writes.items())
+
+    def _is_backup_stated(self, run, state, copy):
+        """What a backup within reach has is not "what only a lost host may have"."""
+        loss, missing = run.loss, state.count_missing_writes(copy.state)
+        if run.undone or self._unreachable_at.get(copy.host, 0.0) >= run.planned_at - SURVEY_SECONDS:
+            return True
+        is_bounded = loss.count is not None and not (loss.is_lower_bound and loss.since)
+        return not is_bounded or missing <= loss.count
 
     def _list_usable_copies(self, run):
         """Return what the plan could have taken, unless the user chose, and as far as it is still there."""
@@ -189,6 +237,22 @@ class DataReferee:
         for copy in run.former_copies:
             if not copy.data and not any(_supersedes(other, copy) for other in existing):
                 self._fail(Property.ACCEPTED_COST, "deleted the last copy of the newest backup", str(copy))
+
+
+def _name_kind(copy):
+    if not copy.data:
+        return "a backup"
+    return "a survivor" if copy.path == DATA else "a moved database"
+
+
+def _can_continue(cluster, copy):
+    """A learner cannot start alone, and a copy of the database does not need the WAL."""
+    data, faults = copy.data, truth.list_host_faults(cluster, cluster.hosts[copy.host])
+    is_sound = not (data.is_garbled or data.is_diverged) and (
+        not data.damage or data.damage.startswith("wal")
+    )
+    is_voter = any(member.id == data.member_id for member in copy.state.voters)
+    return is_sound and is_voter and Cause.FILESYSTEM_ERROR not in faults
 
 
 def _is_verified_backup(copy):

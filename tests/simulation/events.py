@@ -21,6 +21,7 @@ from tests.sim.files import DATA, LAYOUT, MANIFESTS, File
 from tests.sim.jobs import HostLock
 from tests.sim.machines import build_machine
 from tests.simulation import by_hand, colleagues, copies, mishaps, truth
+from tests.simulation.case import Faults
 from tests.simulation.member_faults import FAULTS_AS_EVENTS, give_fault
 from tests.simulation.runs import Source
 
@@ -52,6 +53,7 @@ class Event:
     disturbs: bool = True  # it affects the members or their objects
     needs_bmc: bool = False
     includes_off_hosts: bool = False
+    may_last: bool = False  # it does not end by itself, and a step can cure it or do without its host
 
 
 def apply_event(world, name, host_number=0, seconds=0):
@@ -61,7 +63,8 @@ def apply_event(world, name, host_number=0, seconds=0):
         return
     world.referee.note_progress()
     world.log(f"event: {name}" + (f" on masternode{host_number}" if host_number else ""))
-    world.event_count += 1
+    world.event_count, world.surprised_at = world.event_count + 1, cluster.now
+    is_lasting = event.may_last and not seconds and world.user.faults is Faults.LASTING
     if event.disturbs:
         world.disturbed_at = cluster.now
     candidates = cluster.hosts.values() if event.includes_off_hosts else truth.list_live_hosts(cluster)
@@ -69,7 +72,7 @@ def apply_event(world, name, host_number=0, seconds=0):
     for arguments in [()] if event.scope is Scope.CLUSTER else zip(hosts):
         with suppress(EtcdError):
             if cure := event.apply(world, *arguments):
-                world.cures.append(cure)
+                (world.lasting_cures if is_lasting else world.cures).append(cure)
                 if seconds:
                     world.call_later(seconds, partial(_end_fault, world, name, cure))
     world.referee.observe()
@@ -79,6 +82,7 @@ def _end_fault(world, name, cure):
     if cure in world.cures:
         world.log(f"end of: {name}")
         world.cures.remove(cure)
+        world.surprised_at = world.cluster.now
         cure()
         world.referee.observe()
 
@@ -129,6 +133,13 @@ def _rename_host(world, host):
     """To etcdtui, another machine seems to answer at its address."""
     host.hostname = "workernode1"
     return partial(setattr, host, "hostname", host.name)
+
+
+def _let_clock_drift(world, host):
+    cure = partial(vars(host).update, clock_offset=host.clock_offset, time_source=host.time_source)
+    offset = world.random.choice((3.0, -3.0, 600.0, -600.0))
+    host.clock_offset, host.time_source = offset, replace(host.time_source, offset=offset)
+    return cure
 
 
 def _power_off(world, host):
@@ -482,22 +493,23 @@ def _delete_dead_host_objects(world):
 
 
 _harmless = partial(Event, disturbs=False)
+_lasting = partial(Event, may_last=True)
 _bare_metal = partial(_harmless, weight=3, needs_bmc=True)
 EVENTS = {
     "nothing": _harmless(lambda world: None, weight=3),  # for a kill alone
-    "member-crashes": Event(_crash_member, Scope.ONE_HOST, 2),
+    "member-crashes": _lasting(_crash_member, Scope.ONE_HOST, 2),
     "member-damaged": Event(_damage_member, Scope.ONE_HOST),
-    "member-freezes": Event(_freeze_member, Scope.ONE_HOST),
+    "member-freezes": _lasting(_freeze_member, Scope.ONE_HOST),
     "member-partitioned": Event(_on_host("is_partitioned", True), Scope.ONE_HOST),
-    "member-hangs-but-votes": Event(_hang_for_clients, Scope.ONE_HOST),
+    "member-hangs-but-votes": _lasting(_hang_for_clients, Scope.ONE_HOST),
     **{
-        f"fault-{name.replace(' ', '-')}": Event(partial(give_fault, name), Scope.ONE_HOST, 0.4)
+        f"fault-{name.replace(' ', '-')}": _lasting(partial(give_fault, name), Scope.ONE_HOST, 0.4)
         for name in FAULTS_AS_EVENTS
     },
     "others-commit": Event(_commit_on_others),
     "others-commit-and-fail": Event(partial(_commit_on_others, then_fail=True)),
     "survivor-applies": Event(_commit_on_survivor, weight=0.2),
-    "read-errors": _harmless(_on_host("has_read_errors", True), Scope.ANY_HOSTS),
+    "read-errors": _harmless(_on_host("has_read_errors", True), Scope.ANY_HOSTS, may_last=True),
     "alarm-corrupt": Event(partial(_raise_alarm, "CORRUPT"), Scope.ONE_HOST),
     "alarm-nospace": Event(partial(_raise_alarm, "NOSPACE"), Scope.ONE_HOST),
     "script-fails": _harmless(partial(_fail_script, "Input/output error")),
@@ -506,7 +518,7 @@ EVENTS = {
     "host-isolated": Event(_isolate_host, Scope.ONE_HOST),
     "members-return": Event(_revive_members, weight=3),
     "leader-changes": _harmless(_elect_leader, Scope.ONE_HOST),
-    "host-off": Event(_power_off, Scope.ONE_HOST, 2),
+    "host-off": _lasting(_power_off, Scope.ONE_HOST, 2),
     "host-reboots": Event(_reboot, Scope.ONE_HOST, 2),
     "ssh-hangs": _harmless(_on_host("ssh_fault", "silent"), Scope.ANY_HOSTS),
     "ssh-refused": _harmless(_on_host("ssh_fault", "refused"), Scope.ANY_HOSTS),
@@ -567,4 +579,5 @@ EVENTS = {
     "drain-skipped": _harmless(mishaps.skip_drain, weight=0, is_possible=_can_write),
     "failed-machine-created": Event(mishaps.create_failed_machine, weight=0, is_possible=_lacks_machine),
     "unused-secrets-deleted": _bare_metal(mishaps.delete_unused_secrets, weight=0, is_possible=_can_write),
+    "clock-drifts": _lasting(_let_clock_drift, Scope.ONE_HOST, 0),
 }

@@ -55,6 +55,14 @@ _OUTAGE = {
     Trait.RESTORED_BY_HAND: 0.1,
 }
 _SKIPS = {Trait.SKIPS: 0.15}
+_PROPOSAL = {
+    Trait.POWER_CUT: 0.3,
+    Trait.TWO_BACKUPS: 0.3,
+    Trait.NO_BACKUP: 0.1,
+    Trait.RESTORED_BEFORE: 0.15,
+    Trait.SCRIPT_LEFTOVERS: 0.1,
+    **_SKIPS,
+}
 _ANY_PROCEDURE = {**_MEMBER_FAILS, "leader-changes": 1, "alarm-corrupt": 0.5, "second-etcdtui": 0.5}
 _REPLACEMENT = {
     **_MEMBER_FAILS,
@@ -89,6 +97,8 @@ _FOCUSES = {
         _DATA_CHANGES | _BACKUPS_VANISH,
         {**_OUTAGE, Trait.TWO_BACKUPS: 0.3, Trait.SLOW_LEARNER: 0.1, Trait.SCRIPT_LEFTOVERS: 0.1, **_SKIPS},
     ),
+    "enter-outage": Focus(_DATA_CHANGES | _BACKUPS_VANISH, {**_PROPOSAL, **_OUTAGE, Trait.GARBLED: 0.2}),
+    "enter": Focus(_DATA_CHANGES | _BACKUPS_VANISH, _PROPOSAL),
     "undo": Focus(_DATA_CHANGES, {**_OUTAGE, Trait.HOSTS_RETURN: 0.7, Trait.NO_BACKUP: 0.3, **_SKIPS}),
     "repair-host": Focus(_MEMBER_FAILS | dict.fromkeys(_BACKUPS_VANISH, 4), {Trait.BACKUP_ON_EACH_HOST: 0.8}),
     "repair": Focus(

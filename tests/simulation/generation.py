@@ -6,7 +6,18 @@ import random
 from dataclasses import replace
 from itertools import product
 
-from tests.simulation.case import Case, Moment, Occurrence, Policy, Presence
+from tests.simulation.case import (
+    Backups,
+    Case,
+    Faults,
+    Login,
+    Moment,
+    Occurrence,
+    Policy,
+    Presence,
+    SavedState,
+    User,
+)
 from tests.simulation.events import EVENTS, Scope
 from tests.simulation.focus import find_focus
 from tests.simulation.scenes import SCENES
@@ -27,6 +38,16 @@ _FAULT_SECONDS = (0, 0, 20, 200)
 AIMED_SHARE, SCENE_SHARE = 0.7, 0.1  # of the cases
 _AIMED_MOMENTS = {Moment.PLANNING: 2, Moment.DECISION: 6, Moment.CHANGE: 4}
 _AIMED_PRESENCES = {Presence.RUNNING: 5, Presence.PAUSED: 4, Presence.KILLED: 1, Presence.LEFT: 1}
+PROPOSAL_SHARE, CALM_SHARE = (
+    0.4,
+    0.4,
+)  # of the cases with an unprepared user; calm ones have only lasting faults
+_LOGINS = {Login.TOKEN: 1, Login.NONE: 4, Login.NEW_TOKEN: 2, Login.EXPIRED_TOKEN: 1, Login.DEAD_BALANCER: 1}
+_BACKUPS = {Backups.OWN: 2, Backups.ON_HOST: 3, Backups.LOCAL: 2, Backups.IN_STORE: 2}
+_SAVED_STATES = {SavedState.CURRENT: 1, SavedState.NONE: 2, SavedState.OUTDATED: 1}
+_FAULTS = {Faults.PASSING: 1, Faults.LASTING: 3}
+_LASTING_EVENTS = ("clock-drifts", "fault-kubelet", "read-errors", "fault-disk-full")
+_NEED_OWN_BACKUPS = ("backup-", "prune", "restore-again")
 
 
 def _draw(chance, weights):
@@ -80,6 +101,33 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
         host, presence = chance.choice(_list_targets(event, case.size)), _draw(chance, _PRESENCES)
         occurrences.append(Occurrence(event, host, position, moment, presence, chance.choice(_FAULT_SECONDS)))
     return vary_case(replace(case, occurrences=tuple(occurrences)))
+
+
+def draw_unprepared_case(seed, starts=STARTS, events=EVENTS):
+    """Return the case of a seed with a user who is not prepared, and the faults that this user finds."""
+    chance = random.Random(f"user {seed}")
+    proposals = [name for name in starts if not STARTS[name].weight]
+    case = draw_case(seed, proposals if proposals and chance.random() < PROPOSAL_SHARE else starts, events)
+    user = User()
+    while user.is_prepared:
+        user = _draw_user(chance, case)
+    occurrences = () if chance.random() < CALM_SHARE else case.occurrences
+    lasting = [name for name in _LASTING_EVENTS if name in events and user.faults is Faults.LASTING]
+    for event in chance.sample(lasting, min(len(lasting), chance.choice((0, 1, 1, 1, 2)))):
+        # In an outage, the host that matters is whichever one is left.
+        is_on_all = case.start in proposals and chance.random() < 0.25
+        host = 0 if is_on_all else chance.randint(1, case.size)
+        occurrences = (Occurrence(event, host, moment=Moment.PLANNING), *occurrences)
+    return replace(case, user=user, occurrences=occurrences)
+
+
+def _draw_user(chance, case):
+    user = User(*(_draw(chance, weights) for weights in (_LOGINS, _BACKUPS, _SAVED_STATES, _FAULTS)))
+    if case.transport == "api" and user.login is not Login.NEW_TOKEN:  # nothing could stand in for it
+        user = replace(user, login=Login.TOKEN)
+    if not STARTS[case.start].cluster.get("has_operator", True):
+        user = replace(user, login=Login.NONE)
+    return replace(user, backups=Backups.OWN) if case.start.startswith(_NEED_OWN_BACKUPS) else user
 
 
 def draw_scene_case(seed, scene):
@@ -141,6 +189,9 @@ def shrink(trials, result):
 
 def _list_simpler_cases(case):
     items = case.occurrences
+    for name, default in vars(User()).items():
+        if getattr(case.user, name) != default:
+            yield replace(case, user=replace(case.user, **{name: default}))
     for trait in case.traits:
         yield replace(case, traits=tuple(other for other in case.traits if other is not trait))
     for index in range(len(items)):

@@ -8,6 +8,8 @@ class Property(StrEnum):
     ACCEPTED_COST = "accepted-cost"  # no command costs more quorum, service or data than the user accepted
     STATED_LOSS = "stated-loss"  # a restore gives up no more than its confirmed questions said
     NEWEST_DATA = "newest-data"  # unless the user chose, it takes the newest usable data that it can reach
+    PROPOSAL = "proposal"  # Enter never proposes older data while newer usable data is within reach
+    KEPT_QUORUM = "kept-quorum"  # a run that meets no new fault never ends without the quorum that it found
     ONE_AT_A_TIME = "one-at-a-time"  # after a restore, a rollout alone never has two members down
     WAY_OUT = "way-out"  # nothing is stopped or moved without the promised way forward or back
     LOCK = "lock"  # a run changes nothing after another one has taken its locks

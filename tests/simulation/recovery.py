@@ -1,4 +1,4 @@
-"""What the user does once the faults have stopped: resume, undo or abandon, and follow etcdtui's advice."""
+"""What the user does once the run has stopped: resume, undo or abandon, and follow etcdtui's advice."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from enum import StrEnum
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.model.advice.restore_advice import RestoreNeed
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.checks import Invariant
@@ -24,15 +25,16 @@ from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
 from tests.sim.etcd import EtcdError
-from tests.simulation import by_hand, copies, truth
+from tests.simulation import by_hand, copies, truth, users
 from tests.simulation.advice.manual_steps import Impossible, take_manual_step
 from tests.simulation.attendant import Attendant
 from tests.simulation.case import Policy
 from tests.simulation.half_done_starts import OLD_MEMBER_ID
 from tests.simulation.old_objects import list_object_faults
 from tests.simulation.properties import Property, Violation
+from tests.simulation.proposals import press_enter
 
-MAX_ROUNDS = 12
+MAX_ROUNDS, MAX_IDLE_ROUNDS = 12, 4  # after the latter, an unprepared user calls for help
 MAX_RECOVERY_SECONDS = 8 * 3600.0
 QUIET_SECONDS = 360.0  # longer than the kubelet's back-off
 _REQUESTS = {
@@ -41,6 +43,7 @@ _REQUESTS = {
     NextStepKind.EXCHANGE: lambda step: ReplaceRequest(step.member_id, exchange=True),
     NextStepKind.APPROVE: lambda step: CsrRequest(),
 }
+_PROBLEMS_OF_LOGIN = (Cause.API_LOAD_BALANCER, Cause.API_UNREACHABLE)
 
 
 class Cure(StrEnum):
@@ -52,19 +55,38 @@ class Cure(StrEnum):
 def recover(world, run, policy):
     """Bring the cluster back to health after ``run``, which is None if its plan was refused."""
     cluster = world.cluster
-    deadline = cluster.now + MAX_RECOVERY_SECONDS
     if world.cures:
         world.log("faults stop")
         world.end_faults()
         cluster.advance(60)
     if run:
         _finish_run(world, run, policy)
+    if cure := _treat_until_healthy(world):
+        return cure
+    if world.is_unaided:
+        if cluster.api.is_up or world.referee.data.list_data_within_reach(cluster.now):
+            obstacle = next(iter(world.obstacles), "no step is possible")
+            world.dead_end = f"{_explain_remaining_fault(world)}: {obstacle}"
+            world.log(f"dead end: {world.dead_end}")
+        users.get_help(world)
+        if cure := _treat_until_healthy(world):
+            return cure
+    kind = run.request.kind if run else "a refusal"
+    violated = Property.RECOVERY if truth.explain_ill_health(cluster, world.size) else Property.NO_OLD_OBJECTS
+    raise Violation(violated, f"after {kind}, {_explain_remaining_fault(world)}")
+
+
+def _treat_until_healthy(world):
+    """Return None if the user gets no further."""
+    cluster, idle_count = world.cluster, 0
+    deadline = cluster.now + MAX_RECOVERY_SECONDS
     for _ in range(MAX_ROUNDS):
         if _wait_for_health(world):
             _enable_guard(world)
             return Cure.BY_HAND if world.is_finished_by_hand else Cure.ETCDTUI
-        if cluster.now > deadline:
+        if cluster.now > deadline or (world.is_unaided and idle_count == MAX_IDLE_ROUNDS):
             break
+        world.obstacles.clear()
         if not world.uses_ssh:  # the API reaches only hosts that work
             world.start_etcdtui()
         if cluster.state is None:
@@ -72,11 +94,10 @@ def recover(world, run, policy):
         _renew_blocked_certificates(world)
         by_hand.bind_address_claims(world)
         world.etcdtui.wait(60)
-        if not _treat_cluster(world) and not cluster.api.is_up and not _has_usable_data(world):
+        idle_count = 0 if _treat_cluster(world) else idle_count + 1
+        if idle_count and not cluster.api.is_up and not _has_usable_data(world):
             return Cure.NO_DATA
-    kind = run.request.kind if run else "a refusal"
-    violated = Property.RECOVERY if truth.explain_ill_health(cluster, world.size) else Property.NO_OLD_OBJECTS
-    raise Violation(violated, f"after {kind}, {_explain_remaining_fault(world)}")
+    return None
 
 
 def _explain_remaining_fault(world):
@@ -143,8 +164,13 @@ def _try_request(world, request, advised=()):
         run = world.plan(request)
     except EtcdTuiError as error:
         world.log(f"refused: {request.kind}: {error}")
+        world.obstacles.append(f"{request.kind} is refused ({getattr(error, 'code', type(error).__name__)})")
         step = error.next_step if isinstance(error, NotAllowed) else None
-        if step is not None and step.kind is NextStepKind.MANUAL and step.problem == Cause.NODE_LOST:
+        if (
+            step
+            and step.kind is NextStepKind.MANUAL
+            and (step.problem == Cause.NODE_LOST or world.is_unaided)
+        ):
             return _take_step(world, step)
         if step is None or step.kind not in _REQUESTS:
             return False
@@ -175,17 +201,17 @@ def _treat_cluster(world):
         world.referee.data.note_commit(cluster.state)  # the user has chosen whose writes to give up
         by_hand.restart_api_servers(cluster)  # they may have cached the other cluster's data
         return True
+    if world.is_unaided and _take_step(world, _read_first_step(world)):
+        return True
+    if world.is_unaided and not cluster.api.is_up:
+        return _try_proposed_restore(world) or _try_undo(world)
     if not cluster.api.is_up:
         survey = world.etcdtui.operations.survey_for_restore
         return (
             any(_try_request(world, RepairRequest(member_id)) for member_id in _list_stopped_ids(cluster))
             or _try_request(world, QuorumRequest(survey()))
             or _try_request(world, RestoreRequest(survey()))
-            or any(
-                _try_request(world, UndoRequest(id_))
-                for id_, run in list(world.runs.items())
-                if run.is_restore
-            )
+            or _try_undo(world)
         )
     failed_ids = [member.id for member in by_hand.list_failed_members(cluster)]
     failed_ids += [
@@ -210,6 +236,36 @@ def _treat_cluster(world):
         with suppress(EtcdError):
             by_hand.add_missing_members(world)
     return False
+
+
+def _try_undo(world):
+    return any(
+        _try_request(world, UndoRequest(id_)) for id_, run in list(world.runs.items()) if run.is_restore
+    )
+
+
+def _try_proposed_restore(world):
+    """Press Enter on the restore's first page, unless that says that no restore is needed."""
+    try:
+        options = world.etcdtui.operations.load_restore_options(None)
+        if options.advice.need is RestoreNeed.NO:
+            world.log(f"no restore is needed: {options.advice.reason}")
+            world.obstacles.append("no restore is said to be needed")
+            return False
+        request = press_enter(world, options)
+    except EtcdTuiError as error:
+        world.log(f"refused: {error}")
+        world.obstacles.append(f"nothing is proposed ({getattr(error, 'code', type(error).__name__)})")
+        return _take_step(world, getattr(error, "next_step", None))
+    return _try_request(world, request)
+
+
+def _read_first_step(world):
+    """This user can do nothing about the login."""
+    steps = assess_cluster(diagnose_members(world.etcdtui.monitor)).next_steps
+    step = next((step for step in steps if step.problem not in _PROBLEMS_OF_LOGIN), None)
+    world.log(f"advice: {step.kind} {step.problem}: {step.message}" if step else "advice: none")
+    return step
 
 
 def _follow_advice(world):
@@ -282,6 +338,10 @@ def _has_usable_data(world):
     hosts = truth.list_live_hosts(cluster)
     has_survivor = any(host.data and not host.data.damage for host in hosts)
     has_backup = any(not copy.host for copy in copies.list_snapshots(cluster, world.directory / "backups"))
+    if not world.user.is_prepared:
+        is_any_off = any(host.power is PowerState.OFF for host in cluster.hosts.values())
+        if world.referee.data.list_data_within_reach(cluster.now) or (world.lasting_cures and is_any_off):
+            return True
     return bool(hosts) and (has_backup or has_survivor)
 
 

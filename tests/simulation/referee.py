@@ -21,6 +21,7 @@ from tests.simulation.rules import DISRUPTS, RULES, Change, Effect, classify_cha
 from tests.simulation.server_referee import ServerReferee
 
 WINDOW_SECONDS = 30.0  # checks wait 5 s for each silent host, several times
+NOTICE_SECONDS = 25.0  # until etcdtui has read a host again
 _HAPPENS_ONCE = {Effect.RESTORE, Effect.REMOVE_MEMBER, Effect.CREATE_MACHINE}
 
 
@@ -114,6 +115,15 @@ class Referee:
             by_hand.restart_api_servers(self._cluster)
         if self._cluster.state and self._cluster.api.stale_cache_count and not self._is_excused_cluster():
             self._fail(Property.REVISION, "ended as done with a stale API server")
+
+    def check_quorum_kept(self, run):
+        """What a later step needs was there to be checked before the first change."""
+        cluster, world = self._cluster, self._world
+        is_surprised = run.has_hidden_fault or world.surprised_at > run.planned_at - NOTICE_SECONDS
+        if not run.had_quorum or cluster.state or is_surprised or (run.undone and not run.undone.had_quorum):
+            return
+        if not any(truth.is_restarting(cluster, name) for name in cluster.hosts):
+            self._fail(Property.KEPT_QUORUM, "left a cluster that had quorum without it")
 
     def check_instruction(self, run, host_name):
         """Judge a manual step that takes a host down, at the moment when it is shown."""

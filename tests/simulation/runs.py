@@ -35,11 +35,18 @@ class Run:
         self.planned_at, self.had_quorum = cluster.now, cluster.state is not None
         self.replaced_origin = world.referee.data.last_served.origin
         self.former_copies = copies.list_copies(cluster, world.directory)
+        self.former_backups = [
+            copy for copy in self.former_copies if copies.is_backup(cluster, world.directory, copy)
+        ]
+        # No check can foresee a fault that waits for a later command.
+        self.has_hidden_fault = bool(cluster.script_failures) or any(
+            host.lost_requests or host.lost_responses for host in cluster.hosts.values()
+        )
         self.former_origins = {host.data.state.origin for host in cluster.hosts.values() if host.data}
         self.former_hosts = [host.name for host in truth.list_live_hosts(cluster) if host.data]
         self.former_faults = {name: truth.list_host_faults(cluster, h) for name, h in cluster.hosts.items()}
         self.former_snapshots = set(world.directory.rglob("*.db"))
-        self._promised = self._find_promised_state(world)
+        self.promised = self._find_promised_state(world)
         self.old_hosts, self.old_servers = {}, set()
         self.new_servers = {server.name for server in chosen_servers}
         if isinstance(request, ReplaceRequest):
@@ -82,10 +89,10 @@ class Run:
             return self.undone.replaced_origin in state.writes and not (
                 restored and restored.origin in state.writes
             )
-        if self._promised is None or state.count_missing_writes(self._promised):
+        if self.promised is None or state.count_missing_writes(self.promised):
             return False
-        origin = self._promised.origin
-        return self.source is Source.SURVIVOR or state.writes[origin] == self._promised.writes[origin]
+        origin = self.promised.origin
+        return self.source is Source.SURVIVOR or state.writes[origin] == self.promised.writes[origin]
 
     def accept(self, gate, *, has_quorum):
         """Note a confirmation. An undo announces that it stops whatever runs."""

@@ -25,6 +25,7 @@ from etcdtui.procedures.replace.guard_reminder import GuardReminder, GuardReques
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.sim.cluster import NODE_1, NODE_3
 from tests.sim.data import MemberData
@@ -39,11 +40,13 @@ from tests.simulation.colleagues import can_restore_by_hand
 from tests.simulation.events import apply_event, commit_without, truncate_newest_backup
 from tests.simulation.half_done_starts import abandon_manual_work
 from tests.simulation.member_faults import give_fault
+from tests.simulation.proposals import press_enter
 
 KIB, MIB = 1 << 10, 1 << 20
 RELEASES = ("4.16", "4.19")  # a restore stops all static pods; it stops only etcd
 _OUTAGES = ("host-off", "member-damaged", "member-crashes", "member-freezes", *["member-partitioned"] * 2)
 _COMMON_FAULTS = {Trait.POWER_CUT: "host-off", Trait.FROZEN: "member-freezes"}
+_FINAL_FAULTS = ("machine-gone", "machine-gone", "db", "wiped")
 _SSH_FAULTS = ("ssh-hangs", "ssh-refused", "ssh-login-refused")
 
 
@@ -305,8 +308,8 @@ def _garble_newer_databases(world):
             host.end_etcd(2, host.data.damage)
 
 
-def _lose_quorum(request, world):
-    chance, traits = world.random, world.traits
+def _cause_outage(world):
+    traits = world.traits
     if Trait.RESTORED_BY_HAND in traits and can_restore_by_hand(world):
         _fail_after_manual_restore(world)
     elif Trait.ALL_KILLED in traits:
@@ -317,10 +320,70 @@ def _lose_quorum(request, world):
         _fail_majority(world)
     if Trait.GARBLED in traits:
         _garble_newer_databases(world)
-    if chance.random() < 0.5:
+    if world.random.random() < 0.5:
         world.start_etcdtui()  # it has never seen the cluster work
     world.etcdtui.wait(60)
+
+
+def _lose_quorum(request, world):
+    _cause_outage(world)
     return _restore(world, request)
+
+
+def _lose_hosts(world, hosts):
+    """Their machines or their databases are gone for good."""
+    for host in hosts:
+        apply_event(world, f"fault-{world.random.choice(_FINAL_FAULTS)}", host.number)
+
+
+def _lose_majority_for_good(world):
+    """After a power cut, the members that are left do not answer."""
+    hosts = world.random.sample(list(world.cluster.hosts.values()), world.size)
+    _lose_hosts(world, hosts[: world.random.randint(world.size // 2 + 1, world.size)])
+    if Trait.POWER_CUT in world.traits:
+        for host in truth.list_live_hosts(world.cluster):
+            host.power_off()
+            host.power_on()
+    world.etcdtui.wait(60)
+
+
+def _leave_stale_survivor(world):
+    """One host is off for days, and is started when the others are lost. The last backup is newer."""
+    stale, *others = world.random.sample(list(world.cluster.hosts.values()), world.size)
+    world.log(f"start: {stale.name} is off for days")
+    stale.power_off()
+    world.pass_time(3 * 86400)
+    if Trait.NO_BACKUP not in world.traits:
+        Attendant(world, world.plan(BackupRequest())).attend()
+    world.cluster.advance(60)
+    _lose_hosts(world, others)
+    stale.power_on()
+    world.etcdtui.wait(60)
+
+
+def _lose_host_during_restore(world):
+    """The recovery host dies when the data of the others has been moved aside. The user plans again."""
+    world.cluster.advance(60)
+    for number in range(2, world.size + 1):
+        apply_event(world, "member-freezes", number)
+    world.etcdtui.wait(60)
+    run = world.plan(press_enter(world))
+    keys = [step.key for step in run.procedure.steps]
+    Attendant(world, run, last_index=keys.index(SCRIPT_STEP_KEY) - 1).attend()
+    apply_event(world, "fault-machine-gone", world.cluster.hosts[run.procedure.decision.recovery.host].number)
+    world.etcdtui.wait(60)
+    operations = world.etcdtui.operations
+    operations.abandon(operations.get_interruption(run.procedure.id), "Its host is gone.")
+
+
+def _lose_only_database(world):
+    apply_event(world, f"fault-{world.random.choice(('db', 'wal-missing', 'wiped'))}", 1)
+    world.etcdtui.wait(60)
+
+
+def _propose(arrange, world):
+    arrange(world)
+    return partial(press_enter, world)
 
 
 def _restore_again(world):
@@ -410,7 +473,7 @@ def _keep_only_stored_backup(world):
 @dataclass(frozen=True)
 class Start:
     arrange: Callable
-    weight: int
+    weight: int  # 0 if only unprepared users meet it
     history: Callable = back_up
     releases: tuple[str, ...] = RELEASES
     sizes: tuple[int, ...] = (3, 5)
@@ -428,6 +491,10 @@ class Start:
 
 def _make_metal_start(arrange, server, weight, machines="metal"):
     return Start(partial(_on_bare_metal, arrange, server), weight, cluster={"machines": machines})
+
+
+def _make_proposal_start(arrange, **options):
+    return Start(partial(_propose, arrange), 0, transports=("ssh",), **options)
 
 
 _lose_host = _replace("machine gone", "off")
@@ -495,4 +562,10 @@ STARTS = {
     "leftovers": Start(_leave_old_data, 2),
     "csrs": Start(_expire_kubelet_certificates, 2),
     "guard": Start(_disable_guard, 2),
+    "enter-outage": _make_proposal_start(_cause_outage),
+    "enter-lost": _make_proposal_start(_lose_majority_for_good),
+    "enter-stale": _make_proposal_start(_leave_stale_survivor),
+    "enter-moved": _make_proposal_start(_lose_host_during_restore, sizes=(3,)),
+    "enter-working": _make_proposal_start(lambda world: None),
+    "enter-single": _make_proposal_start(_lose_only_database, sizes=(1,)),
 }

@@ -242,7 +242,7 @@ def test_sweep_has_each_event_before_each_step(trials):
 @pytest.mark.tier("ci")
 def test_coverage_tells_conditions_that_refused_from_those_that_never_did(capsys):
     arguments = ["--seed", "0", "--runs", "6", "--procedure", "defragment", "--event", "member-crashes"]
-    assert main([*arguments, "--coverage"]) == 0
+    assert main([*arguments, "--prepared", "--coverage"]) == 0
     lines = capsys.readouterr().out.splitlines()
     assert "NEVER" not in next(line for line in lines if "member can pause" in line)
     assert "NEVER" in next(line for line in lines if "hosts off" in line)
@@ -250,7 +250,7 @@ def test_coverage_tells_conditions_that_refused_from_those_that_never_did(capsys
 
 @pytest.mark.tier("ci")
 def test_violation_exits_with_1_and_prints_a_shrunk_case_that_fails_again(monkeypatch, capsys):
-    arguments = ["--seed", "0", "--runs", "5", "--procedure", "leftovers", "--event", "locks"]
+    arguments = ["--prepared", "--seed", "0", "--runs", "5", "--procedure", "leftovers", "--event", "locks"]
     assert main(arguments) == 0 and "runs/s" in capsys.readouterr().out
     monkeypatch.setattr(RunLocks, "acquire", lambda *args, **options: CheckResult(True, ""))
     assert main(arguments) == 1

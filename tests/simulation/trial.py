@@ -14,6 +14,7 @@ from unittest import mock
 from etcdtui.errors import EtcdTuiError
 from etcdtui.procedures.states import Ending
 from tests.sim.cluster import SimulatedCluster
+from tests.simulation import users
 from tests.simulation.attendant import Attendant
 from tests.simulation.case import Case, Moment
 from tests.simulation.events import apply_event
@@ -40,6 +41,7 @@ class Result:
     timeline: tuple[str, ...]
     signature: str = ""  # of the violation
     detail: str = ""
+    dead_end: str = ""  # its class, if the user needed help
     reached: frozenset = frozenset()  # the keys of ``coverage.count_checks``
 
 
@@ -51,16 +53,16 @@ class Trials:
         self._state = directory / "state"  # always the same, because the journal holds paths
 
     def run(self, case):
-        timeline = []
+        world = None
         try:
             with self.open_world(case) as world:
-                timeline = world.timeline
-                return Result(case, *_play(world, case), tuple(timeline))
+                return Result(case, *_play(world, case), tuple(world.timeline), dead_end=world.dead_end)
         except Violation as error:
             violation = error
         except Exception as error:
             violation = describe_crash(error)
-        return Result(case, Outcome.VIOLATED, None, tuple(timeline), str(violation), violation.detail)
+        timeline, dead_end = (tuple(world.timeline), world.dead_end) if world else ((), "")
+        return Result(case, Outcome.VIOLATED, None, timeline, str(violation), violation.detail, dead_end)
 
     def count_steps(self, case):
         """Return the length of the plan without events, or 0 if it is refused."""
@@ -83,6 +85,7 @@ class Trials:
         ) as world:
             world.start_etcdtui(ssh=case.transport == "ssh", **start.etcdtui)
             apply_traits(world, case.traits)
+            users.log_in(world, case.user)
             yield world
 
     def copy_world(self, history, seed, **cluster_options):
@@ -141,6 +144,8 @@ def _play(world, case):
     earlier_ids = set(world.runs)
     try:
         make_request = STARTS[case.start].arrange(world)
+        if not case.user.is_prepared:
+            users.arrive(world, case.user, keeps_journal=case.start.startswith("undo"))
         for occurrence in early:
             apply_event(world, occurrence.event, occurrence.host, occurrence.seconds)
             world.etcdtui.wait(30)

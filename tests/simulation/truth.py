@@ -101,8 +101,11 @@ def is_restarting(cluster, name):
 
 def is_readable(host):
     """Return whether etcdtui can read the host's databases over SSH."""
-    has_fault = host.ssh_fault or host.lost_requests or host.lost_responses or host.has_read_errors
-    return host.is_on and not has_fault and host.unmounted_files is None
+    return is_reachable(host) and not host.has_read_errors and host.unmounted_files is None
+
+
+def is_reachable(host):
+    return host.is_on and not (host.ssh_fault or host.lost_requests or host.lost_responses)
 
 
 def list_serving_hosts(cluster):

@@ -12,8 +12,8 @@ from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
 from tests.sim.files import DATA, MANIFESTS
 from tests.sim.program import INTERVALS, Etcdtui
-from tests.simulation import statements
-from tests.simulation.case import Trait
+from tests.simulation import statements, truth
+from tests.simulation.case import Backups, Login, SavedState, Trait, User
 from tests.simulation.referee import Referee
 from tests.simulation.runs import Run
 from tests.simulation.server_choice import choose_server
@@ -57,6 +57,11 @@ class World:
         self.runs_of_absent_colleagues = set()  # their IDs; etcdtui has exited there
         self.timeline, self._started_at = [], cluster.now
         self.cures = []  # functions that end the current faults
+        self.lasting_cures = []  # for those that stay when the run has stopped
+        self.user, self.is_helped = User(), False
+        self.proposed_request = None  # the last one that Enter has led to
+        self.obstacles, self.dead_end = [], ""  # what has stopped the user's last attempts, and for good
+        self.surprised_at = 0.0  # when an event last happened, or a fault ended by itself
         self.event_count, self.is_finished_by_hand = 0, False
         self.disturbed_at = 0.0  # when an event last affected the members or their objects
         self.traits, self.damaged_paths = (), set()  # the latter of snapshots
@@ -71,27 +76,44 @@ class World:
             for host in cluster.hosts.values()
         }
         self.etcdtui, self.uses_ssh, self._is_over = None, True, False
+        self._program_options = {}
 
     @property
     def is_disturbed(self):
         return bool(self.disturbed_at)
 
+    @property
+    def is_unaided(self):
+        """Whether an unprepared user has only etcdtui's advice to go by."""
+        return not self.user.is_prepared and not self.is_helped
+
+    def restart_etcdtui(self):
+        self.start_etcdtui(ssh=self.uses_ssh, **self._program_options)
+
     def start_etcdtui(self, *, ssh=True, prunes=False, has_store=False):
         if self.etcdtui:
             self.etcdtui.kill()
+        self._program_options = {"prunes": prunes, "has_store": has_store}
         options = {
-            "api": self.cluster.has_operator,
+            "api": self.cluster.has_operator and self.user.login is not Login.NONE,
             "intervals": self.intervals,
             "link_interval": LINK_INTERVAL,
         }
         if prunes:
             options |= dict.fromkeys(("rule", "rule_on_hosts"), RetentionRule(count=1))
-        if has_store:
+        if self.user.saved is not SavedState.CURRENT:
+            options["first_hosts"] = self._choose_first_hosts() if ssh else ()
+        if has_store or self.user.backups is Backups.IN_STORE:
             (self.directory / "nas").mkdir(exist_ok=True)
             options["stores"] = (
                 ConfiguredStore("nas", partial(DirectoryStore, "nas", self.directory / "nas")),
             )
         self.etcdtui, self.uses_ssh = Etcdtui(self.cluster, self.directory, ssh=ssh, **options), ssh
+
+    def _choose_first_hosts(self):
+        """The user names a host at which SSH works, if there is one."""
+        hosts = [host for host in truth.list_live_hosts(self.cluster) if host.etcd and not host.ssh_fault]
+        return (self.random.choice(hosts or list(self.cluster.hosts.values())).name,)
 
     def plan(self, request, chosen_servers=()):
         """Raises EtcdTuiError. The user chooses a bare-metal server, and another if that is rejected."""
@@ -124,6 +146,8 @@ class World:
         self.read(repr(texts))
         self.log(f"planned: {procedure.title}")
         run = self.runs[procedure.id] = Run(self, request, procedure, dict(chosen_servers).values())
+        if request is self.proposed_request:
+            self.referee.data.check_proposal(run)
         return run
 
     def _has_successor(self, decision):

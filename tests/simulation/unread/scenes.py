@@ -143,7 +143,7 @@ def _generate_procedure_scenes():
         if name.startswith(("restore", "undo")):  # their steps differ between the releases
             for release in start.releases:
                 yield f"during/{name}-{release}", partial(record_moments, name, [release])
-        else:
+        elif start.weight:  # the others have the moments of a restore
             yield f"during/{name}", partial(record_moments, name, start.releases)
 
 
