@@ -23,6 +23,7 @@ VARIANT_STARTS = {
     *("replace-external", "replace-two", "replace-half-set", "replace-half-none", "replace-half-agent"),
     *("exchange-none", "exchange-agent", "exchange-metal-new", "restore-working", "restore-again"),
     *("restore-survivor", "undo-quorum", "undo-outage"),
+    *("enter-outage", "enter-lost", "enter-stale", "enter-moved", "enter-working"),
 }
 INTERRUPTED_EXCHANGES = {
     "old host had a debug pod": "exchange-api,4.16,3,api,resume,0,nothing:0:900:before:killed:0",
