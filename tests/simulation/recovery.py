@@ -7,6 +7,7 @@ from enum import StrEnum
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.model.advice.restore_advice import RestoreNeed
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -86,10 +87,11 @@ def _treat_until_healthy(world):
             return Cure.BY_HAND if world.is_finished_by_hand else Cure.ETCDTUI
         if cluster.now > deadline or (world.is_unaided and idle_count == MAX_IDLE_ROUNDS):
             break
+        was_host_missing = any(Refusal.NO_HOST in obstacle for obstacle in world.obstacles)
         world.obstacles.clear()
         if not world.uses_ssh:  # the API reaches only hosts that work
             world.start_etcdtui()
-        if cluster.state is None:
+        if cluster.state is None and (was_host_missing or not world.is_unaided):
             by_hand.configure_lost_hosts(world)
         _renew_blocked_certificates(world)
         by_hand.bind_address_claims(world)
