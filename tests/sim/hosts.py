@@ -79,6 +79,7 @@ class Host:
         self.is_runtime_up = True
         self.is_partitioned = False  # from its peers and the API servers, but not from etcdtui
         self.is_slow = False
+        self.drops_packets = False  # a closed port does not answer, as behind a firewall or under load
         self.journal_lines = ("Started.",)  # of the kubelet and of CRI-O
         self.crash_lines = ()  # etcd exits with the first of these at every start
         self.restart_exit_code = None  # if set, each run of etcd ends with it soon after its start

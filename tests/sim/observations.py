@@ -37,7 +37,7 @@ def find_client_problem(cluster, host, source):
     """Return why a client on ``source`` gets no answer from the host's etcd, or None."""
     if host is None or not host.is_on or _is_cut_off(host, source):
         return Problem(Fault.SILENT, "No answer.")
-    if not host.is_etcd_listening:
+    if not host.is_etcd_listening and not host.drops_packets:
         return Problem(Fault.REFUSED, f"{host.client_url}: connection refused.")
     if not host.is_etcd_answering:
         return Problem(Fault.SILENT, "No answer.")
@@ -60,7 +60,8 @@ def check_port(cluster, url, source):
     if host is None or not host.is_on or _is_cut_off(host, source):
         return PortState.TIMED_OUT
     is_open = host.is_etcd_listening and url in (host.client_url, host.peer_url)
-    return PortState.OPEN if is_open else PortState.REFUSED
+    closed = PortState.TIMED_OUT if host.drops_packets else PortState.REFUSED
+    return PortState.OPEN if is_open else closed
 
 
 def attempt_connections(cluster, member, source):

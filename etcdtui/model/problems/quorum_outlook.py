@@ -12,8 +12,9 @@ from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
 from etcdtui.model.cluster.nodes import find_member_node
+from etcdtui.model.cluster.probes.probe import HostInspection
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, list_causes
+from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait, list_causes
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
 from etcdtui.model.diagnosis.reversible_causes import ReversibleCause
 from etcdtui.text import join_with_and
@@ -114,11 +115,13 @@ def _assess_voter(
     )
     if by_cause is Prospect.LOST or (by_cause is Prospect.HOST_DOWN and not intact):
         return by_cause
-    if by_cause is None and row.state is MemberState.UNRESPONSIVE and (intact or is_reachable):
-        is_frozen = diagnosis is not None and diagnosis.cause is Cause.FROZEN
-        return Prospect.STOPPED if is_frozen else Prospect.WAITING_FOR_PEERS
     probe = view.probes.get(row.member.id)
-    if intact and by_cause is None and (probe is None or probe.own_host is None):
+    own_host = probe.own_host if probe else None
+    is_unread = is_reachable and (not surveyed or (survivor is not None and survivor.unreadable))
+    is_silent = by_cause is None and row.state is MemberState.UNRESPONSIVE
+    if is_silent and (intact or is_unread) and own_host and diagnosis and _is_etcd_seen_running(own_host):
+        return _assess_silent_process(own_host, diagnosis.cause)
+    if intact and by_cause is None and own_host is None:
         return Prospect.DATA_UNCERTAIN  # only its log shows damage outside the database
     if intact or (is_reachable and not surveyed):
         return by_cause or Prospect.STOPPED
@@ -133,6 +136,22 @@ def _assess_voter(
     if survivor is not None and survivor.has_no_data and not is_mount_ruled_out:
         return Prospect.DATA_UNCERTAIN
     return Prospect.LOST
+
+
+def _is_etcd_seen_running(own_host: HostInspection) -> bool:
+    """Silence does not show that: under load, or behind a firewall, a closed port is silent too."""
+    return own_host.latest_container is not None and own_host.latest_container.is_running
+
+
+def _assess_silent_process(own_host: HostInspection, cause: Cause) -> Prospect:
+    if cause is Cause.FROZEN:
+        return Prospect.STOPPED
+    has_crashed = not all(
+        run.is_running or run.was_killed or run.is_cause_resolved for run in own_host.containers
+    )
+    if has_crashed and has_trait(cause, Trait.INCONCLUSIVE | Trait.UNEXAMINED):
+        return Prospect.DATA_UNCERTAIN  # it may be between two crashes
+    return Prospect.WAITING_FOR_PEERS
 
 
 def is_startable(view: ClusterView, row: MemberHealth) -> bool:

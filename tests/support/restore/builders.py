@@ -14,7 +14,7 @@ from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import MemberState, build_member_rows
-from etcdtui.model.cluster.probes.probe import HostInspection, MemberProbeResult
+from etcdtui.model.cluster.probes.probe import ContainerInfo, HostInspection, MemberProbeResult
 from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member
@@ -108,14 +108,21 @@ def make_survivors(*revisions: int, running: frozenset[int] = frozenset({1, 2, 3
 
 
 def add_survey_probes(view, survivors):
-    """Like the survey, probe each stopped member whose data was found. Only its kubelet is at fault."""
+    """Like the survey, probe each failed member whose data was found.
+
+    A stopped one lacks only its kubelet, and a silent one is running.
+    """
     if assess_cluster_health(view).quorum.has_majority:
         return view  # whether they can start then decides nothing
-    names = {survivor.name for survivor in survivors if survivor.is_usable}
-    for member in [row.member for row in build_member_rows(view) if row.state is MemberState.DOWN]:
-        if member.name in names and member.id not in view.probes:
-            host = HostInspection(member.name, has_manifest=True, runtime_responded=True, kubelet="inactive")
-            view = view.add_probe(member.id, MemberProbeResult(view.now, own_host=host, duration=1.0))
+    names = {survivor.name for survivor in survivors if survivor.is_usable or survivor.unreadable}
+    for row in build_member_rows(view):
+        host = HostInspection(row.member.name, has_manifest=True, runtime_responded=True, kubelet="inactive")
+        if row.state is MemberState.UNRESPONSIVE and row.host and row.host.link.problem is None:
+            host = replace(host, kubelet="active", containers=(ContainerInfo("c1", "running"),))
+        elif row.state is not MemberState.DOWN:
+            continue
+        if row.member.name in names and row.member.id not in view.probes:
+            view = view.add_probe(row.member.id, MemberProbeResult(view.now, own_host=host, duration=1.0))
     return view
 
 

@@ -200,7 +200,7 @@ def test_member_waiting_for_its_peers_counts_toward_quorum_even_if_its_data_is_u
     partly_unreachable = replace(view, hosts=(make_host_view(1), make_unreachable_host(2), make_host_view(3)))
     advice = advise_restore(
         partly_unreachable,
-        [make_survivor(1, position=None, error="It is being written."), make_survivor(3)],
+        [make_survivor(1, position=None, error="It is being written.", unreadable=True), make_survivor(3)],
         [],
     )
     assert (
