@@ -61,6 +61,7 @@ class HostReport:
     raft_index: int | None = None  # highest one in revision.json, 0 if unreadable; None: no such file
     containers: tuple[RunningContainer, ...] = ()
     job_directory_fault: str = ""  # why no job can be started, as a clause
+    lacks_raft_snapshot: bool = False  # its member has never compacted its raft log
 
     @property
     def are_certificates_checked(self) -> bool:
@@ -118,6 +119,7 @@ def parse_report(output: str) -> HostReport:
         other_files_size=sum(other_sizes),
         old_data_size=sum(old_data_sizes),
         raft_index=raft_indexes[0] if raft_indexes else None,
+        lacks_raft_snapshot="no-raft-snapshot" in sections,
         containers=parse_containers(sections.get("container", [])),
         job_directory_fault=describe_job_directory_fault(next(iter(sections.get("job-directory", [])), "")),
     )

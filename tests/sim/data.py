@@ -46,6 +46,8 @@ class EtcdState:
     inherited_writes: tuple[tuple[str, int], ...] = ()  # how many writes it has of each earlier origin
     base_revision: int = 0  # how many of its revisions are not writes of this origin
     renewal: tuple[int, float] | None = None  # the revision and the time of the last renewal of a Lease
+    has_raft_snapshot: bool = True  # without one, a new member replays the whole log
+    unlogged_revisions: int = 0  # a quorum restore added them to the database only
 
     def __deepcopy__(self, memo):
         return self
@@ -107,6 +109,15 @@ class MemberData:
     is_diverged: bool = False  # its keys differ from those of the other members
     modified: float = 0.0
     logged: EtcdState | None = None  # what its WAL has, if it acknowledged writes without applying them
+    missing_revisions: int = 0  # the unlogged revisions, if it got its data by replaying the log
+
+    @property
+    def stored_state(self):
+        """The state as its own database has it."""
+        state = self.state
+        if not self.missing_revisions:
+            return state
+        return replace(state, revision=state.revision - self.missing_revisions, compacted=0, renewal=None)
 
     @property
     def latest_state(self):

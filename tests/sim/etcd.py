@@ -270,6 +270,7 @@ class Etcd:
         else:
             quorum.update_member(member.id, name=host.name, client_urls=(host.client_url,))
             etcd.data = host.files[DATA] = MemberData(member.id, quorum.state)
+            etcd.data.missing_revisions = quorum.state.unlogged_revisions
             etcd.is_catching_up = self._is_catching_up(etcd)
 
     def _open_data(self, host):
@@ -300,7 +301,9 @@ class Etcd:
         member = Member(self.make_member_id(), host.name, (host.peer_url,), (host.client_url,))
         state = state.found_cluster(f"restore {number}", cluster_id=0xC1 + number, members=(member,))
         # The raft index starts again.
-        state = _bump_revision(replace(state, index=1, term=1), bump)
+        state = _bump_revision(
+            replace(state, index=1, term=1, has_raft_snapshot=True, unlogged_revisions=0), bump
+        )
         host.etcd.data = host.files[DATA] = MemberData(member.id, state)
 
     def _force_new_cluster(self, host):
@@ -313,7 +316,10 @@ class Etcd:
         origin = f"quorum restore {self._restore_count}"
         state = data.state.found_cluster(origin, members=(data.state.find_member(data.member_id),))
         raft_index = read_raft_index(host, LAYOUT.data)
-        data.state = _bump_revision(state, DEFAULT_REVISION_BUMP if raft_index is None else raft_index // 5)
+        bump = DEFAULT_REVISION_BUMP if raft_index is None else raft_index // 5
+        # OpenShift's etcd raises the revision outside the raft log (server/etcdserver/raft.go).
+        unlogged = 0 if state.has_raft_snapshot else state.unlogged_revisions + bump
+        data.state = _bump_revision(replace(state, unlogged_revisions=unlogged), bump)
         data.logged = None  # it drops the entries that it does not know to be committed
         host.etcd.data = data
 

@@ -57,7 +57,7 @@ def _read(shell, path):
     """Return the content of a file, or None. A member's database is encoded when it is read."""
     data = shell.files.get(path.removesuffix("/snap/db"))
     if isinstance(data, MemberData):
-        content = shell.cluster.etcd.encode_state(data.state)
+        content = shell.cluster.etcd.encode_state(data.stored_state)
         return b"\xff" * len(content) if data.is_garbled else content
     file = shell.files.get(path)
     return file.content if isinstance(file, File) else None
@@ -180,6 +180,8 @@ def print_restore_report(shell, script, tools, data, backups, certificates, node
         if (raft_index := read_raft_index(host, directory)) is not None:
             shell.print(f"raft-index {raft_index}")
             break
+    if host.data and not host.data.state.has_raft_snapshot:
+        shell.print("no-raft-snapshot")
     shell.print(*(f"entry {name}" for name in shell.files.list_directory(data)))
     for kind in ("peer", "serving"):
         if kind in host.certificates and node == host.name:

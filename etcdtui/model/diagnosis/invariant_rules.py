@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from etcdtui.guidance.hints import ReadKey
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.invariants.checks import (
     Invariant,
     InvariantCheck,
@@ -13,10 +15,12 @@ from etcdtui.model.cluster.invariants.checks import (
 from etcdtui.model.cluster.invariants.observations import PortState
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberState
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.slowness.slow_rules import get_bottleneck
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
+from etcdtui.text import join_with_and
 
 _MTU_STEP = "Check that large packets pass between the hosts (MTU). Do not replace it"
 
@@ -89,6 +93,11 @@ def _diagnose_different_revisions(evidence: Evidence) -> Diagnosis | None:
     is_named_by_alarm = status is not None and member_id in status.corrupt_members
     confidence = Confidence.UNSURE
     if member_id in violation.member_ids:
+        if step := advise_repeating_restore(evidence.view, evidence.health):
+            summary = f"{evidence.name} joined without the revisions that a restore added"
+            return Diagnosis(
+                Cause.DIVERGED, summary, reasons, Confidence.CERTAIN, step, advice=RecommendedAction.LEAVE
+            )
         if all(gap.ahead_id != member_id for gap in compare_revisions(evidence.view).gaps):
             summary = f"{evidence.name} holds different data than the other members"
             return Diagnosis(Cause.DIVERGED, summary, reasons, Confidence.CERTAIN)
@@ -102,6 +111,25 @@ def _diagnose_different_revisions(evidence: Evidence) -> Diagnosis | None:
     hashes = evidence.view.hints.format_key(ReadKey.HASHES)
     step = f"Compare all members ({hashes}), and save a snapshot of each. Do not remove any yet"
     return Diagnosis(Cause.DIVERGED, summary, reasons, confidence, step, advice=RecommendedAction.LEAVE)
+
+
+def advise_repeating_restore(view: ClusterView, health: ClusterHealth) -> str:
+    """Return the step if the members with a restore's revisions have no majority, and otherwise "".
+
+    A replacement would not help, because its new member would replay the same log.
+    """
+    comparison = compare_revisions(view)
+    if not comparison.restored_ids or len(comparison.restored_ids) >= max(2, health.quorum.needed):
+        return ""
+    restored, behind = (
+        join_with_and([row.member.label for row in health.members if row.member.id in ids])
+        for ids in (comparison.restored_ids, comparison.minority_ids)
+    )
+    key = view.hints.format_write_key(WriteKey.RESTORE, view.read_only)
+    return (
+        f"Keep {restored}. On {behind}, move etcd-pod.yaml out of /etc/kubernetes/manifests. "
+        f"Abandon any running restore, then continue from {restored} again: {key}"
+    )
 
 
 def _diagnose_leftover_alarm(evidence: Evidence) -> Diagnosis | None:

@@ -7,6 +7,7 @@ from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantCheck, list_removed_alarm_members
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import DISARM_COMMAND, Cause, format_default_step
+from etcdtui.model.diagnosis.invariant_rules import advise_repeating_restore
 from etcdtui.model.problems.ordering import list_problems
 
 
@@ -25,6 +26,8 @@ def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: Inv
         case Invariant.WRITES_COMMIT:
             return "Check that large packets pass between the hosts (MTU), then their disks. Do not restore."
         case Invariant.SAME_REVISION:
+            if step := advise_repeating_restore(view, health):
+                return step
             return (
                 f"Compare the members ({hashes}), and save a snapshot of each. "
                 f"Then: {view.hints.format_help_command('replace')}"

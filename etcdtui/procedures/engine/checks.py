@@ -8,6 +8,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.conditions import CheckState, evaluate_check, get_check_state
 from etcdtui.procedures.engine.history import RunHistory, StepHistory
+from etcdtui.procedures.engine.invariant_watch import InvariantWatch
 from etcdtui.procedures.engine.procedure import (
     OBSTACLES_FACT,
     ApiWrites,
@@ -62,6 +63,7 @@ class Checker:
 
     def __init__(self, session: RunSession, context: RunContext) -> None:
         self._session, self.context = session, context
+        self.invariants = InvariantWatch()
         # The step for which all sources were last polled, and the time since then.
         self._last_refresh: tuple[str, Stopwatch] | None = None
         # The step that was last found not to be done, and the time since then; None if that was unknown.
@@ -183,10 +185,12 @@ class Checker:
         # Report progress immediately, because the step's question can be read and answered from now on.
         session.report_progress(step, awaiting)
         try:
-            session.run_with_progress(step, lambda: self.context.refresh_view(timeout), awaiting)
+            view = session.run_with_progress(step, lambda: self.context.refresh_view(timeout), awaiting)
         except EtcdTuiError as exc:
             # Carry on: the checks take the age of their data into account.
             session.write_entry("trouble", step, sentence=str(exc))
+        else:
+            self.invariants.observe(view)
 
     def run_check(
         self, step: Step, check: Check, awaiting: str, *, interruptible: bool = True
@@ -227,6 +231,8 @@ class _GoalWaiter:
             # The last result stays on the screen during the next query.
             self._checker.refresh_view(self._step, self._describe_progress())
             result = self._checker.run_check(self._step, self._goal.check, self._describe_progress())
+            if not result.allowed:
+                result = self._checker.invariants.refusal or result
             if result.allowed or result.reason != self._last_reason:
                 self._session.write_entry(
                     "verdict", self._step, check="verify", allowed=result.allowed, reason=result.reason
@@ -257,6 +263,10 @@ class _GoalWaiter:
         if waited < self._goal.timeout and not new_obstacles:
             return
         step, session = self._step, self._session
+        if new_obstacles and result is self._checker.invariants.refusal and not self._is_manual:
+            self._state, self._choices = StepState.FAILED, build_choices(step, UserChoice.WAIT)
+            session.show_prompt(step, self._state, result.reason, self._choices)
+            return
         if self._is_manual:
             self._wait_started = self._session.runtime.monotonic()
             message = f"{step.title}. Still waiting: {self._last_reason}{self._describe_options()}"

@@ -62,11 +62,14 @@ def require_no_later_restore(survey: Survey, survivor: Survivor) -> None:
             )
 
 
-def can_run_quorum_script(candidate: RecoveryHostCandidate) -> bool:
-    """Return whether quorum-restore.sh can start its etcd. If not, its database serves as a snapshot."""
+def explain_snapshot_route(candidate: RecoveryHostCandidate) -> str:
+    """Return why its database has to serve as a snapshot, or "" if quorum-restore.sh can start its etcd."""
     if candidate.survivor is not None and candidate.survivor.needs_new_log:
-        return False
-    return not candidate.script.traits.stops_all_pods and can_restore_quorum(candidate.report)
+        return "does not start on its data directory"
+    if candidate.script.traits.stops_all_pods or not can_restore_quorum(candidate.report):
+        return "has no quorum-restore.sh"
+    # OpenShift's etcd raises the revision outside the raft log. Members that replay that log would diverge.
+    return "has no raft snapshot for the new members yet" if candidate.report.lacks_raft_snapshot else ""
 
 
 def _assess_survivor_host(survey: Survey, host: HostView) -> RecoveryHostCandidate | str:
@@ -82,7 +85,7 @@ def _assess_survivor_host(survey: Survey, host: HostView) -> RecoveryHostCandida
         return f"it has no usable data from this cluster{f': {problem}' if problem else ''}"
     if not survivor.can_continue:
         return "it is a learner, which cannot start without a voter"
-    if can_run_quorum_script(candidate):
+    if not explain_snapshot_route(candidate):
         return candidate
     return host_choice.assess_host(survey, host, sizes=(survivor.size, 0))
 

@@ -12,8 +12,8 @@ from etcdtui.procedures.restore.host_choice import RecoveryHostCandidate
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.survivor_choice import (
     assess_survivor_loss,
-    can_run_quorum_script,
     choose_survivor,
+    explain_snapshot_route,
 )
 
 
@@ -34,12 +34,11 @@ def choose_survivor_route(survey: Survey, requested_host: str | None) -> Survivo
     candidate, reasons = choose_survivor(survey, requested_host)
     survivor, host = candidate.survivor, candidate.host.name
     assert survivor is not None
-    uses_quorum_script = can_run_quorum_script(candidate)
-    lost, risks = assess_survivor_loss(survey, survivor, not uses_quorum_script)
-    if not uses_quorum_script:
-        why = "does not start on its data directory" if survivor.needs_new_log else "has no quorum-restore.sh"
+    why = explain_snapshot_route(candidate)
+    lost, risks = assess_survivor_loss(survey, survivor, drops_log=bool(why))
+    if why:
         reasons += (f"{host} {why}, so cluster-restore.sh restores its own database.",)
-    return SurvivorRoute(candidate, survivor, uses_quorum_script, lost, risks, reasons)
+    return SurvivorRoute(candidate, survivor, not why, lost, risks, reasons)
 
 
 def list_survivor_routes(survey: Survey) -> list[SurvivorRoute]:

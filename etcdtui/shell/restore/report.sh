@@ -41,6 +41,7 @@ for one in "$data" "$kept"; do
   printf 'raft-index %s\n' "$(sed -n 's/.*"maxRaftIndex": *\([0-9]*\).*/\1/p' "$one/revision.json")"
   break
 done
+[ ! -d "$data/member/snap" ] || [ -n "$(find "$data/member/snap" -name '*.snap')" ] || printf 'no-raft-snapshot\n'
 ls -A "$data" 2>/dev/null | told entry
 for kind in peer serving; do
   for file in "$host"/secrets/etcd-all-*/"etcd-$kind-$node.crt"; do

@@ -244,7 +244,12 @@ def _check_revisions(view: ClusterView, rows: Sequence[MemberHealth]) -> Invaria
     comparison = compare_revisions(view)
     if comparison.gaps:
         minority = [row.member.label for row in rows if row.member.id in comparison.minority_ids]
-        if minority:
+        if restored := [row.member.label for row in rows if row.member.id in comparison.restored_ids]:
+            verb = "has" if len(restored) == 1 else "have"
+            summary = (
+                f"Only {join_with_and(restored)} {verb} the restored data, not {join_with_and(minority)}"
+            )
+        elif minority:
             verb = "holds" if len(minority) == 1 else "hold"
             summary = f"{join_with_and(minority)} {verb} different data than the other members"
         else:

@@ -34,12 +34,16 @@ class RevisionComparison:
 
     ``minority_ids`` are the members that disagree with a majority of the voters, and is empty if there is no
     such majority. ``is_in_doubt`` means that one response showed a gap that the next one has to confirm.
+
+    ``restored_ids`` are the members that alone have the revisions which a restore added. They are the
+    reference, and all that are behind them count as the minority, however many they are.
     """
 
     compared_ids: frozenset[int] = frozenset()
     gaps: tuple[RevisionGap, ...] = ()
     minority_ids: frozenset[int] = frozenset()
     is_in_doubt: bool = False
+    restored_ids: frozenset[int] = frozenset()
 
 
 @cache_per_view
@@ -79,6 +83,12 @@ def compare_positions(
             gaps.append(RevisionGap(behind_id, ahead_id, shortfalls[MIN_CONTRADICTING_RESPONSES - 1]))
         elif shortfalls:
             is_in_doubt = True
+    # Only a restore raises the revision by more than the whole raft log has entries.
+    log_length = max(position.committed for position in distinct)
+    if raised := [gap for gap in gaps if gap.revisions > log_length]:
+        behind_ids = frozenset(gap.behind_id for gap in raised)
+        restored_ids = frozenset(gap.ahead_id for gap in raised) - behind_ids
+        return RevisionComparison(compared_ids, tuple(gaps), behind_ids, is_in_doubt, restored_ids)
     minority_ids = _find_minority(compared_ids, gaps, voter_ids)
     return RevisionComparison(compared_ids, tuple(gaps), minority_ids, is_in_doubt)
 

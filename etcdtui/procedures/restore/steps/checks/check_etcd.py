@@ -18,13 +18,16 @@ from etcdtui.etcd.commands import (
 )
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
+from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.membership.members import EndpointStatus, Member
 from etcdtui.model.sources.problems import Fault
 from etcdtui.openshift.host.host_output import make_script_error, parse_access
 from etcdtui.openshift.host.host_scripts import build_access_script
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.invariant_watch import refuse_for_violation
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore.chosen_backup import get_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
@@ -147,13 +150,15 @@ def make_start_facts(status: EndpointStatus) -> dict[str, int]:
 
 @precheck(Refusal.STATE_CHANGED)
 def check_restored_etcd_runs(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    """Check that the cluster which this run started has a leader, and has not been replaced by another."""
+    """Check that the cluster which this run started has a leader, agrees, and was not replaced by another."""
     cluster_id, revision = context.get_fact("etcd", "cluster_id"), context.get_fact("etcd", "revision") or 0
 
     def is_restored(status: EndpointStatus) -> bool:
         return cluster_id in (None, status.cluster_id) and status.revision >= revision
 
     view, recovery = context.view(), decision.recovery
+    if violation := assess_cluster(view).health.find_violation(Invariant.SAME_REVISION):
+        return refuse_for_violation(view, violation)
     statuses = (endpoint.status.get_if_fresh(view.now, endpoint.max_age) for endpoint in view.endpoints)
     if not any(status and status.leader_id and is_restored(status) for status in statuses):
         # The view takes a while to find a new etcd container.
