@@ -60,7 +60,7 @@ class ClusterConfig:
 
     ``discover`` adds the hosts that are found through the API and the member list. ``reach`` forces the
     transport to the hosts, "ssh" or "api". If it is empty, SSH is used where it works and the API otherwise.
-    ``backups.directory`` has a default.
+    ``host_api`` lets the hosts' own oc stand in for the login. ``backups.directory`` has a default.
 
     ``former_names`` are names under which this cluster's records may be mixed with those of other clusters.
     ``api_cluster`` is the cluster that the API login reaches, if known. Hosts that were saved for a different
@@ -80,6 +80,7 @@ class ClusterConfig:
     kubeconfig: str | None = None
     context: str | None = None
     reach: str = ""
+    host_api: bool = True
     colour: str = ""
     read_only: bool = False
     backups: BackupsConfig = field(default_factory=BackupsConfig)
@@ -280,6 +281,7 @@ def _parse_cluster(name: str, values: Any, path: Path) -> ClusterConfig:
         kubeconfig=table.get_path("kubeconfig"),
         context=table.get_string("context"),
         reach=reach,
+        host_api=table.get_bool("host_api", default=True),
         colour=table.get_choice("colour", COLOURS),
         read_only=table.get_bool("read_only"),
         backups=parse_backups_config(table.get_table("backups", f"[{header}.backups]")),

@@ -72,6 +72,17 @@ def read_kubeconfig(files: Sequence[str]) -> Kubeconfig:
     return merged
 
 
+def is_impersonating(kubeconfig: str | None, context: str | None) -> bool:
+    """Return whether the context's user acts as somebody else. A kubeconfig that cannot be read does not."""
+    try:
+        merged = read_kubeconfig(list_kubeconfig_files(kubeconfig))
+    except ConfigError:
+        return False
+    chosen = merged.contexts.get(context or merged.current_context)
+    user = merged.users.get(str(chosen.values.get("user", ""))) if chosen else None
+    return user is not None and any(str(key).partition("-")[0] == "as" for key in user.values)
+
+
 def _read_document(file: str) -> Any:
     try:
         if stat.S_ISFIFO(os.stat(file).st_mode):

@@ -1,6 +1,6 @@
 """Selects the configuration that a cluster is opened with.
 
-A cluster has the same name and read_only setting no matter how it is selected. Each function takes all
+A cluster has the same name, read_only and host_api no matter how it is selected. Each function takes all
 clusters of clusters.toml as ``configured``.
 """
 
@@ -63,6 +63,7 @@ def select_listed_context(
         kubeconfig=config.kubeconfig,
         context=config.context,
         read_only=config.read_only,
+        host_api=config.host_api,
         api_cluster=config.api_cluster,
     )
     return _add_former_names(entry, configured, config.name, *config.former_names)
@@ -77,7 +78,7 @@ def _match_context(
     config = clusters.make_config_from_kubeconfig(kubeconfig, context).get_cluster(None)
     _, server = find_server(kubeconfig, config.context)
     same_endpoint = _find_by_endpoint(server, configured)
-    config = replace(config, read_only=any(entry.read_only for entry in same_endpoint))
+    config = _apply_restrictions(config, same_endpoint)
     matches = [entry for entry in same_endpoint if _is_same_cluster(entry, server)]
     same_context = [entry for entry in matches if entry.context == config.context]
     candidates = same_context or matches
@@ -104,10 +105,20 @@ def select_host(
             # records are judged by their contents.
             config = replace(config, context=context, api_cluster=derive_cluster_name(server))
             names += (config.api_cluster,)
-    config = replace(config, read_only=any(entry.read_only for entry in related), former_names=names)
+    config = replace(_apply_restrictions(config, related), former_names=names)
     if len(owners) != 1 or _has_conflicting_api(owners[0], config):
         return _avoid_name_clash(config, configured)
     return _adopt_entry_name(owners[0], config, configured)
+
+
+def _apply_restrictions(config: ClusterConfig, others: Sequence[ClusterConfig]) -> ClusterConfig:
+    """Return ``config`` with the restrictions of all ``others``, which may be the same cluster."""
+    related = (config, *others)
+    return replace(
+        config,
+        read_only=any(entry.read_only for entry in related),
+        host_api=all(entry.host_api for entry in related),
+    )
 
 
 def _adopt_entry_name(
@@ -139,9 +150,8 @@ def _avoid_name_clash(config: ClusterConfig, configured: Sequence[ClusterConfig]
     ]
     if namesakes:
         config = replace(
-            config,
+            _apply_restrictions(config, namesakes),
             name=qualify_name(config.name, config.name),
-            read_only=config.read_only or any(other.read_only for other in namesakes),
             backups=BackupsConfig(),
         )
     return _add_former_names(config, configured)
@@ -220,11 +230,10 @@ def select_host_of_cluster(
     """
     config = select_host(target, current.kubeconfig, current.context, configured)
     return replace(
-        config,
+        _apply_restrictions(config, [current]),
         hosts=tuple(replace(host, layout=current.layout) for host in config.hosts),
         ssh=current.ssh,
         layout=current.layout,
         colour=config.colour or current.colour,
-        read_only=config.read_only or current.read_only,
         other_directories=(*config.other_directories, *current.other_directories, current.backups.directory),
     )

@@ -80,8 +80,8 @@ class ConfigTable:
             raise ConfigError(f"{key} = {value!r} in {self.location} must be an absolute path.")
         return Path(value)
 
-    def get_bool(self, key: str) -> bool:
-        value = self.values.get(key, False)
+    def get_bool(self, key: str, *, default: bool = False) -> bool:
+        value = self.values.get(key, default)
         if not isinstance(value, bool):
             raise ConfigError(f"{key} in {self.location} must be true or false.")
         return value

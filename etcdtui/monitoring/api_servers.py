@@ -85,7 +85,7 @@ def query_api_servers(
     """
 
     def query_host(host: str) -> T:
-        return query(HostApiClient(access.runner(host), access.get_layout(host)))
+        return query(HostApiClient(access.runner(host), access.get_layout(host), read_only=True))
 
     outcomes = call_for_each("querying an API server", query_host, hosts, QUERY_TIMEOUT, access.runtime)
     results: list[ApiServerResult[T]] = []

@@ -28,7 +28,7 @@ class AuditedCluster(Protocol):
     def view(self) -> ClusterView: ...
     def runner(self, host: str) -> Runner: ...
     def get_read_layout(self, host: str) -> Layout: ...
-    def get_api_client(self) -> ApiClient: ...
+    def get_login_client(self) -> ApiClient: ...
 
 
 def read_audit(cluster: AuditedCluster, clock: Callable[[], float]) -> AuditSample:
@@ -67,7 +67,7 @@ def _read_host_log(cluster: AuditedCluster, host: HostView) -> bytes:
 
 def _read_through_api(cluster: AuditedCluster, node: str) -> bytes:
     """Only the message of an error is shown, so each includes the next step."""
-    api = cluster.get_api_client()
+    api = cluster.get_login_client()
     manual_step = f"Read it with: oc adm node-logs {node} --path=kube-apiserver/audit.log"
     try:
         log_tail = api.get_tail(audit_log.format_api_path(node), audit_log.API_TAIL_BYTES, _API_TIMEOUTS)

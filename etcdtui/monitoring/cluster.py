@@ -14,6 +14,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.wait_limits import SOURCES_TIMEOUT
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog, CommandRecord
 from etcdtui.monitoring.diagnoses import DiagnosisWatcher, ProfileWatcher
@@ -49,8 +50,10 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.probes.probe import MemberProbeResult
     from etcdtui.model.cluster.storage.database_usage import SpaceUsage
     from etcdtui.model.space.inventory import KeyInventory
+    from etcdtui.monitoring.api_router import ApiRouter
     from etcdtui.monitoring.listed_keys import ListedKeys
     from etcdtui.monitoring.logs.collector import LogReader
+    from etcdtui.remote.host_api_client import HostApiClient
     from etcdtui.remote.kubernetes.api_client import ApiClient
 
 HEALTH_CHECK_TIMEOUT = 30.0  # seconds
@@ -84,9 +87,9 @@ class Cluster:
         )
         self._clock = clock
         self._log = CommandLog(clock)
-        api_configured = config.kubeconfig is not None
+        has_login = config.kubeconfig is not None
         settings = ClusterSettings(
-            config.name, config.read_only, api_configured, self.backup_locations.max_age
+            config.name, config.read_only, has_login, self.backup_locations.max_age, config.host_api
         )
         self._state = ClusterState(settings, clock)
         self._backup_watchers = BackupWatchers(
@@ -106,6 +109,8 @@ class Cluster:
         # It is kept out of the watch list, because procedures wait for the polls of those watchers.
         self._prometheus = PrometheusWatcher(config, self._state, self._api_client.get)
         self._profile_lock = threading.Lock()
+        self._router_lock = threading.Lock()
+        self._router: ApiRouter | None = None
 
     def start(self, on_change: Callable[[], None] | None = None) -> None:
         """Start monitoring and return immediately. ``on_change`` is called from other threads."""
@@ -315,12 +320,50 @@ class Cluster:
         """Return a host other than ``avoid`` that has etcdctl, and its command prefix. Raises Unreachable."""
         return self._selector.find_etcdctl(avoid)
 
-    def get_api_client(self) -> ApiClient:
-        """Return the logged-in Kubernetes API client.
+    def get_api_client(self) -> ApiRouter:
+        """Return the Kubernetes API, through the user's login or the oc of a host.
 
-        Raises ConfigError if no API is configured, and the errors of ``ApiClient.load``.
+        Raises ConfigError if there is neither. Right after startup, this waits for the hosts to say so.
         """
+        router = self.get_api_router()
+        if not router.has_login:
+            self._watchers.wait_for_host_names()
+            view = self.wait(lambda _: not router.is_awaiting_hosts(), SOURCES_TIMEOUT)
+            if not view.api_configured:
+                raise ConfigError(
+                    f"No API is configured for {self.name}, and the oc of its hosts cannot be used.",
+                    "Set its kubeconfig in clusters.toml, or use --kubeconfig.",
+                )
+        return router
+
+    def get_login_client(self) -> ApiClient:
+        """Return the client of the user's login alone. Raises the errors of ``SharedApiClient.get``."""
         return self._api_client.get()
+
+    def get_api_router(self) -> ApiRouter:
+        """Return the router, whether or not it has a route. It is made late to speed up startup."""
+        from etcdtui.config.kube_contexts import find_server
+        from etcdtui.config.kubeconfig import is_impersonating
+        from etcdtui.monitoring.api_router import ApiRouter, Login
+
+        with self._router_lock:
+            if self._router is None:
+                kubeconfig, context, login = self.config.kubeconfig, self.config.context, None
+                if kubeconfig is not None:
+                    _, server = find_server(kubeconfig, context)
+                    login = Login(self._api_client.get, server.host, is_impersonating(kubeconfig, context))
+                self._router = ApiRouter(
+                    self._state, login, self._open_host_api, self._state.get_shared_view, time.monotonic
+                )
+            return self._router
+
+    def _open_host_api(self, host: str) -> HostApiClient:
+        from etcdtui.remote.host_api_client import HostApiClient
+
+        transport = self.runner(host)
+        return HostApiClient(
+            transport.ssh or transport, transport.layout, self._log, read_only=self.read_only
+        )
 
     def run_etcdctl_health(self) -> tuple[str, str, str]:
         """Run ``etcdctl endpoint health``. Return the host, the command as a user would type it, and its raw

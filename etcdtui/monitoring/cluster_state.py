@@ -15,6 +15,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
+from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
@@ -47,8 +48,9 @@ class ClusterSettings:
 
     name: str
     read_only: bool
-    api_configured: bool
+    has_login: bool
     max_backup_age: float = DEFAULT_MAX_BACKUP_AGE_SECONDS  # seconds
+    host_api: bool = False  # whether the hosts' oc may be used
 
 
 def _summarize_condition(endpoint: EndpointView) -> tuple[object, ...]:
@@ -107,6 +109,7 @@ class ClusterState:
         self._endpoints: dict[str, EndpointView] = {}
         self._hosts: dict[str, HostView] = {}
         self._api: Reading[PlatformFacts] = Reading()
+        self._api_route = ApiRoute(settings.has_login, settings.host_api)
         self._stored_openshift = ClusterVersion()
         self._planned_size = PlannedSize()
         self._locations: dict[Location, LocationView] = {}
@@ -144,7 +147,8 @@ class ClusterState:
                 endpoints=tuple(self._endpoints.values()),
                 hosts=tuple(self._hosts.values()),
                 api=self._api,
-                api_configured=self._settings.api_configured,
+                api_configured=self._is_api_configured(),
+                api_route=self._api_route,
                 query_host=self._query_host,
                 query_host_count=self._query_host_count,
                 checked_from=self._checked_from,
@@ -167,6 +171,10 @@ class ClusterState:
             )
             return self._shared_view
 
+    def _is_api_configured(self) -> bool:
+        offers = (host.offers_api or host.is_api_offer_pending for host in self._hosts.values())
+        return self._settings.has_login or (self._settings.host_api and any(offers))
+
     def get_shared_view(self) -> ClusterView:
         """Return a view that lacks at most the last second's routine measurements.
 
@@ -185,6 +193,9 @@ class ClusterState:
     def list_hosts(self) -> tuple[HostView, ...]:
         with self._lock:
             return tuple(self._hosts.values())
+
+    def get_api_route(self) -> ApiRoute:
+        return self._api_route
 
     def get_members(self) -> Reading[MemberList]:
         return self._members
@@ -320,6 +331,11 @@ class ClusterState:
             if is_expired := is_alone and is_silent and age >= LONE_MEMBER_SILENCE_SECONDS:
                 self._has_live_member_list = False
             return is_expired
+
+    def set_api_route(self, route: ApiRoute) -> None:
+        if route != self._api_route:
+            self._api_route = route
+            self._notify()
 
     def set_api_facts(self, facts: PlatformFacts) -> None:
         log.info("the API is responding", extra={"about": "api"})

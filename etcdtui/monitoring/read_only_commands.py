@@ -15,6 +15,7 @@ from etcdtui.remote.command_wrapping import split_sudo_prefix
 from etcdtui.shell import load_script
 
 _READ_ONLY_SCRIPTS = (
+    "api/read",
     "backup/upload_state",
     "backup/list",
     "backup/manifests",
@@ -26,7 +27,6 @@ _READ_ONLY_SCRIPTS = (
     "logs/read",
     "probe/access",
     "probe/api_pod",
-    "probe/api_server",
     "probe/changes",
     "probe/endpoint",
     "probe/failure",

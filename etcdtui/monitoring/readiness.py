@@ -50,8 +50,12 @@ def is_api_awaited(view: ClusterView) -> bool:
     """Return whether a part of the API is late. Without quorum, there is no answer to wait for."""
     if not any(unknown.is_late for _, unknown in view.platform.iter_unknown_parts()):
         return False
+    return not has_lost_quorum(view)
+
+
+def has_lost_quorum(view: ClusterView) -> bool:
     health = assess_cluster(view).health
-    return health.level is not HealthLevel.NO_QUORUM or health.is_stalled_with_leader
+    return health.level is HealthLevel.NO_QUORUM and not health.is_stalled_with_leader
 
 
 def has_verdict(view: ClusterView) -> bool:
@@ -146,9 +150,7 @@ def is_startup_finished(view: ClusterView) -> bool:
 
 def is_api_down_without_quorum(view: ClusterView) -> bool:
     """Return whether the API is failing, and cannot recover because etcd is known to have no quorum."""
-    health = assess_cluster(view).health
-    has_lost_quorum = health.level is HealthLevel.NO_QUORUM and not health.is_stalled_with_leader
-    return view.api.problem is not None and has_lost_quorum
+    return view.api.problem is not None and has_lost_quorum(view)
 
 
 def are_locations_listed(view: ClusterView) -> bool:

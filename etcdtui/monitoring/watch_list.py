@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 from importlib import import_module
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Protocol
 
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost
 from etcdtui.errors import EtcdTuiError
@@ -38,10 +38,15 @@ from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
+    from etcdtui.monitoring.api_router import ApiRouter
     from etcdtui.monitoring.api_servers import ApiServerAccess
     from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
     from etcdtui.monitoring.watchers.host_watchers import HostWatcher, LinkWatcher
     from etcdtui.openshift.host.host_output import HostAccess
+
+    class ApiAccess(ApiServerAccess, Protocol):
+        def get_api_router(self) -> ApiRouter: ...
+
 
 # For this long, a list from a member that has a leader takes priority over other lists.
 MEMBER_LIST_PRIORITY_SECONDS = 8.0
@@ -63,7 +68,7 @@ class WatchList:
         transports: TransportPool,
         backup_watchers: BackupWatchers,
         explain_lock: Callable[[Lock], Lock],
-        api_servers: ApiServerAccess,
+        api_access: ApiAccess,
     ) -> None:
         self._config = config
         self._state = state
@@ -71,7 +76,7 @@ class WatchList:
         self._transports = transports
         self._backup_watchers = backup_watchers
         self._explain_lock = explain_lock
-        self._api_servers = api_servers
+        self._api_access = api_access
         self.selector = QueryHostSelector(state, self._handle_query_host_change)
         self.registry = HostRegistry(config)
         self.unknown_keys = UnknownHostKeys()
@@ -141,7 +146,7 @@ class WatchList:
         # The connections are now waiting for the network, so there is time to load what the verdict needs.
         for module in _VERDICT_MODULES:
             import_module(module)
-        if self._config.kubeconfig is not None:
+        if self._config.kubeconfig is not None or self._config.host_api:
             # Importing kubernetes slows down every thread, so wait for the first verdict.
             view = self._state.wait(
                 lambda view: self._closed or is_verdict_due(view), MAX_API_START_DELAY_SECONDS
@@ -154,6 +159,7 @@ class WatchList:
                 self._config.kubeconfig or None,
                 self._config.context,
                 self._state,
+                self._api_access.get_api_router(),
                 self.handle_nodes,
                 self.handle_api_response,
             )
@@ -161,7 +167,7 @@ class WatchList:
         self.start_watchers(*self._backup_watchers.store_watchers)
         from etcdtui.monitoring.watchers.api_cache_watcher import ApiCacheWatcher
 
-        self.start_watchers(ApiCacheWatcher(self._state, self.selector, self._api_servers))
+        self.start_watchers(ApiCacheWatcher(self._state, self.selector, self._api_access))
 
     def start_watchers(self, *watchers: Watcher) -> None:
         with self._lock:
@@ -271,7 +277,8 @@ class WatchList:
                     self._add_discovered_host(node.name, node.address)
 
     def handle_api_response(self) -> None:
-        self._transports.clean_up_old_debug_pods()
+        if not self._state.get_api_route().host:  # debug pods need the login
+            self._transports.clean_up_old_debug_pods()
         self.persist_inventory()
 
     def _is_host_responding(self, host: str) -> bool:

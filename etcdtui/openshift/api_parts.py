@@ -66,6 +66,23 @@ def read_part(part: ApiPart, get_list: GetList, get: Get, readings: PartReadings
             return _get_if_present(get, api_objects.INFRASTRUCTURE_PATH, api_objects.parse_topology) or None
 
 
+def list_first_requests() -> list[tuple[str, Sequence[tuple[str, str]] | None]]:
+    """Return the path of each sequence's first request, with its query if it is for a list."""
+    requests: list[tuple[str, Sequence[tuple[str, str]] | None]] = []
+
+    def record_list(path: str, query: Sequence[tuple[str, str]] = ()) -> Iterable[Any]:
+        requests.append((path, query))
+        return ()
+
+    def record_object(path: str) -> Any:
+        requests.append((path, None))
+        raise NotFound(path)
+
+    for part, *_ in READ_SEQUENCES:
+        read_part(part, record_list, record_object, {})
+    return requests
+
+
 def _get_if_present(get: Get, path: str, parse: Callable[[Any], Any]) -> Any:
     try:
         return parse(dict_at(get(path)))

@@ -48,3 +48,16 @@ def parse_timestamp(value: Any) -> float | None:
         return (parsed if parsed.tzinfo else parsed.replace(tzinfo=UTC)).timestamp()
     except (OverflowError, ValueError):
         return None
+
+
+def apply_merge_patch(document: Any, patch: Any) -> Any:
+    """Return ``document`` with a merge patch (RFC 7386) applied. A null value removes its key."""
+    if not isinstance(patch, dict):
+        return patch
+    result = dict(document) if isinstance(document, dict) else {}
+    for key, value in patch.items():
+        if value is None:
+            result.pop(key, None)
+        else:
+            result[key] = apply_merge_patch(result.get(key), value)
+    return result

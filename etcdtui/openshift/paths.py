@@ -60,6 +60,11 @@ class Layout:
         return tuple(dict.fromkeys(filter(None, paths)))
 
     @property
+    def node_kubeconfigs(self) -> str:
+        """The directory of the administrator's kubeconfigs, which exists from OpenShift 4.6."""
+        return f"{self.resolve(self.resources)}/kube-apiserver-certs/secrets/node-kubeconfigs"
+
+    @property
     def etcd_env(self) -> str:
         return self.resolve(f"{self.etcd_scripts}/etcd.env")
 

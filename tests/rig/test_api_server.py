@@ -55,7 +55,7 @@ def test_cluster_information_is_read_completely_from_a_real_api_server(server):
 
 
 def test_list_of_several_pages_is_complete(server, monkeypatch):
-    monkeypatch.setattr("etcdtui.remote.kubernetes.api_client.LIST_PAGE_SIZE", 2)
+    monkeypatch.setattr("etcdtui.remote.kubernetes.base_client.BaseApiClient.list_page_size", 2)
     names = [item["metadata"]["name"] for item in server.api.get_list("/api/v1/namespaces")]
     assert names == [item["metadata"]["name"] for item in server.kubectl.get("namespaces")["items"]]
 

@@ -352,7 +352,7 @@ def test_certificate_is_not_renewed_if_another_member_failed_during_an_api_outag
     cluster, etcdtui = broken("expiring")
 
     def start_outage():
-        cluster.api.lost_requests = 3
+        cluster.api.lost_requests = 3 * 4  # three attempts, each with the login and on every host
         inject(cluster, "stopped", NODE_2, settle_seconds=0)
 
     finished = etcdtui.run(etcdtui.plan(REQUEST), User().at("secrets", StepState.RUNNING, start_outage))

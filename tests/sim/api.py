@@ -36,6 +36,7 @@ from tests.sim.log_scripts import serve_log
 
 OVN_PODS = "pods of OVN-Kubernetes"
 CLUSTER_VERSIONS, INFRASTRUCTURES, NETWORKS = "clusterversions", "infrastructures", "networks"
+TOKENS = "oauthaccesstokens"
 START_SECONDS = 20.0  # until a new API server answers
 REQUEST_SECONDS, REQUEST_TIMEOUT = 0.01, 10.0
 _CACHED_LIST_PATHS = (*api_cache.REVISION_PATHS, api_cache.COMPARED_OBJECTS_PATH)
@@ -130,11 +131,15 @@ class ApiServers:
         self._lists_from_cache = "cached-lists" in release.features
         self._caches = {}  # by pod
         self.dry_run_deletions = []  # the names of their objects
+        self._token = None  # the name of the user's token in etcd, or None if it is older than any backup
+        self._is_token_expired = False
         # Faults
+        self.is_external_balancer_down = False  # the cluster itself uses another one
         self.is_unreachable = self.is_hanging = False  # for etcdtui only
         self.is_down = self.is_balancer_down = False
         self.lost_requests = self.lost_responses = 0  # counts of etcdtui's next requests and writes
-        self.errors = {}  # by (verb, plural): what such a request of etcdtui raises
+        # By (verb, plural): what such a request of etcdtui raises. Only the login is refused access.
+        self.errors = {}
 
     def list_pods(self):
         started_before = self._scheduler.now() - START_SECONDS
@@ -152,14 +157,38 @@ class ApiServers:
         quorum = self._etcd.quorum
         return quorum is not None and any(host.has_valid_certificate("serving") for host in quorum.hosts)
 
+    def log_in(self):
+        """Do what ``oc login`` does: store a new token in etcd."""
+        self._etcd.settle()
+        quorum = self._etcd.quorum
+        self._token, self._is_token_expired = f"sha256~{self._scheduler.random.randbytes(8).hex()}", False
+        tokens = {**quorum.state.objects.get(TOKENS, _NO_OBJECTS), self._token: {}}
+        quorum.commit(writes=1, objects={**quorum.state.objects, TOKENS: tokens})
+
+    def expire_token(self):
+        self._is_token_expired = True
+
     def find_error(self):
-        """Return the error of any request that etcdtui makes now, or None."""
-        if self.is_unreachable or self.is_down or self.is_balancer_down or not self.list_pods():
-            return errors.ConnectionRefused("The API api.prod:6443 refuses the connection.")
+        """Return the error of any request with the user's login now, or None."""
+        is_balanced = not (self.is_balancer_down or self.is_external_balancer_down)
+        if error := self._find_outage("api.prod:6443", is_listening=is_balanced and bool(self.list_pods())):
+            return error
+        tokens = self._etcd.quorum.state.objects.get(TOKENS, _NO_OBJECTS)
+        if self._is_token_expired or (self._token and self._token not in tokens):
+            message = "The API api.prod:6443 does not accept the credentials of kubeconfig: Unauthorized."
+            return errors.AuthFailed(message, "Log in again: oc login")
+        return None
+
+    def find_host_error(self, host):
+        """Return the error of any request with a host's own kubeconfig now, or None."""
+        is_listening = host.pods.get("kube-apiserver") in self.list_pods()
+        return self._find_outage(f"on {host.name}", is_listening=is_listening)
+
+    def _find_outage(self, server, *, is_listening):
+        if self.is_unreachable or self.is_down or not is_listening:
+            return errors.ConnectionRefused(f"The API {server} refuses the connection.")
         if self.is_hanging or not self._can_reach_etcd():
-            return errors.RequestTimedOut(
-                f"The API api.prod:6443 did not respond within {REQUEST_TIMEOUT:g} s."
-            )
+            return errors.RequestTimedOut(f"The API {server} did not respond within {REQUEST_TIMEOUT:g} s.")
         return None
 
     def update_caches(self):
@@ -198,8 +227,10 @@ class ApiServers:
 
         return CacheSurvey(now, tuple(check(name, cache) for name, cache in caches.items()))
 
-    def read_list(self, resource):
-        source = self.find_balanced_cache() if self._lists_from_cache else self._etcd.quorum.state
+    def read_list(self, resource, host=None):
+        source = self._etcd.quorum.state
+        if self._lists_from_cache:
+            source = self.find_cache(host) if host else self.find_balanced_cache()
         return list(source.objects.get(resource, _NO_OBJECTS).values())
 
     @property
@@ -225,12 +256,19 @@ def list_from_cache(cache, path):
 
 
 class ApiReader:
-    """Answers reads at once, as far as the API can."""
+    """Answers the reads of the user's login at once, as far as the API can."""
+
+    host = None
 
     def __init__(self, cluster):
         self._cluster, self._store = cluster, cluster.store
 
-    def get(self, path):
+    def find_error(self, verb="", plural=""):
+        return self._cluster.api.find_error() or self._cluster.api.errors.get((verb, plural))
+
+    def get(self, path, query=(), timeout=None):
+        if is_collection(path):
+            return {"items": ApiReader.get_list(self, path)}
         resource, name = self._resolve("get", path)
         document = self._store.find(resource, name)
         if resource == "clusteroperators":
@@ -241,11 +279,11 @@ class ApiReader:
             raise errors.NotFound(f"The API has no {path}.")
         return document
 
-    def get_list(self, path, query=()):
+    def get_list(self, path, query=(), timeout=None):
         resource, _ = self._resolve("list", path)
         if resource == "clusteroperators":
             return self._list_operators()
-        items = self._cluster.api.read_list(resource)
+        items = self._cluster.api.read_list(resource, self.host)
         if query and resource in (MACHINES, BARE_METAL_HOSTS, HOST_SECRETS):  # others lack their labels
             return [item for item in items if matches_selectors(item, dict(query))]
         return items
@@ -267,7 +305,7 @@ class ApiReader:
                 NotImplementedError(f"The simulation does not know this path: {path}")
             )
         version, _, plural, name = match.groups()
-        if error := cluster.api.find_error() or cluster.api.errors.get((verb, plural)):
+        if error := self.find_error(verb, plural):
             raise error
         resource = _RESOURCES[plural]
         if resource == CSRS and (version == "v1") != ("csr-v1" in cluster.release.features):
@@ -275,6 +313,28 @@ class ApiReader:
         if resource == object_store.HARDWARE_DATA and not cluster.release.is_at_least("4.12"):
             raise errors.NotFound(f"The API has no {path}.")
         return _find_resource(path), name
+
+
+class HostApiReader(ApiReader):
+    """The same for the kubeconfig of a host, whose user may do everything."""
+
+    def __init__(self, cluster, host):
+        super().__init__(cluster)
+        self.host = host
+
+    def find_error(self, verb="", plural=""):
+        error = self._cluster.api.errors.get((verb, plural))
+        is_about_login = isinstance(error, errors.Forbidden | errors.AuthFailed)
+        return self._cluster.api.find_host_error(self.host) or (None if is_about_login else error)
+
+    def require_ready(self):
+        if error := self.find_error():
+            raise error
+
+
+def is_collection(path):
+    match = _PATH_PATTERN.fullmatch(path)
+    return match is not None and not match[4]
 
 
 def _find_resource(path):
@@ -285,21 +345,21 @@ def _find_resource(path):
 class ApiClient(ApiReader):
     """etcdtui's client. Requests take time, and documents travel as JSON."""
 
-    def get(self, path):
+    def get(self, path, query=(), timeout=None):
         self._send()  # without quorum no server is ready, so the load balancer offers no cache either
         if path in _CACHED_LIST_PATHS:
             self._resolve("list", TEST_WATCH_PATH)
             return list_from_cache(self._cluster.api.find_balanced_cache(), path)
         return _copy(super().get(path))
 
-    def get_list(self, path, query=()):
+    def get_list(self, path, query=(), timeout=None):
         self._send()
         return _copy(super().get_list(path, query))
 
-    def get_text(self, path, query, timeout):
+    def get_text(self, path, query, timeout=None):
         self._send()
         plural = "nodes/proxy" if "/proxy/" in path else "pods/log"
-        if error := self._cluster.api.find_error() or self._cluster.api.errors.get(("get", plural)):
+        if error := self.find_error("get", plural):
             raise error
         return serve_log(self._cluster, path, dict(query))
 
@@ -346,7 +406,7 @@ class ApiClient(ApiReader):
         cluster, api = self._cluster, self._cluster.api
         cluster.scheduler.wait(REQUEST_SECONDS)
         cluster.etcd.settle()
-        if isinstance(error := api.find_error(), errors.RequestTimedOut):
+        if isinstance(error := self.find_error(), errors.RequestTimedOut):
             cluster.scheduler.wait(REQUEST_TIMEOUT)
             raise error
         if api.lost_requests:

@@ -15,6 +15,7 @@ from itertools import permutations
 from etcdtui.errors import ConfigError, EtcdTuiError, Unreachable
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.lab.object_store import NODES
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PeerPortCheck, UnlistedEndpoint
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.nodes import find_member_node
@@ -29,6 +30,7 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.api_reader import ApiReadings
+from etcdtui.monitoring.api_router import ApiRouter, Login
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.problems import make_problem
@@ -38,13 +40,15 @@ from etcdtui.monitoring.state_directory.planned_size_file import (
     load_planned_size,
     save_planned_size,
 )
-from etcdtui.monitoring.watchers.api_watcher import FACTS_INTERVAL
+from etcdtui.monitoring.watchers.api_watcher import FACTS_INTERVAL, HOST_FACTS_INTERVAL
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.host.host_output import HostAccess
+from etcdtui.remote.host_api_client import HostApiClient
 from tests.sim import observations
-from tests.sim.api import ApiClient, ApiReader
+from tests.sim.api import ApiClient, ApiReader, HostApiReader
 from tests.sim.api_pods import inspect_api_server
+from tests.sim.api_scripts import offers_api
 from tests.sim.cluster import OPENSHIFT_ID
 from tests.sim.connections import CONNECT_TIMEOUT, ApiConnection, SshConnection
 from tests.sim.discovery import Discovery
@@ -67,8 +71,14 @@ class Monitor:
         self._cluster, self.runtime, self.config, self._uses_ssh = cluster, runtime, config, uses_ssh
         self.name, self.read_only, self.backup_locations = config.name, config.read_only, locations
         self._has_api = config.kubeconfig is not None
-        settings = ClusterSettings(self.name, self.read_only, self._has_api, locations.max_age)
+        settings = ClusterSettings(
+            self.name, self.read_only, self._has_api, locations.max_age, config.host_api
+        )
         self._state = ClusterState(settings, self.now)
+        login = Login(self._make_login_client) if self._has_api else None
+        self._router = ApiRouter(self._state, login, self._open_host_api, self._get_router_view, self.now)
+        self._is_reading_via_hosts = self._is_host_read_due = False
+        self._login_error = None
         self._planned_size_path = get_planned_size_path(locations.directory.parent, self.name)
         self._state.set_planned_size(load_planned_size(self._planned_size_path))
         self._backups = BackupWatchers(self._state, locations, self.runner, self.get_layout)
@@ -113,6 +123,8 @@ class Monitor:
             if now >= self._due_at.get(read, now):
                 self._due_at[read] = now + interval
                 read()
+        if self._is_host_read_due:
+            self._read_api_via_hosts()
         self._view = self._state.view()
         return self._view
 
@@ -199,6 +211,8 @@ class Monitor:
             has_host_access = self._transports[host.name].access_method.has_host_access
             facts = observations.read_host_facts(self._cluster, host, has_host_access=has_host_access)
             self._state.update_host(host.name, partial(replace, facts=Reading(facts, self.now())))
+            if self._transports[host.name].access_method is AccessMethod.SSH:
+                self._state.update_host(host.name, partial(replace, offers_api=offers_api(self._cluster)))
             if self._discovery:
                 self._discovery.read_etcd_env(host)
 
@@ -212,27 +226,54 @@ class Monitor:
     # -- The API
 
     def _read_api(self):
-        cluster = self._cluster
-        if not self._has_api:
+        self._login_error = None
+        if self._has_api:
+            try:
+                self._read_parts(ApiReader(self._cluster))
+            except EtcdTuiError as error:
+                self._login_error = error
+            self._router.record_login_result(self._login_error)
+        self._is_host_read_due = not self._has_api or self._login_error is not None
+
+    def _read_api_via_hosts(self):
+        """This follows the other sources, because it depends on the hosts and on quorum."""
+        router, error = self._router, self._login_error
+        if router.is_awaiting_hosts():
             return
-        if error := cluster.api.find_error():
+        self._is_host_read_due = False
+        if router.can_stand_in(error) if error else self._state.view().api_configured:
+            self._is_reading_via_hosts, error = True, None
+            try:
+                router.call_hosts(self._read_parts)
+                self._due_at[self._read_api] = self.now() + HOST_FACTS_INTERVAL
+            except EtcdTuiError as host_error:
+                error = host_error
+            finally:
+                self._is_reading_via_hosts = False
+        if error:
             self._state.record_api_failure(make_problem(error))
-            return
+
+    def _read_parts(self, reader):
+        cluster = self._cluster
+        if error := reader.find_error():
+            raise error
         # Parsing takes most of a simulation's time, so it is skipped if nothing has changed.
         source = (
             cluster.etcd.quorum.state.objects,
             {**cluster.api.errors},
             {**cluster.operators.other_conditions},
+            reader.host,
         )
         if source != self._api_source:
-            reader = ApiReader(cluster)
-            failures = [self._api_readings.read(part, reader.get_list, reader.get) for part in ApiPart]
+            get_list, get = reader.get_list, reader.get
+            if reader.host is None:
+                get_list, get = partial(self._get_with_login, get_list), partial(self._get_with_login, get)
+            failures = [self._api_readings.read(part, get_list, get) for part in ApiPart]
             if all(
                 error or part is ApiPart.REVISION_VOTERS
                 for part, error in zip(ApiPart, failures, strict=True)
             ):
-                self._state.record_api_failure(make_problem(failures[0]))
-                return
+                raise failures[0]
             self._api_source, self._api_facts = source, self._api_readings.combine()
         readings = {
             part: reading if reading.problem else replace(reading, read_at=self.now())
@@ -242,6 +283,21 @@ class Monitor:
         for node in get_seen(self._api_facts.nodes, ()):
             if node.name not in self._transports:
                 self._add_host(node.name)
+
+    def _get_with_login(self, get, path, *query):
+        return self._router.watch_for_refusal(("get", path), partial(get, path, *query))
+
+    def _make_login_client(self):
+        return ApiClient(self._cluster)
+
+    def _open_host_api(self, name):
+        """A view takes no time, so it reads from the host's API server without oc."""
+        if self._is_reading_via_hosts:
+            return HostApiReader(self._cluster, self._cluster.hosts[name])
+        return HostApiClient(self._transports[name].ssh, LAYOUT, read_only=self.read_only)
+
+    def _get_router_view(self):
+        return self._state.view() if self._is_reading_via_hosts else self.view()
 
     # -- Members
 
@@ -369,7 +425,7 @@ class Monitor:
                 result = replace(result, api_server=inspect_api_server(cluster, host))
         elif own_host:
             result = replace(result, own_host_problem=own_host.link.problem)
-        if self._has_api and cluster.api.find_error() is None:
+        if view.api_configured and view.api.problem is None and cluster.etcd.quorum:
             result = replace(result, machine=observations.describe_machine(cluster, member.name))
         is_silent = any(attempt.problem and attempt.problem.fault is Fault.SILENT for attempt in attempts)
         self.runtime.sleep(CONNECT_TIMEOUT if is_silent else PROBE_SECONDS)
@@ -436,9 +492,14 @@ class Monitor:
         return host.name, access.make_client_access(sudo).with_container_lookup
 
     def get_api_client(self):
-        if not self._has_api:
+        if not self._has_api and not self.view().api_configured:
             raise ConfigError("No API is configured.")
-        return ApiClient(self._cluster)
+        return self._router
+
+    def get_login_client(self):
+        if not self._has_api:
+            raise ConfigError("No kubeconfig is configured.")
+        return self._make_login_client()
 
 
 def _find_least_problem(cluster, host, sources):

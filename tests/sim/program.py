@@ -21,7 +21,10 @@ STARTUP_SECONDS = 10.0
 
 
 class Etcdtui:
-    """``directory`` holds its journal and local backups. Procedures get ``monitor`` as their cluster."""
+    """``directory`` holds its journal and local backups. Procedures get ``monitor`` as their cluster.
+
+    ``api`` says whether the user has a login, and ``host_api=False`` keeps the hosts' oc from standing in.
+    """
 
     def __init__(
         self, cluster, directory, *, ssh=True, api=True, read_only=False, intervals=INTERVALS, **locations
@@ -35,7 +38,10 @@ class Etcdtui:
         options = dict(self._options)
         ssh, api, read_only, intervals = map(options.pop, ("ssh", "api", "read_only", "intervals"))
         watching = {name: options.pop(name) for name in ("link_interval", "first_hosts") if name in options}
-        config = ClusterConfig("prod", kubeconfig="kubeconfig" if api else None, read_only=read_only)
+        host_api = options.pop("host_api", True)
+        config = ClusterConfig(
+            "prod", kubeconfig="kubeconfig" if api else None, read_only=read_only, host_api=host_api
+        )
         locations = BackupLocations("prod", self.directory / "backups", **options)
         self.runtime = self.cluster.scheduler.start_process()
         self.monitor = Monitor(self.cluster, self.runtime, config, locations, uses_ssh=ssh, **watching)

@@ -34,6 +34,7 @@ class WithholdingMonitor(Monitor):
         self._api_asked_at = self._full_view = self._reduced_view = None
         # Pings take much of the time, and show nothing new unless a transport comes back.
         may_return = any(item.source in _TRANSPORTS and item.seconds < math.inf for item in withheld)
+        config = replace(config, host_api=False)  # the API is withheld as a whole, whatever the route
         super().__init__(
             cluster, runtime, config, locations, uses_ssh=True, link_interval=1.0 if may_return else 120.0
         )
@@ -153,8 +154,7 @@ class WithholdingMonitor(Monitor):
         for node in get_seen(facts.nodes, ()):
             self.configure_host(node.name)
 
-    def get_api_client(self):
-        super().get_api_client()
+    def _make_login_client(self):
         return _ApiClient(self._cluster, self)
 
 

@@ -16,6 +16,7 @@ from etcdtui.model.backups.listing import WRITE_IDLE_SECONDS
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.time_taken import HostClock
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.model.cluster.identity_key import IdentityKey, cache_per_view
 from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
 from etcdtui.model.cluster.invariants.observations import MemberProgress, NetworkSurvey
@@ -31,6 +32,7 @@ from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList
 from etcdtui.model.sources.logins import PendingLogin
 from etcdtui.model.sources.origin import Origin
+from etcdtui.model.sources.problems import Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 
@@ -41,6 +43,7 @@ if TYPE_CHECKING:
 READING_MAX_AGE_SECONDS = 3.5  # how long a reading from a 1 Hz source stays current
 ETCDCTL_MAX_AGE_SECONDS = 16.0  # the same for endpoints that etcdctl queries every 5 s
 API_MAX_AGE_SECONDS = 35.0
+HOST_API_MAX_AGE_SECONDS = 65.0  # the API is read less often through a host
 API_SUBJECT = "the API"
 METRICS_MAX_AGE_SECONDS = 35.0
 HOST_MAX_AGE_SECONDS = 50.0
@@ -114,6 +117,18 @@ class HostView:
     awaits_ssh: bool = False  # reached through the API while an SSH attempt is in progress
     # The used bytes of the data disk with their times, oldest first.
     disk_history: tuple[tuple[float, int], ...] = ()
+    offers_api: bool | None = None  # whether it has oc and a kubeconfig; None until the host has said so
+
+    @property
+    def can_serve_api(self) -> bool:
+        return bool(self.offers_api) and self.access_method is AccessMethod.SSH and self.link.problem is None
+
+    @property
+    def is_api_offer_pending(self) -> bool:
+        """Whether the host is about to say if it offers the API."""
+        if self.offers_api is not None or self.link.problem is not None:
+            return False
+        return self.awaits_ssh or (self.access_method is AccessMethod.SSH and self.facts.problem is None)
 
 
 @dataclass(frozen=True, slots=True)
@@ -127,7 +142,9 @@ class ClusterView:
     hosts: tuple[HostView, ...] = ()
     # Whether the API responds. Rules read its facts from ``platform`` or ``last_platform``.
     api: Reading[PlatformFacts] = field(default_factory=Reading)
+    # Whether there is a login, or a host that offers its oc or may be about to. The API may still be down.
     api_configured: bool = False
+    api_route: ApiRoute = field(default_factory=ApiRoute)
     query_host: str = ""
     query_host_count: int = 0  # number of usable query hosts
     checked_from: tuple[str, ...] = ()  # The hosts from which the current problem was checked.
@@ -192,11 +209,20 @@ class ClusterView:
         return bool(self.openshift.cluster_id) and not self.openshift.version
 
     @property
+    def api_problem(self) -> Problem | None:
+        """Why the API fails, or else why the login does while a host stands in."""
+        return (self.api.problem or self.api_route.login_problem) if self.api_configured else None
+
+    @property
+    def api_max_age(self) -> float:
+        return HOST_API_MAX_AGE_SECONDS if self.api_route.host else API_MAX_AGE_SECONDS
+
+    @property
     def api_gap(self) -> Unknown | None:
         """Why the API as a whole has no current answer, or None if it has one."""
         if not self.api_configured and self.api.read_at is None:
             return Unknown(API_SUBJECT, UnknownReason.NOT_CONFIGURED)
-        return self.api.find_gap(API_SUBJECT, self.now, API_MAX_AGE_SECONDS)
+        return self.api.find_gap(API_SUBJECT, self.now, self.api_max_age)
 
     @property
     @cache_per_view
@@ -206,7 +232,7 @@ class ClusterView:
         if (gap := self.api_gap) is not None:
             return facts.without_parts({part: replace(gap, subject=part.subject) for part in ApiPart})
         gaps = {
-            part: reading.find_gap(part.subject, self.now, API_MAX_AGE_SECONDS)
+            part: reading.find_gap(part.subject, self.now, self.api_max_age)
             for part, reading in facts.readings.items()
         }
         return facts.without_parts({part: gap for part, gap in gaps.items() if gap is not None})

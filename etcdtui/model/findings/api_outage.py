@@ -26,8 +26,8 @@ def explain_api_outage(view: ClusterView, finding: Finding) -> Finding:
         return replace(finding, next_step=f"etcd has quorum, so do not restore. See {page}")
     action = _make_step(view, outage)
     is_seen_from_here = diagnosis.cause is Cause.API_UNREACHABLE
-    if is_seen_from_here and view.api.problem is not None and view.api.problem.hint:
-        finding = replace(finding, evidence=evidence + make_rows("Hint", view.api.problem.hint))
+    if is_seen_from_here and view.api_problem is not None and view.api_problem.hint:
+        finding = replace(finding, evidence=evidence + make_rows("Hint", view.api_problem.hint))
     return replace(
         finding,
         summary=f"{capitalize_summary(diagnosis.summary, 'etcd')}.",

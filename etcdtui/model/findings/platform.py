@@ -6,6 +6,7 @@ from collections.abc import Iterator
 
 from etcdtui import text
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.api_route import HOST_IDENTITY
 from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.operators.node_faults import explain_unready_node, quote_unready_node
@@ -25,7 +26,7 @@ from etcdtui.model.findings.finding import (
 )
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.problems.remedies import make_approval_step
-from etcdtui.model.sources.evidence_rows import make_rows
+from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.model.sources.problems import NO_RESPONSE_FAULTS, Fault, Problem
 from etcdtui.model.sources.unknown import Unknown, get_seen
 
@@ -34,8 +35,9 @@ _STARTING_REASONS = ("PodInitializing", "ContainerCreating")
 
 def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report an API that does not respond, rejects the login, or is not authenticated."""
-    problem = view.api.problem if view.api_configured else None
+    problem = view.api_problem
     if problem is not None:
+        is_bypassed = view.api.problem is None
         since = view.api.failing_since
         duration = "" if since is None else text.format_duration(view.now - since)
         is_unresponsive = problem.fault in NO_RESPONSE_FAULTS
@@ -46,6 +48,10 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         step = ssh_step or problem.hint or _advise_working_without_api(view)
         # An API that is only slow may answer the next command, which then finds more.
         unchecked = "nodes, pods, rollouts and the quorum guard" if problem.fault is Fault.SILENT else ""
+        if is_bypassed:
+            unchecked = ""
+        if is_bypassed and is_unresponsive:
+            summary = "The Kubernetes API is not responding at its address."
         finding = Finding(
             FindingCode.API_UNAVAILABLE,
             "api",
@@ -53,7 +59,8 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             summary,
             make_rows("Error", problem.message if summary != problem.message else "")
             + make_rows("Ongoing for", duration)
-            + make_rows("Not checked", unchecked),
+            + make_rows("Not checked", unchecked)
+            + _describe_stand_in(view),
             ""
             if is_unresponsive and not view.hosts
             else step,  # the finding about etcd then says how to get in
@@ -168,6 +175,16 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 member_id=member.id if member else None,
                 effect_of=(member_key, make_reported_member_key(pod.node)),
             )
+
+
+def _describe_stand_in(view: ClusterView) -> tuple[EvidenceRow, ...]:
+    """Say which host stands in for the login, or why none does."""
+    route = view.api_route
+    if route.host and view.api.problem is None:
+        return make_rows("In use", f"{HOST_IDENTITY}, through the oc on {route.host}")
+    if route.allows_hosts and route.restriction and any(host.offers_api for host in view.hosts):
+        return make_rows("Not used", f"the nodes' own kubeconfig, because {route.restriction}")
+    return ()
 
 
 def _describe_api_refusal(problem: Problem) -> str:

@@ -21,13 +21,13 @@ from etcdtui.parallel import BackgroundCall
 from etcdtui.runtime import Runtime
 
 if TYPE_CHECKING:
-    from etcdtui.remote.kubernetes.api_client import ApiClient
+    from etcdtui.monitoring.api_router import ApiRouter
 
 OBJECTS_TIMEOUT = 30.0  # seconds
 MAX_RESOURCE_BYTES = 16 * 1024 * 1024
 
 
-def collect_objects(api: ApiClient, runtime: Runtime) -> Collection:
+def collect_objects(api: ApiRouter, runtime: Runtime) -> Collection:
     readers = {parts[0].subject: partial(_read_parts, api, runtime, parts) for parts in READ_SEQUENCES}
     readers["the BareMetalHosts"] = partial(_read_bare_metal_hosts, api)
     calls = {
@@ -42,7 +42,7 @@ def collect_objects(api: ApiClient, runtime: Runtime) -> Collection:
     return collected
 
 
-def _read_parts(api: ApiClient, runtime: Runtime, parts: Sequence[ApiPart]) -> Collection:
+def _read_parts(api: ApiRouter, runtime: Runtime, parts: Sequence[ApiPart]) -> Collection:
     collections = []
 
     def get_list(path: str, query: Sequence[tuple[str, str]] = ()) -> list[dict[str, Any]]:
@@ -61,7 +61,7 @@ def _read_parts(api: ApiClient, runtime: Runtime, parts: Sequence[ApiPart]) -> C
     return merge_collections((*collections, Collection(gaps=gaps)))
 
 
-def _read_bare_metal_hosts(api: ApiClient) -> Collection:
+def _read_bare_metal_hosts(api: ApiRouter) -> Collection:
     try:
         return _make_files(HOSTS_PATH, api.get_list(HOSTS_PATH))
     except NotFound:

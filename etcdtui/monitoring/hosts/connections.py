@@ -44,12 +44,13 @@ class SharedApiClient:
         self._closed = False
 
     def get(self) -> ApiClient:
-        """Return the logged-in client. Raises ConfigError if no API is configured, and the errors of
+        """Return the logged-in client. Raises ConfigError without a kubeconfig, and the errors of
         ``ApiClient.load``.
         """
         if self._config.kubeconfig is None:
             raise ConfigError(
-                f"No API is configured for {self._config.name}.", "Set its kubeconfig in clusters.toml."
+                f"No kubeconfig is configured for {self._config.name}.",
+                "Set one in clusters.toml, or use --kubeconfig.",
             )
         # kubernetes is slow to import, and may not be needed.
         from etcdtui.remote.kubernetes.api_client import ApiClient

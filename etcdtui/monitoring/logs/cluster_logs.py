@@ -19,7 +19,7 @@ from etcdtui.remote.runner import Runner
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
-    from etcdtui.remote.kubernetes.api_client import ApiClient
+    from etcdtui.monitoring.api_router import ApiRouter
 
 _VIEW_CHECK_INTERVAL = 1.0  # seconds
 
@@ -30,7 +30,7 @@ class LoggingCluster(Protocol):
     def view(self) -> ClusterView: ...
     def runner(self, host: str) -> Runner: ...
     def get_layout(self, host: str) -> Layout: ...
-    def get_api_client(self) -> ApiClient: ...
+    def get_api_client(self) -> ApiRouter: ...
 
 
 class ClusterLogReader:

@@ -19,7 +19,7 @@ from etcdtui.remote.runner import Runner
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
-    from etcdtui.remote.kubernetes.api_client import ApiClient
+    from etcdtui.monitoring.api_router import ApiRouter
 
 START_TIMEOUT = 10.0  # seconds
 TRANSFER_TIMEOUT = 90.0  # seconds for the existing lines of one log
@@ -117,7 +117,7 @@ class ApiLogTransport:
     It does not keep a request open, because load balancers end idle ones and a flood could not be limited.
     """
 
-    def __init__(self, api: ApiClient, node: str) -> None:
+    def __init__(self, api: ApiRouter, node: str) -> None:
         self._api, self._node = api, node
 
     def list_streams(self, source: LogSource) -> Sequence[LogStream]:

@@ -1,4 +1,4 @@
-"""Polls the optional Kubernetes API to see whether it responds, and reads its facts every ten seconds."""
+"""Polls the Kubernetes API to see whether it responds, and reads its facts: with the login, or via a host."""
 
 from __future__ import annotations
 
@@ -7,24 +7,31 @@ import time
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import partial
-from typing import TYPE_CHECKING
+from typing import TYPE_CHECKING, Any
 
 from etcdtui.errors import AuthFailed, EtcdTuiError, Forbidden, NotFound, TimedOut
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.monitoring.api_reader import ApiReadings
+from etcdtui.monitoring.api_router import ApiRouter, is_route_failure
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.problems import make_problem
+from etcdtui.monitoring.readiness import has_lost_quorum
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
-from etcdtui.openshift.api_parts import READ_SEQUENCES
+from etcdtui.openshift.api_parts import READ_SEQUENCES, list_first_requests
 from etcdtui.parallel import BackgroundCall, Failure, Timeout
+from etcdtui.remote.host_api_client import HostApiClient
+from etcdtui.remote.kubernetes.api_errors import AnonymousForbidden
 
 if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api_client import ApiClient
 
 FACTS_INTERVAL = 10.0  # seconds
+# Through a host, each request starts oc there. After a failure, it is one request for each host.
+HOST_FACTS_INTERVAL, HOST_RETRY_INTERVAL = 30.0, 10.0
+LOGIN_RETRY_INTERVAL = 5.0  # while a host stands in
 PROBE_TIMEOUT = 3.0  # seconds, unless the API is known to be slow; a busy server takes longer than one
 # For this long, the parts wait for each other, so that a prompt API changes the view only once.
 PROMPT_ANSWER_SECONDS = 0.5
@@ -36,6 +43,7 @@ PARTS_TIMEOUT = 25.0
 FROM_CACHE_QUERY = (("resourceVersion", "0"),)
 # The delay between two logins doubles after each failure.
 INITIAL_LOGIN_BACKOFF_SECONDS, MAX_LOGIN_BACKOFF_SECONDS = 5.0, 120.0
+_ORDERED_PARTS = tuple(part for sequence in READ_SEQUENCES for part in sequence)
 
 
 class ApiWatcher(Watcher):
@@ -52,12 +60,14 @@ class ApiWatcher(Watcher):
         kubeconfig: str | None,
         context: str | None,
         state: ClusterState,
+        router: ApiRouter,
         on_nodes: Callable[[Sequence[NodeFacts]], None],
         on_response: Callable[[], None],
     ) -> None:
         super().__init__("api", state)
         self._kubeconfig = kubeconfig
         self._context = context
+        self._router = router
         self._on_nodes, self._on_response = on_nodes, on_response
         self._api: ApiClient | None = None
         self._login_problem: EtcdTuiError | None = None
@@ -70,8 +80,96 @@ class ApiWatcher(Watcher):
         self._is_collecting = False  # answers are held back for the prompt ones among the others
         self._has_answer = False  # to a request of the latest poll
         self._answer_seconds = 0.0  # how long the last answer took
+        self._login_check: BackgroundCall[None] | None = None
+        self._next_login_check_at = self._next_host_read_at = 0.0
+        self._had_quorum = True
 
     def poll(self) -> None:
+        router = self._router
+        if router.has_login and router.is_using_hosts:
+            self._check_login_in_background()
+        is_checking_login = self._login_check is not None and self._login_check.is_running
+        if router.has_login and not router.is_using_hosts and not is_checking_login:
+            try:
+                self._use_login(self._query_api)
+            except EtcdTuiError as error:
+                self._is_healthy = False
+                if is_route_failure(error) and self._is_awaiting_hosts():
+                    return
+                if not router.can_stand_in(error):
+                    raise
+                self._has_listed_nodes &= not isinstance(error, AuthFailed)
+            else:
+                self._next_host_read_at = 0.0
+                return
+        if not self._is_awaiting_hosts():
+            self._poll_hosts()
+
+    # the hosts
+
+    def _is_awaiting_hosts(self) -> bool:
+        """Return whether the API is still late after a short wait for the hosts."""
+        if self._router.is_awaiting_hosts():
+            self.state.wait(
+                lambda _: self.closed.is_set() or not self._router.is_awaiting_hosts(), self.period
+            )
+        return self._router.is_awaiting_hosts()
+
+    def _poll_hosts(self) -> None:
+        view = self.read_view()
+        if not view.api_configured:
+            return
+        has_quorum = not has_lost_quorum(view)
+        is_due = time.monotonic() >= self._next_host_read_at or has_quorum != self._had_quorum
+        if not (is_due or self.poll_was_requested):
+            return
+        self._is_healthy, self._had_quorum = False, has_quorum
+        try:
+            has_errors = self._router.call_hosts(self._read_parts_via_host)
+        except EtcdTuiError:
+            self._next_host_read_at = time.monotonic() + HOST_RETRY_INTERVAL
+            raise
+        self._next_host_read_at = time.monotonic() + (
+            HOST_RETRY_INTERVAL if has_errors else HOST_FACTS_INTERVAL
+        )
+        self._has_answer = True
+        self._publish(authenticated=True)
+        self._on_response()
+
+    def _read_parts_via_host(self, api: HostApiClient) -> bool:
+        """Return whether a part has failed. Raises an error if all have."""
+        api.prefetch(list_first_requests())
+        errors = [self._readings.read(part, api.get_list, api.get) for part in _ORDERED_PARTS]
+        failures = [error for error in errors if error is not None]
+        if len(failures) >= len(READ_SEQUENCES):
+            raise failures[0]
+        return bool(failures)
+
+    # the login
+
+    def _check_login_in_background(self) -> None:
+        """A dead load balancer takes seconds to fail, which must not delay the reading through a host."""
+        is_running = self._login_check is not None and self._login_check.is_running
+        if is_running or not (self.poll_was_requested or time.monotonic() >= self._next_login_check_at):
+            return
+        self._next_login_check_at = time.monotonic() + LOGIN_RETRY_INTERVAL
+
+        def probe(api: ApiClient) -> None:
+            # /version would not do, because it needs neither credentials nor etcd.
+            self._get(api.get, NODES_PATH, (("limit", "1"),), (PROBE_TIMEOUT, PROBE_TIMEOUT))
+
+        self._login_check = BackgroundCall("trying the login", partial(self._use_login, probe))
+        self._login_check.wait_at_most(PROMPT_ANSWER_SECONDS)
+
+    def _use_login(self, query: Callable[[ApiClient], None]) -> None:
+        try:
+            self._log_in_and_query(query)
+        except EtcdTuiError as error:
+            self._router.record_login_result(error)
+            raise
+        self._router.record_login_result(None)
+
+    def _log_in_and_query(self, query: Callable[[ApiClient], None]) -> None:
         if self._api is None:
             from etcdtui.remote.kubernetes.api_client import ApiClient
 
@@ -81,11 +179,11 @@ class ApiWatcher(Watcher):
         if self._login_problem is not None or not self._api.server:
             self._log_in(self._api)
         try:
-            self._query_api(self._api)
-        except AuthFailed as error:
+            query(self._api)
+        except (AuthFailed, AnonymousForbidden) as error:
             # Tokens and certificates expire: load the credentials again.
             self._log_in(self._api, error)
-            self._query_api(self._api)
+            query(self._api)
         self._login_backoff = INITIAL_LOGIN_BACKOFF_SECONDS
 
     def _log_in(self, api: ApiClient, auth_error: EtcdTuiError | None = None) -> None:
@@ -150,7 +248,7 @@ class ApiWatcher(Watcher):
                 call.wait_at_most(started_at + seconds - time.monotonic()) for call in self._calls.values()
             ]
             self._is_collecting = False
-            self._publish(api)
+            self._publish(authenticated=api.is_server_verified)
             if Timeout() not in outcomes:
                 break
         errors = [outcome.error for outcome in outcomes if isinstance(outcome, Failure)]
@@ -161,20 +259,23 @@ class ApiWatcher(Watcher):
     def _read_sequence(self, api: ApiClient, sequence: tuple[ApiPart, ...]) -> None:
         for part in sequence:
             started_at = time.monotonic()
-            error = self._readings.read(part, api.get_list, api.get)
+            error = self._readings.read(part, partial(self._get, api.get_list), partial(self._get, api.get))
             if error is None:
                 self._has_answer, self._answer_seconds = True, time.monotonic() - started_at
             if not self._is_collecting:
-                self._publish(api)
+                self._publish(authenticated=api.is_server_verified)
             if error is not None:
                 raise error
 
-    def _publish(self, api: ApiClient) -> None:
+    def _get(self, get: Callable[..., Any], path: str, *arguments: Any) -> Any:
+        return self._router.watch_for_refusal(("get", path), partial(get, path, *arguments))
+
+    def _publish(self, *, authenticated: bool) -> None:
         """Put the readings into the view, once the API has shown that it responds."""
         with self._publish_lock:
             if not self._has_answer or self.closed.is_set():
                 return
-            facts = self._readings.combine(authenticated=api.is_server_verified)
+            facts = self._readings.combine(authenticated=authenticated)
             self.state.set_api_facts(facts)
             if not isinstance(facts.nodes, Unknown):
                 self._on_nodes(facts.nodes)

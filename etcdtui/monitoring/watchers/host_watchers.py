@@ -228,7 +228,7 @@ class HostWatcher(Watcher):
             self._access_read_at = time.monotonic()
             self._access_layout = layout
             access = self._access
-            self.state.update_host(self._host.name, lambda host: self._apply_access(host, access))
+            self.state.update_host(self._host.name, lambda host: self._apply_access(host, access, layout))
             self._on_access(self._host, access)
         if self._access.can_open_pipe or self._access.can_run_etcdctl:
             self._selector.add_candidate(self._host.name, self._transport, self._access, layout.sudo)
@@ -244,7 +244,9 @@ class HostWatcher(Watcher):
         return parse_access(completed.stdout, self._host.name)
 
     @staticmethod
-    def _apply_access(host: HostView, access: HostAccess) -> HostView:
+    def _apply_access(host: HostView, access: HostAccess, layout: Layout) -> HostView:
+        if not has_exec_prefix(layout.sudo):  # the etcd pod does not see the host's oc
+            host = replace(host, offers_api=access.offers_api)
         # A host that does not report its node name keeps the known one.
         return replace(host, node=access.node or host.node, missing_tools=access.missing)
 

@@ -53,8 +53,8 @@ class PrometheusWatcher(Watcher):
         if self._config.reach == "ssh":
             raise ConfigError('Prometheus is not queried with reach = "ssh".')
         self.period = WAITING_FOR_API_INTERVAL
-        if view.api.problem is not None:
-            raise Unreachable("Prometheus is queried through the API, which is failing.")
+        if view.api.problem is not None or view.api_route.host:
+            raise Unreachable("Prometheus is queried with your login to the API, which is failing.")
         if view.api.read_at is not None:
             self.period = ALERT_POLL_INTERVAL
             self._read_alerts()

@@ -53,6 +53,7 @@ class HostAccess:
     container: str = ""  # ID of the running etcdctl container
     http_port: int | None = None  # port of the gateway if it differs from the client port
     missing: tuple[str, ...] = ()  # messages about the missing parts
+    offers_api: bool = False  # whether it has oc and a kubeconfig
     # Addresses by which others may know the host. Not compared: a virtual IP that
     # moves does not affect the queries.
     addresses: tuple[str, ...] = field(default=(), compare=False)
@@ -129,6 +130,7 @@ def parse_access(stdout: bytes | str, host: str = "") -> HostAccess:
         container=get_first_line(sections, "container"),
         http_port=_parse_http_port(sections.get("http", ())),
         missing=tuple(missing),
+        offers_api="api" in sections,
         addresses=tuple(
             address for address in map(_normalize_routable_address, sections.get("address", ())) if address
         ),

@@ -63,6 +63,7 @@ def build_access_script(layout: Layout) -> tuple[str, ...]:
         layout.resolve(layout.pod_certificates),
         f"{layout.resolve(layout.manifests)}/etcd-pod.yaml",
         layout.resolve(layout.client_tools),
+        layout.node_kubeconfigs,
     )
 
 

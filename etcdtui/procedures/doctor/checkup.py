@@ -165,7 +165,7 @@ def run_all_checks(
     """
     progress = _CheckupProgress(len(config.stores), on_progress)
     api_task = progress.start(
-        Topic.API, partial(check_api, config, cluster.get_api_client), FIRST_VIEW_TIMEOUT + CHECK_TIMEOUT
+        Topic.API, partial(check_api, config, cluster.get_login_client), FIRST_VIEW_TIMEOUT + CHECK_TIMEOUT
     )
     listing_deadline = time.monotonic() + FIRST_VIEW_TIMEOUT
     if config.hosts or config.kubeconfig is not None:

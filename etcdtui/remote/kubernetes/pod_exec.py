@@ -24,6 +24,7 @@ from etcdtui.errors import (
 )
 from etcdtui.remote.kubernetes import api_errors, websocket
 from etcdtui.remote.kubernetes.kubeconfig_loader import get_proxy
+from etcdtui.remote.kubernetes.transport_errors import make_transport_error
 from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
@@ -79,7 +80,7 @@ def start_exec(api: ApiClient, container: ExecTarget, argv: Sequence[str], deadl
             f"The API {api.server} did not start a command on {container.host} within {seconds:.2g} s."
         ) from exc
     except (urllib3.exceptions.HTTPError, OSError, ValueError) as exc:
-        raise api_errors.make_transport_error(api.server, request, exc, get_proxy(api.settings)) from exc
+        raise make_transport_error(api.server, request, exc, get_proxy(api.settings)) from exc
 
 
 def _make_handshake_error(

@@ -1,8 +1,9 @@
 # shellcheck shell=sh
-# Arguments: etcd.env, host certificates, pod certificates, the same below the root, manifest, client tools.
+# Arguments: etcd.env, host certificates, pod certificates, the same below the root, manifest, client tools,
+# the directory of the node's kubeconfigs.
 . ./common.sh
 
-env=$1 host=$2 pod=$3 rooted=$4 manifest=$5 tools=$6
+env=$1 host=$2 pod=$3 rooted=$4 manifest=$5 tools=$6 kubeconfigs=$7
 printf 'etcdtui access\n'
 # The first verdict waits for this script, so it avoids starting programs.
 print_first_line() { [ -z "$2" ] || printf '%s %s\n' "$1" "${2%%"$nl"*}"; }
@@ -44,6 +45,9 @@ first key "$(onhost "$key")" "$key" "$host/secrets/etcd-all-certs/etcd-peer-$nod
   "$host/secrets/etcd-all-peer/etcd-peer-$node.key"
 if have openssl; then print_first_line openssl "$(command -v openssl)"
 elif have python3; then print_first_line python "$(command -v python3)"; fi
+if have oc && { [ -f "$kubeconfigs/localhost-recovery.kubeconfig" ] || [ -f "$kubeconfigs/localhost.kubeconfig" ]; }; then
+  printf 'api\n'
+fi
 PATH=$PATH:$tools
 print_first_line etcdctl "$(command -v etcdctl)"
 if have crictl; then

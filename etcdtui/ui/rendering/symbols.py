@@ -9,7 +9,7 @@ from etcdtui import text
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.platform_facts import ApiPart
-from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView, EndpointTransport
+from etcdtui.model.cluster.view import ClusterView, EndpointTransport
 from etcdtui.model.findings.finding import Severity
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.states import Ending, StepState
@@ -141,5 +141,5 @@ def get_result_symbol(finished: Finished) -> tuple[str, Role]:
 def format_api_age_if_stale(view: ClusterView, part: ApiPart) -> str:
     """Like ``format_age_if_stale``, for one part of the API, which may be older than the others."""
     reading = view.last_platform.readings.get(part, view.api)
-    own_age = format_age_if_stale(reading, view.now, API_MAX_AGE_SECONDS)
-    return own_age or format_age_if_stale(view.api, view.now, API_MAX_AGE_SECONDS)
+    own_age = format_age_if_stale(reading, view.now, view.api_max_age)
+    return own_age or format_age_if_stale(view.api, view.now, view.api_max_age)

@@ -13,6 +13,19 @@ from tests.support.restore.final_step_context import FakeContextWithRevisions
 EXPIRED_EVENT = {"type": "ERROR", "object": {"kind": "Status", "code": 410, "reason": "Expired"}}
 
 
+class FakeOcRunner(FakeRunner):
+    """A host whose oc answers every read with ``body``."""
+
+    def __init__(self, host: str, body: str) -> None:
+        super().__init__(host)
+        self._body = body
+
+    def run(self, argv, *, timeout, stdin=b""):
+        marker = argv[argv.index("etcdtui-api-read") + 2]
+        self.on(marker, out=f"{self._body}\n{marker} 0\n\n{marker} end\n")
+        return super().run(argv, timeout=timeout, stdin=stdin)
+
+
 class FakeWatchApi(FakeContextWithRevisions):
     """A context whose API servers respond to each watch with the given events or error."""
 
@@ -24,10 +37,11 @@ class FakeWatchApi(FakeContextWithRevisions):
 
     def set_response(self, host: str, response: list[dict[str, Any]] | EtcdTuiError) -> None:
         if isinstance(response, EtcdTuiError):
+            self.runners[host] = FakeRunner(host)
             self.runners[host].on("etcdtui-api-read", raises=response)
         else:
-            self.runners[host].on("etcdtui-api-read", out="\n".join(map(json.dumps, response)))
+            self.runners[host] = FakeOcRunner(host, "\n".join(map(json.dumps, response)))
 
     @property
     def requests(self) -> list[str]:
-        return [argv[-2] for runner in self.runners.values() for argv in runner.commands]
+        return [argv[-1] for runner in self.runners.values() for argv in runner.commands]

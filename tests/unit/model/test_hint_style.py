@@ -19,7 +19,7 @@ def test_advice_uses_the_hint_style_of_the_cluster_view_not_the_global_one():
 
 
 def test_each_cluster_view_gets_the_hint_style_in_effect_when_it_is_created():
-    state = ClusterState(ClusterSettings("prod", read_only=False, api_configured=False))
+    state = ClusterState(ClusterSettings("prod", read_only=False, has_login=False))
     with use_hint_style(["--cluster", "west"]):
         assert state.view().hints == HintStyle(("--cluster", "west"))
     assert state.view().hints == DASHBOARD_HINTS

@@ -22,6 +22,7 @@ from etcdtui.monitoring.watchers.api_watcher import (
 )
 from etcdtui.openshift.api_objects import PODS_PATH, POOLS_PATH
 from etcdtui.remote.kubernetes import api_client
+from tests.support.api_routes import make_login_router
 from tests.support.waiting import WAIT_TIMEOUT
 
 
@@ -79,7 +80,7 @@ def clock(monkeypatch: pytest.MonkeyPatch) -> FakeClock:
 def watcher(monkeypatch: pytest.MonkeyPatch, clock: FakeClock) -> Iterator[ApiWatcher]:
     monkeypatch.setattr(api_client, "ApiClient", FakeApi)
     state = ClusterState(ClusterSettings("prod", False, True), time.time)
-    watcher = ApiWatcher(None, None, state, lambda nodes: None, lambda: None)
+    watcher = ApiWatcher(None, None, state, make_login_router(state), lambda nodes: None, lambda: None)
     yield watcher
     watcher.close()
 

@@ -62,7 +62,7 @@ def read_audit(server, tmp_path, monkeypatch):
     cluster = SimpleNamespace(
         view=make_healthy_view,
         get_read_layout=lambda host: build_pod_layout(f"etcd-{host}"),
-        get_api_client=lambda: api,
+        get_login_client=lambda: api,
     )
     yield lambda: audit_reader.read_audit(cluster, lambda: 1.0)
     api.close()

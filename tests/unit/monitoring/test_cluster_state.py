@@ -430,7 +430,7 @@ class TestViewCompleteness:
 
 
 def test_listener_hears_of_a_members_changed_condition_but_not_of_routine_responses():
-    state = ClusterState(ClusterSettings("prod", read_only=False, api_configured=False))
+    state = ClusterState(ClusterSettings("prod", read_only=False, has_login=False))
     healthy = make_endpoint(1)
     state.set_endpoints([healthy.url])
     calls: list[None] = []

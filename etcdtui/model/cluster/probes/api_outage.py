@@ -11,7 +11,7 @@ _OUTAGE_FAULTS = NO_RESPONSE_FAULTS | {Fault.TLS}
 
 def is_api_down_beside_etcd(view: ClusterView) -> bool:
     """Return whether the API fails for another reason than this login, while etcd has quorum."""
-    problem = view.api.problem if view.api_configured else None
+    problem = view.api_problem
     if problem is None or problem.fault not in _OUTAGE_FAULTS:
         return False
     health = assess_cluster_health(view)

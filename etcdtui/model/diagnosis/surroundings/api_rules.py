@@ -69,7 +69,7 @@ def _is_arbiter(view: ClusterView, server: ApiServerInspection) -> bool:
 def _choose_outage(view: ClusterView, servers: Sequence[ApiServerInspection]) -> ApiOutage:
     """One ready server is enough for the API, so the faults of the others do not explain an outage."""
     ready = [server for server in servers if server.local_readiness and server.local_readiness.is_ready]
-    has_tls_error = view.api.problem is not None and view.api.problem.fault is Fault.TLS
+    has_tls_error = view.api_problem is not None and view.api_problem.fault is Fault.TLS
     rules = _SERVER_RULES
     if ready:
         rules = (_diagnose_serving_certificate,) if has_tls_error else ()

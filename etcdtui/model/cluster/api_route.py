@@ -1,0 +1,21 @@
+"""Through whose credentials the Kubernetes API is used: the user's login, or a host's own oc."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from etcdtui.model.sources.problems import Problem
+
+HOST_IDENTITY = "system:admin"  # the user in every node's kubeconfig
+
+
+@dataclass(frozen=True, slots=True)
+class ApiRoute:
+    """The defaults describe a view that was stored before the hosts could stand in."""
+
+    has_login: bool = True  # whether a kubeconfig is configured
+    allows_hosts: bool = False  # the setting host_api
+    host: str = ""  # the host whose oc is in use
+    login_problem: Problem | None = None  # why the login is not in use, while a host is
+    # Why the hosts must not stand in for this login, as a clause.
+    restriction: str = ""
