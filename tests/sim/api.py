@@ -165,6 +165,10 @@ class ApiServers:
         tokens = {**quorum.state.objects.get(TOKENS, _NO_OBJECTS), self._token: {}}
         quorum.commit(writes=1, objects={**quorum.state.objects, TOKENS: tokens})
 
+    def use_certificate(self):
+        """The login becomes a client certificate, which does not depend on etcd."""
+        self._token, self._is_token_expired = None, False
+
     def expire_token(self):
         self._is_token_expired = True
 

@@ -53,8 +53,9 @@ def get_help(world):
     world.lasting_cures.clear()
     world.end_faults()
     world.cluster.api.is_external_balancer_down = False
+    world.cluster.api.use_certificate()
     world.is_helped = True
-    world.user = replace(world.user, saved=SavedState.CURRENT)
+    world.user = replace(world.user, login=Login.TOKEN, saved=SavedState.CURRENT)
     world.restart_etcdtui()
     world.cluster.advance(60)
 
