@@ -372,7 +372,7 @@ class Monitor:
         )
 
     def _survey_network(self, view, sources, responding):
-        now, members = self.now(), view.members.value.members
+        now, members = self.now(), view.members.value.members if view.members.value else ()
         hosts = {
             member.id: self._find_host(member.client_urls[0]) for member in members if member.client_urls
         }
