@@ -389,7 +389,7 @@ class SimulatedCluster:
             raft_term=state.term,
             raft_index=index,
             raft_applied=index,
-            revision=data.stored_state.revision,
+            revision=data.stored_state.revision - (state.index - index) // 2,  # not every entry is a write
             learner=state.find_member(data.member_id).learner,
             errors=tuple(errors),
         )

@@ -14,7 +14,6 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
@@ -263,11 +262,15 @@ def _try_proposed_restore(world):
 
 
 def _read_first_step(world):
-    """This user can do nothing about the login."""
+    """This user can do nothing about the login, and takes no backups."""
     steps = assess_cluster(diagnose_members(world.etcdtui.monitor)).next_steps
-    step = next((step for step in steps if step.problem not in _PROBLEMS_OF_LOGIN), None)
+    step = next((s for s in steps if s.problem not in _PROBLEMS_OF_LOGIN and not _is_about_backups(s)), None)
     world.log(f"advice: {step.kind} {step.problem}: {step.message}" if step else "advice: none")
     return step
+
+
+def _is_about_backups(step):
+    return step.problem.startswith("backup")
 
 
 def _follow_advice(world):
@@ -276,7 +279,7 @@ def _follow_advice(world):
     step = next(iter(steps), None)
     world.log(f"advice: {step.kind} {step.problem}: {step.message}" if step else "advice: none")
     is_about_members = step is not None and step.kind in (*_REQUESTS, NextStepKind.WAIT, NextStepKind.MANUAL)
-    is_about_members = is_about_members and step.problem != FindingCode.BACKUP_NOT_OFF_CLUSTER
+    is_about_members = is_about_members and not _is_about_backups(step)
     if _take_step(world, step) or (not is_about_members and _retire_surplus_member(world)):
         return True
     # A refusal that rests on a stale API server says to restart that first.
