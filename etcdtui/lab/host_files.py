@@ -8,7 +8,7 @@ import os
 import shutil
 import sys
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -154,7 +154,12 @@ def install_companion_pod(
 ) -> None:
     """Install one of the other static pods on a host."""
     if name == "kube-apiserver-pod":
-        write_private_file(node.local_path(_NODE_KUBECONFIG), format_kubeconfig(api, "system:admin").encode())
+        path = node.local_path(_NODE_KUBECONFIG)
+        local_api = replace(api, url=api.url.replace(paths.LOOPBACK, "localhost"))
+        write_private_file(path, format_kubeconfig(local_api, "system:admin").encode())
+        write_private_file(
+            path.with_name("lb-ext.kubeconfig"), format_kubeconfig(api, "system:admin").encode()
+        )
     _write_pod(layout, node, name, revision, manifests.build_companion_pod(name, revision))
 
 

@@ -88,7 +88,13 @@ class SampleStore:
 
 
 def open_sample_store(monitor: LabMemberMonitor, get_nodes: Callable[[], Sequence[LabNode]]) -> SampleStore:
-    """Return a store that sends each request to a healthy member."""
+    return SampleStore(connect_to_members(monitor, get_nodes))
+
+
+def connect_to_members(
+    monitor: LabMemberMonitor, get_nodes: Callable[[], Sequence[LabNode]]
+) -> Callable[[str, Document], Document]:
+    """Return a function that sends a request to a healthy member, or raises OSError."""
     gateways = GatewayPool()
 
     def post(path: str, request: Document) -> Document:
@@ -102,7 +108,7 @@ def open_sample_store(monitor: LabMemberMonitor, get_nodes: Callable[[], Sequenc
                     break
         raise OSError("etcdserver: request timed out")
 
-    return SampleStore(post)
+    return post
 
 
 def _identify(body: Document) -> tuple[SampleKind, str, str]:

@@ -7,6 +7,7 @@ import secrets
 import threading
 import time
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 
 from etcdtui.child_processes import etcd_binaries
@@ -99,7 +100,9 @@ class LabSupervisor:
         objects = LabObjects(
             self.fleet, self.store, self.monitor, self.operator, self.machines, pace, metadata_factory
         )
-        self.api = LabApiServer(objects, self.layout.api_port, access.token, *tls_files)
+        self.api = LabApiServer(
+            objects, self.layout.api_port, self._user_access.token, access.token, *tls_files
+        )
         self.action_log: list[LoggedAction] = []
         self.remembered_keys: dict[bytes, bytes] = {}  # user keys with digests of their values
         self.remembered_samples: dict[bytes, Document] = {}  # those of the namespace that can be deleted
@@ -177,7 +180,7 @@ class LabSupervisor:
     ) -> tuple[host_files.LabApiCredentials, tuple[Path, Path]]:
         """Write the API's certificate, the SSH key, the etcd image and the kubeconfig.
 
-        Return the API's credentials, and the paths of its certificate and key.
+        Return the hosts' credentials for the API, and the paths of its certificate and key.
         """
         directory = self.layout.directory
         api_authority = CertificateAuthority("kube-apiserver-lb-signer")
@@ -193,8 +196,13 @@ class LabSupervisor:
             self.layout.api_url, api_authority.pem, secrets.token_urlsafe(32)
         )
         host_files.write_image(self.layout, programs)
-        write_private_file(self.layout.kubeconfig, host_files.format_kubeconfig(access, "admin").encode())
+        self._user_access = replace(access, token=secrets.token_urlsafe(32))
+        self.write_kubeconfig(self._user_access.token)
         return access, tls_files
+
+    def write_kubeconfig(self, token: str) -> None:
+        kubeconfig = host_files.format_kubeconfig(replace(self._user_access, token=token), "admin")
+        write_private_file(self.layout.kubeconfig, kubeconfig.encode())
 
     def _install_cluster(self, access: host_files.LabApiCredentials) -> None:
         """Create what an installer would: nodes, secrets, operators and the static pods on each host."""

@@ -24,6 +24,7 @@ from etcdtui.errors import (
 )
 from etcdtui.guidance.current_hints import format_help_command
 from etcdtui.openshift import host_oc
+from etcdtui.openshift.api_identity import FIELD_MANAGER
 from etcdtui.openshift.host_oc import ConnectionFault, OcAnswer
 from etcdtui.openshift.json_values import apply_merge_patch, text_at
 from etcdtui.openshift.operators import SECRETS_PATH
@@ -86,6 +87,8 @@ class HostApiClient(BaseApiClient):
         self._prefetched = dict(zip(urls, self._read(urls, READ_TIMEOUTS[1], SECRETS_PATH), strict=True))
 
     def _request_body(self, method: str, request: ApiRequest, query: Query, content_type: str = "") -> bytes:
+        if method in ("POST", "PUT", "PATCH"):  # or the server would record oc as the owner of the fields
+            query = (*query, ("fieldManager", FIELD_MANAGER))
         url = _build_url(request.path, query)
         if method == "PATCH":
             return self._patch(request, url)

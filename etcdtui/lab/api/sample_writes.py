@@ -56,9 +56,9 @@ def create_sample(
 
 
 def patch_sample(
-    store: SampleStore, target: SampleTarget, patch: Any, patch_type: str, *, dry_run: bool
+    store: SampleStore, target: SampleTarget, patch: Any, patch_type: str | None, *, dry_run: bool
 ) -> Document:
-    """Handle a PATCH. Raises LabApiError."""
+    """Handle a PATCH, or a PUT if ``patch_type`` is None. Raises LabApiError."""
     _require_shop_namespace(target.namespace or target.name)
     attempts_left = writes.MAX_PATCH_ATTEMPTS
     while True:
@@ -81,9 +81,10 @@ def _require_shop_namespace(namespace: object) -> None:
         raise LabApiError(HTTPStatus.METHOD_NOT_ALLOWED, "MethodNotAllowed", message)
 
 
-def _apply_patch(kind: SampleKind, before: Document, patch: Any, patch_type: str) -> Document:
+def _apply_patch(kind: SampleKind, before: Document, patch: Any, patch_type: str | None) -> Document:
     """Return the patched object. Raises LabApiError."""
-    after = writes.parse_object(kind.kind, kind.api_version, writes.apply_patch(before, patch, patch_type))
+    document = patch if patch_type is None else writes.apply_patch(before, patch, patch_type)
+    after = writes.parse_object(kind.kind, kind.api_version, document)
     writes.check_identity(kind.resource, before["metadata"], after["metadata"])
     after["metadata"].pop("resourceVersion", None)
     after = _normalize(kind, after)

@@ -30,6 +30,7 @@ from etcdtui.lab.api import (
     writes,
 )
 from etcdtui.lab.api.configmaps import ConfigMapQuery
+from etcdtui.lab.api.logins import LabLogin
 from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.api.rbac import LabAccount
 from etcdtui.lab.api.resources import RESOURCES_BY_PATH, ServedResource
@@ -47,22 +48,27 @@ from etcdtui.lab.object_store import (
 from etcdtui.lab.operators.workloads import WorkloadController
 from etcdtui.lab.releases import LabRelease
 from etcdtui.lab.sample_objects import DEPLOYMENT_KIND, REPLICA_SET_KIND
-from etcdtui.lab.sample_store import open_sample_store
+from etcdtui.lab.sample_store import connect_to_members, open_sample_store
 
 # Seconds that the API waits for etcd before it reports an error.
 ETCD_TIMEOUT = 3.0
 # Seconds without traffic after which an exec ends, as in the kubelet. Load balancers have shorter limits.
 EXEC_IDLE_TIMEOUT = 4 * 3600.0
+NODE_USER = "system:admin"
 _MAX_BODY_BYTES = 3 * 1024 * 1024  # the same as in the real server
 
 
 class LabApiServer:
     """Serves the lab's objects on one port. It can be stopped and started again."""
 
-    def __init__(self, objects: LabObjects, port: int, token: str, certificate: Path, key: Path) -> None:
+    def __init__(
+        self, objects: LabObjects, port: int, token: str, node_token: str, certificate: Path, key: Path
+    ) -> None:
         self.objects = objects
         self._address = (paths.LOOPBACK, port)
-        self.token = token
+        self.login = LabLogin(token, connect_to_members(objects.monitor, lambda: objects.layout.nodes))
+        self._node_token = node_token  # in place of the client certificate in the hosts' kubeconfigs
+        self.is_balancer_down = False
         self.forbidden: frozenset[str] = frozenset()  # resources that the token's user may not read
         self.exec_idle_timeout = EXEC_IDLE_TIMEOUT
         self.watches = WatchManager(objects)
@@ -70,13 +76,22 @@ class LabApiServer:
         self.workloads = WorkloadController(self.samples)
         self._ssl_context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         self._ssl_context.load_cert_chain(certificate, key)
+        self._ssl_context.sni_callback = self._pass_balancer
         self._server: _HttpsServer | None = None
         self._lock = threading.Lock()
+
+    def _pass_balancer(self, connection: Any, server_name: str | None, _: object) -> None:
+        """One port serves all. Only a host's own oc asks for localhost, and so needs no load balancer."""
+        if self.is_balancer_down and server_name != "localhost":
+            with contextlib.suppress(OSError):
+                socket.socket.shutdown(connection, socket.SHUT_RDWR)
 
     def authenticate(self, authorization: str) -> LabAccount:
         """Return the account for an Authorization header. Raises LabApiError for an unknown token."""
         scheme, _, token = authorization.partition(" ")
-        if scheme == "Bearer" and token == self.token:
+        if scheme == "Bearer" and token == self._node_token:
+            return LabAccount(NODE_USER)
+        if scheme == "Bearer" and self.login.is_valid(token):
             return LabAccount("admin", denied=frozenset(self.objects.pods.denied_permissions))
         account = rbac.find_account(self.objects.layout.directory, token)
         if account is None:
@@ -296,7 +311,7 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
     def _serve_resource(self, path: str, query: dict[str, str]) -> None:
         """Respond with the object that the path names, or with a list if it names a collection."""
         resource, name, _ = _resolve_path(path, self.server.owner.objects.layout.release)
-        if resource.name in self.server.owner.forbidden:
+        if resource.name in self.server.owner.forbidden and self._account.user != NODE_USER:
             raise _make_list_forbidden_error(resource)
         objects = self._require_quorum()
         if name:
@@ -355,18 +370,17 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
             raise make_not_allowed_error()
 
     def _write_sample(self, target: SampleTarget, query: dict[str, str], body: Any) -> None:
-        """Create or patch a sample. Other writes are not allowed."""
+        """Create, patch or replace a sample. Other writes are not allowed."""
         owner = self.server.owner
-        if self.command != ("PATCH" if target.name else "POST"):
+        if self.command not in (("PATCH", "PUT") if target.name else ("POST",)):
             raise make_not_allowed_error()
         if query.get("dryRun", "All") != "All":
             raise make_bad_request_error('dryRun: Unsupported value: supported values: "All"')
         dry_run = "dryRun" in query
         self._require_quorum()
         if target.name:
-            patched = sample_writes.patch_sample(
-                owner.samples, target, body, self._get_patch_type(), dry_run=dry_run
-            )
+            patch_type = self._get_patch_type() if self.command == "PATCH" else None
+            patched = sample_writes.patch_sample(owner.samples, target, body, patch_type, dry_run=dry_run)
             self._send_json(HTTPStatus.OK, patched)
             return
         manager = query.get("fieldManager") or self.headers.get("User-Agent", "").partition("/")[0]

@@ -1,7 +1,8 @@
-"""Faults that restrict access to the API: permissions, pod security and dropped connections."""
+"""Faults that restrict access to the API: logins, permissions, pod security and connections."""
 
 from __future__ import annotations
 
+from etcdtui.errors import NotAllowed
 from etcdtui.lab.action_registry import ActionTarget, register_action
 from etcdtui.lab.api.admission import NAMESPACES
 from etcdtui.lab.hosts.fleet import LabHost
@@ -49,6 +50,38 @@ def cut_streams(lab: LabSupervisor) -> str:
     """Drop every connection to the API, as a restarting load balancer does."""
     lab.api.drop_connections()
     return "All connections to the API were dropped."
+
+
+@register_action("log-in", ActionTarget.LAB)
+def log_in(lab: LabSupervisor) -> str:
+    """Get a new token, as oc login does. Restoring an earlier backup deletes it."""
+    try:
+        lab.write_kubeconfig(lab.api.login.log_in())
+    except OSError as exc:
+        raise NotAllowed(f"Logging in needs etcd: {exc}.") from exc
+    return "The kubeconfig has a new token, which is stored in etcd."
+
+
+@register_action("expire-token", ActionTarget.LAB)
+def expire_token(lab: LabSupervisor) -> str:
+    """Let the kubeconfig's token expire; log-in undoes it."""
+    lab.api.login.expire()
+    return "The kubeconfig's token has expired."
+
+
+@register_action("balancer-down", ActionTarget.LAB)
+def stop_balancer(lab: LabSupervisor) -> str:
+    """Stop the API's load balancer; the hosts still reach their own API server."""
+    lab.api.is_balancer_down = True
+    lab.api.drop_connections()
+    return "The API's load balancer is down."
+
+
+@register_action("balancer-up", ActionTarget.LAB)
+def start_balancer(lab: LabSupervisor) -> str:
+    """Undo balancer-down."""
+    lab.api.is_balancer_down = False
+    return "The API's load balancer is up."
 
 
 @register_action("kubelet-off", ActionTarget.RUNNING_HOST)

@@ -2,6 +2,7 @@
 
 oc get KIND [NAME] [-n NAMESPACE] [-o json|name|jsonpath=...]
 oc get --raw=PATH
+oc create|replace|delete --raw=PATH -f -
 oc adm wait-for-stable-cluster [--minimum-stable-period=1m] [--timeout=1h]
 """
 
@@ -16,6 +17,7 @@ import urllib.error
 import urllib.request
 from typing import Any
 
+METHOD_BY_VERB = {"get": "GET", "create": "POST", "replace": "PUT", "delete": "DELETE"}
 PATH_BY_KIND = {
     "co": "apis/config.openshift.io/v1/clusteroperators",
     "clusteroperator": "apis/config.openshift.io/v1/clusteroperators",
@@ -49,6 +51,8 @@ def main(kubeconfig: str, args: list[str]) -> int:
             output_format = arg.removeprefix("-o").lstrip("=")
         elif arg in ("-n", "--namespace"):
             namespace = next(rest, "")
+        elif arg == "-f":
+            options["filename"] = next(rest, "")
         elif arg.startswith("--kubeconfig="):
             kubeconfig = arg.removeprefix("--kubeconfig=")
         elif arg == "--kubeconfig":
@@ -61,8 +65,10 @@ def main(kubeconfig: str, args: list[str]) -> int:
     if positional[:2] == ["adm", "wait-for-stable-cluster"]:
         stable_period = parse_duration(options.get("minimum-stable-period", "5m"))
         return wait_for_stable(kubeconfig, stable_period, parse_duration(options.get("timeout", "1h")))
-    if positional == ["get"] and "raw" in options:
-        return print_raw_response(kubeconfig, options["raw"])
+    if len(positional) == 1 and positional[0] in METHOD_BY_VERB and "raw" in options:
+        body = sys.stdin.buffer.read() if options.get("filename") == "-" else None
+        timeout = parse_duration(options.get("request-timeout", "10s"))
+        return print_raw_response(kubeconfig, options["raw"], METHOD_BY_VERB[positional[0]], body, timeout)
     if len(positional) < 2 or positional[0] != "get" or positional[1].split("/")[0] not in PATH_BY_KIND:
         print(f"error: this lab's oc only supports: oc get {'|'.join(PATH_BY_KIND)}", file=sys.stderr)
         return 1
@@ -150,26 +156,50 @@ def list_instability_reasons(operator: Any) -> list[str]:
     ]
 
 
-def print_raw_response(kubeconfig: str, path: str) -> int:
+def print_raw_response(kubeconfig: str, path: str, method: str, body: bytes | None, timeout: float) -> int:
     """Print the unmodified response for a path."""
     try:
-        print(fetch_bytes(kubeconfig, path.lstrip("/")).decode(), end="")
+        sys.stdout.buffer.write(fetch_bytes(kubeconfig, path.lstrip("/"), method, body, timeout))
     except urllib.error.HTTPError as exc:
-        reason = exc.reason.replace(" ", "")
-        print(f"Error from server ({reason}): {exc.read().decode()}", file=sys.stderr)
+        print(describe_response(exc.code, exc.read().decode()), file=sys.stderr)
         return 1
     except (OSError, ValueError, KeyError) as exc:
-        print(f"Unable to connect to the server: {exc}", file=sys.stderr)
+        print(describe_connection_error(getattr(exc, "reason", exc)), file=sys.stderr)
         return 1
     return 0
+
+
+def describe_response(code: int, body: str) -> str:
+    """Word an error response as kubectl does."""
+    try:
+        status = json.loads(body)
+    except ValueError:
+        quoted = json.dumps(body.strip())
+        message = f"an error on the server ({quoted}) has prevented the request from succeeding"
+        status = {"reason": "InternalError", "message": message}
+    if code == 401:
+        return f"error: You must be logged in to the server ({status['message']})"
+    if status.get("reason") == "Invalid":
+        return f"The {status['message']}" if '" is invalid' in status["message"] else "The request is invalid"
+    reason = f" ({status['reason']})" if status.get("reason") else ""
+    return f"Error from server{reason}: {status['message']}"
+
+
+def describe_connection_error(error: object) -> str:
+    if isinstance(error, ConnectionRefusedError):
+        return "The connection to the server localhost was refused - did you specify the right host or port?"
+    detail = "context deadline exceeded" if isinstance(error, TimeoutError) else error
+    return f"Unable to connect to the server: {detail}"
 
 
 def fetch_json(kubeconfig: str, path: str) -> Any:
     return json.loads(fetch_bytes(kubeconfig, path))
 
 
-def fetch_bytes(kubeconfig: str, path: str) -> bytes:
-    """Send a GET request with the kubeconfig's first cluster and user, bypassing any proxy."""
+def fetch_bytes(
+    kubeconfig: str, path: str, method: str = "GET", body: bytes | None = None, timeout: float = 10
+) -> bytes:
+    """Send a request with the kubeconfig's first cluster and user, bypassing any proxy."""
     with open(kubeconfig, encoding="utf-8") as file:
         config = json.load(file)
     cluster = config["clusters"][0]["cluster"]
@@ -178,12 +208,14 @@ def fetch_bytes(kubeconfig: str, path: str) -> bytes:
     )
     request = urllib.request.Request(
         f"{cluster['server']}/{path}",
+        data=body,
+        method=method,
         headers={"Authorization": f"Bearer {config['users'][0]['user']['token']}"},
     )
     opener = urllib.request.build_opener(
         urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=context)
     )
-    with opener.open(request, timeout=10) as response:
+    with opener.open(request, timeout=timeout) as response:
         return bytes(response.read())
 
 

@@ -35,7 +35,7 @@ def create_host_runner(host: ConfiguredHost, options: SshOptions) -> Runner:
 
 
 class SharedApiClient:
-    """A shared API client that logs in on first use, and again whenever its kubeconfig changes."""
+    """A shared API client that logs in on first use, and again if it expires or its kubeconfig changes."""
 
     def __init__(self, config: ClusterConfig, log: CommandLog) -> None:
         self._config, self._log = config, log
@@ -67,7 +67,7 @@ class SharedApiClient:
             # for a login: either it sees the client, or its flag is seen here.
             if self._closed:
                 raise Unreachable(f"The connection to the API of {self._config.name} has been closed.")
-            if self._api.is_kubeconfig_changed or not self._api.server:
+            if self._api.is_kubeconfig_changed or not self._api.server or self._api.is_login_expired:
                 self._api.load()
             return self._api
 

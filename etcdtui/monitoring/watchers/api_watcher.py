@@ -176,7 +176,7 @@ class ApiWatcher(Watcher):
             self._api = ApiClient(self._kubeconfig, self._context)
             if self.closed.is_set():
                 self._api.close()
-        if self._login_problem is not None or not self._api.server:
+        if self._login_problem is not None or not self._api.server or self._api.is_kubeconfig_changed:
             self._log_in(self._api)
         try:
             query(self._api)

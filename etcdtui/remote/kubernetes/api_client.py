@@ -21,6 +21,7 @@ from kubernetes import client
 from urllib3 import HTTPHeaderDict, disable_warnings
 
 from etcdtui.errors import (
+    AuthFailed,
     EtcdTuiError,
     RequestTimedOut,
     UnexpectedOutput,
@@ -108,6 +109,17 @@ class ApiClient(BaseApiClient):
     def is_kubeconfig_changed(self) -> bool:
         """Whether the kubeconfig changed since it was last read."""
         return self._kubeconfig_mtimes != kubeconfig_loader.read_mtimes(self._kubeconfig)
+
+    @property
+    def is_login_expired(self) -> bool:
+        """Whether credentials from a login program have expired, so that ``load`` would renew them."""
+        check_not_expired = self._client and self._client.configuration.refresh_api_key_hook
+        try:
+            if check_not_expired:
+                check_not_expired(self._client.configuration)
+        except AuthFailed:
+            return True
+        return False
 
     def load(self) -> None:
         """Read the configuration again, and run its login program if it has one, which may take a while.

@@ -1,0 +1,99 @@
+"""The API through the hosts' own oc, for a user whose login is absent, rolled back or cut off."""
+
+from __future__ import annotations
+
+import json
+from collections.abc import Iterator
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from etcdtui.config import clusters
+from etcdtui.errors import AuthFailed, NotAllowed
+from etcdtui.lab.api import audit
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.sources.problems import Fault
+from etcdtui.monitoring import Cluster
+from etcdtui.openshift.api_objects import ETCD_PATH
+from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.states import Ending
+from tests.live.lab_monitor import LabMonitor, monitor_lab
+from tests.live.labs import Lab
+from tests.live.replacement_runs import FAILED_NODE, replace_member
+from tests.support.labs.restore_runs import (
+    PhraseTypingRun,
+    plan_lab_restore,
+    take_lab_backup,
+)
+
+pytestmark = pytest.mark.live
+
+
+@pytest.fixture
+def lab(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Lab]:
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
+    monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
+    with Lab(keys=300, pace=0.2) as running:
+        yield running
+
+
+def open_without_login(lab: Lab, state: Path, **changes) -> Cluster:
+    config = replace(clusters.load_config(lab.config).get_cluster(None), kubeconfig=None, **changes)
+    cluster = Cluster(config, state / "etcdtui")
+    cluster.start()
+    return cluster
+
+
+def list_writers(lab: Lab) -> set[str]:
+    events = map(json.loads, audit.get_audit_log_path(lab.directory).read_text().splitlines())
+    return {event["user"]["username"] for event in events if event["verb"] not in ("get", "list")}
+
+
+def test_member_is_replaced_with_nothing_but_ssh(lab, tmp_path):
+    with closing(open_without_login(lab, tmp_path)) as cluster:
+        monitor = LabMonitor(lab, cluster, tmp_path)
+        monitor.wait_until_healthy()
+        lab.run_action("damage-data", FAILED_NODE)
+        run = replace_member(monitor, tmp_path)
+    assert {"guard off", "secrets"} <= {step.key for step in run.plan.steps}
+    assert list_writers(lab) == {"system:admin"}
+
+
+def test_restore_finishes_although_it_deletes_the_token(lab, tmp_path):
+    with monitor_lab(lab, tmp_path) as monitor:
+        take_lab_backup(monitor, tmp_path)
+        lab.run_action("log-in")
+        monitor.cluster.get_login_client().get(ETCD_PATH)
+        run = PhraseTypingRun(monitor, plan_lab_restore(monitor), Journal(tmp_path / "journal"))
+        finished = run.run()
+        assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.failures)
+        monitor.wait_until_healthy(lambda observed: bool(observed.view.api_route.host))
+        with pytest.raises(AuthFailed):
+            monitor.cluster.get_login_client().get(ETCD_PATH)
+
+
+@pytest.mark.tier("ci")
+def test_hosts_stand_in_only_while_the_login_fails_and_stay_read_only(lab, tmp_path):
+    with monitor_lab(lab, tmp_path) as monitor:
+        monitor.cluster.start_diagnosing()
+        lab.run_action("expire-token")
+        view = monitor.wait_until_healthy(lambda observed: bool(observed.view.api_route.host)).view
+        assert view.api_route.login_problem.fault is Fault.LOGIN
+        lab.run_action("log-in")
+        monitor.wait_until(lambda observed: not observed.view.api_route.host)
+
+        lab.run_action("balancer-down")
+        observed = monitor.wait_until(
+            lambda observed: any(finding.cause is Cause.API_LOAD_BALANCER for finding in observed.findings)
+        )
+        assert observed.view.api_route.host and observed.view.api_gap is None
+        lab.run_action("balancer-up")
+        monitor.wait_until(lambda observed: not observed.view.api_route.host)
+
+    with closing(open_without_login(lab, tmp_path, read_only=True)) as cluster:
+        assert cluster.get_api_client().get(ETCD_PATH)["kind"] == "Etcd"
+        with pytest.raises(NotAllowed):
+            cluster.get_api_client().patch(ETCD_PATH, {"spec": {"logLevel": "Debug"}})
+    assert not list_writers(lab)
