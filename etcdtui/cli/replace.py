@@ -139,6 +139,7 @@ def _plan_to_json(procedure: Procedure, node: ClusterNode) -> dict[str, Any]:
         "warning": procedure.warning or None,
         "done": list(procedure.decision.members[0].platform.done),
         "summary": [f"{label}: {fact}" for label, fact in procedure.summary],
+        "api_identity": procedure.api_identity,
         "reasons": list(procedure.reasons),
         "steps": steps_to_json(procedure),
     }

@@ -24,7 +24,7 @@ from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.readiness import has_lost_quorum
-from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, INFRASTRUCTURE_PATH
+from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, INFRASTRUCTURE_PATH, NODES_PATH
 from etcdtui.openshift.json_values import text_at
 from etcdtui.remote.host_api_client import HostApiClient
 from etcdtui.remote.kubernetes.api_errors import AnonymousForbidden, ApiBusy
@@ -229,6 +229,15 @@ class ApiRouter:
         """Return the hosts to try, beginning with the one in use."""
         hosts = [host for host in self._state.list_hosts() if host.can_serve_api and self._may_use_hosts()]
         return sorted(hosts, key=lambda host: (host.name != self._host, host.name not in self._ready_until))
+
+    def find_working_host(self) -> str:
+        """Return a host whose oc may read the cluster. Raises the errors of a request."""
+
+        def try_host(api: HostApiClient) -> str:
+            api.get(NODES_PATH, (("limit", "1"),))
+            return api.host
+
+        return self.call_hosts(try_host)
 
     def call_hosts(self, send: Callable[[HostApiClient], T]) -> T:
         """Send a request through the first host whose API server takes it."""

@@ -22,6 +22,7 @@ class ProcedureKind:
     # A failure leaves the cluster half changed, so the run keeps its lock and a person decides what to do.
     attended: bool = False
     exclusive: bool = False  # only one run at a time for each cluster on this machine
+    uses_api: bool = False  # it may write to the API, even if none of its steps is an ApiWrites
 
 
 KINDS: Mapping[str, ProcedureKind] = {
@@ -36,13 +37,13 @@ KINDS: Mapping[str, ProcedureKind] = {
     "maintenance": ProcedureKind("member.maintenance", writes=False, needs_locks=False),
     "nospace": ProcedureKind("repair.nospace_plan"),
     "prune": ProcedureKind("backup.prune_plan", needs_locks=False),
-    "quorum-restore": ProcedureKind("restore.quorum_plan", attended=True),
-    "recover": ProcedureKind("recover.plan", needs_locks=False),
+    "quorum-restore": ProcedureKind("restore.quorum_plan", attended=True, uses_api=True),
+    "recover": ProcedureKind("recover.plan", needs_locks=False, uses_api=True),
     "repair": ProcedureKind("repair.member_plan"),
-    "replace": ProcedureKind("replace.replace_plan", attended=True),
-    "requests": ProcedureKind("node_csrs.csr_plan", needs_locks=False),
-    "restore": ProcedureKind("restore.plan", attended=True),
-    "restore-undone": ProcedureKind("restore.undo.undo_plan", attended=True),
+    "replace": ProcedureKind("replace.replace_plan", attended=True, uses_api=True),
+    "requests": ProcedureKind("node_csrs.csr_plan", needs_locks=False, uses_api=True),
+    "restore": ProcedureKind("restore.plan", attended=True, uses_api=True),
+    "restore-undone": ProcedureKind("restore.undo.undo_plan", attended=True, uses_api=True),
     "upload": ProcedureKind("backup.upload_plan", needs_locks=False),
 }
 

@@ -52,7 +52,7 @@ def make_plan(request: PlanRequest, context: PlanContext) -> Procedure:
     """Make the plan for a request, unless it would write to a read-only cluster. Raises NotAllowed."""
     if context.view.read_only and get_kind(request.kind).writes:
         raise make_read_only_error(context.view.name)
-    procedure = request.plan(context)
+    procedure = request.plan(context).with_api_identity(context.view)
     # A planner makes its own probes, and names those that failed.
     unread = (
         source for source in list_unread_sources(context.view) if source.kind is not SourceKind.CONTAINERS

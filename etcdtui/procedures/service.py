@@ -148,7 +148,7 @@ class Operations(RestoreOperations):
 
     def resume(self, interruption: Interruption) -> Procedure:
         """Return the procedure with which the run continues. Raises NotAllowed."""
-        return self._interruptions.resume(interruption)
+        return self._interruptions.resume(interruption).with_api_identity(self._cluster.view())
 
     def list_completed_steps(self, interruption: Interruption) -> Sequence[StepChanged]:
         """List the steps that were done or skipped before the interruption. Raises JournalError."""

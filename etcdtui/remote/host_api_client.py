@@ -59,12 +59,12 @@ class HostApiClient(BaseApiClient):
         self, runner: Runner, layout: Layout, log: WriteLog | None = None, *, read_only: bool = False
     ) -> None:
         super().__init__(log, read_only=read_only)
-        self._runner, self._layout = runner, layout
+        self._runner, self._layout, self.host = runner, layout, runner.host
         self._prefetched: dict[str, OcAnswer] = {}
 
     @property
     def server(self) -> str:
-        return f"on {self._runner.host}"
+        return f"on {self.host}"
 
     def require_ready(self) -> None:
         """Raise an error unless a load balancer would use this server.

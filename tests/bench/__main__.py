@@ -18,6 +18,7 @@ from tests.bench import (
     fault_detection,
     graphs,
     growth,
+    host_api,
     host_overhead,
     idle_cpu,
     logs,
@@ -44,6 +45,7 @@ LAB_PARTS = (
 PARTS = (
     *LAB_PARTS,
     "api",
+    "host-api",
     "ways",
     "cpu",
     "transfer",
@@ -80,6 +82,8 @@ def main() -> int:
 def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterator[Result]:
     with tempfile.TemporaryDirectory(prefix="etcdtui-bench-") as name:
         directory, quick = Path(name), options.quick
+        if "host-api" in parts:
+            yield from host_api.run_benchmark(directory, quick)
         if set(parts) & set(LAB_PARTS):
             with Lab() as lab:
                 if "refresh" in parts:

@@ -27,14 +27,14 @@ def run_benchmark(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
     name, goal = "CPU on the busiest host while it is watched", f"≤ {MAX_CPU_RATIO:g} ×"
     etcd_pids = {node: host["pid"] for node, host in json.loads(lab.run_action("status"))["nodes"].items()}
     span = POLL_INTERVAL * (2 if quick else 8)
-    before = _measure_shares(lab, etcd_pids, span / 2)
+    before = measure_shares(lab, etcd_pids, span / 2)
     with run_version(CURRENT, directory, lab.config) as program:
         if program.wait_for_text(*HEALTHY_VERDICT, timeout=20) is None:
             yield Result(name, f"no verdict: {program.get_output_tail()}", goal, None)
             return
         time.sleep(SETTLE_SECONDS)
-        watched = _measure_shares(lab, etcd_pids, span)
-    after = _measure_shares(lab, etcd_pids, span / 2)
+        watched = measure_shares(lab, etcd_pids, span)
+    after = measure_shares(lab, etcd_pids, span / 2)
     if not any(ssh for ssh, _ in watched.values()):
         yield Result(name, "not measured: no OpenSSH server, or no /proc", goal, None)
         return
@@ -53,7 +53,7 @@ def run_benchmark(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
     yield Result.from_ratio(name, cost / idle, "its idle etcd", MAX_CPU_RATIO, raw)
 
 
-def _measure_shares(lab: Lab, etcd_pids: Mapping[str, int], span: float) -> dict[str, tuple[float, float]]:
+def measure_shares(lab: Lab, etcd_pids: Mapping[str, int], span: float) -> dict[str, tuple[float, float]]:
     """For each host the share of a core that its SSH server with all children takes, and its etcd."""
 
     def read(node: str) -> tuple[float, float]:

@@ -32,7 +32,10 @@ def test_member_is_added_as_a_learner_and_promoted_without_the_operator(
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with Lab(keys=100, pace=0.3) as lab:
         lab.run_action("api-down")  # the operator is idle while the API is down
-        lines = [line for line in lab.config.read_text().splitlines() if not line.startswith("kubeconfig")]
+        lines = [
+            "host_api = false" if line.startswith("kubeconfig") else line
+            for line in lab.config.read_text().splitlines()
+        ]
         config_without_api = tmp_path / "clusters.toml"
         config_without_api.write_text("\n".join(lines))
         cluster = Cluster(clusters.load_config(config_without_api).get_cluster(None), tmp_path / "state")

@@ -1,5 +1,7 @@
 """The hosts' own oc stands in for a login that is absent, expired or cut off, and for no other."""
 
+from types import SimpleNamespace
+
 import pytest
 
 from etcdtui.errors import AuthFailed, ConfigError, Forbidden, Unreachable, WriteUnconfirmed
@@ -8,6 +10,8 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.api_router import NO_QUORUM_RETRY_INTERVAL, WritePostponed
 from etcdtui.openshift.api_objects import ETCD_PATH, NODES_PATH
+from etcdtui.procedures.plan_lines import format_plan_lines
+from etcdtui.ui.dashboard.header import render_identity
 from tests.sim import api_scripts
 from tests.sim.api import CLUSTER_VERSIONS
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
@@ -156,3 +160,27 @@ def test_oc_is_rarely_started_without_quorum(simulate, monkeypatch):
             api.get(ETCD_PATH)
         cluster.advance(5)
     assert len(requests) <= 3
+
+
+@pytest.mark.parametrize(
+    ("options", "is_expired", "identity", "header"),
+    [
+        ({"api": False}, False, "as system:admin via masternode1", " · system:admin via masternode1"),
+        (
+            {},
+            True,
+            "as system:admin via masternode1, while your login fails",
+            " · system:admin via masternode1",
+        ),
+        ({}, False, "with your login, or as system:admin via a node if it fails", " · your login"),
+    ],
+)
+def test_plan_and_header_name_the_identity(simulate, options, is_expired, identity, header):
+    cluster, etcdtui = simulate(**options)
+    if is_expired:
+        cluster.api.expire_token()
+    plan = planned(OFF)(cluster, etcdtui)
+    assert f"API       {identity}" in [line.text for line in format_plan_lines(plan)]
+    view = etcdtui.monitor.view()
+    state = SimpleNamespace(view=view, health=assess_cluster(view).health, read_only=False, paused_badge=())
+    assert render_identity(state)[-1][0] == header

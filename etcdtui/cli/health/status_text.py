@@ -92,7 +92,7 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
         ],
         "members": [_member_to_json(view, row) for row in health.members],
         "hosts": [_host_to_json(host, view.now) for host in view.hosts],
-        "api": _reading_to_json(view.api, view.now) if view.api_configured else None,
+        "api": _api_to_json(view) if view.api_configured else None,
         "not_read": unread_to_json(view),
         "backups": [
             {
@@ -303,6 +303,10 @@ def _backup_to_json(backup: Backup, view: ClusterView) -> dict[str, Any]:
             for copy in backup.copies
         ],
     }
+
+
+def _api_to_json(view: ClusterView) -> dict[str, Any]:
+    return {**_reading_to_json(view.api, view.now), "via": view.api_route.host or None}
 
 
 def _reading_to_json(reading: Reading[Any], now: float) -> dict[str, Any]:

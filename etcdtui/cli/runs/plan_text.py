@@ -28,7 +28,7 @@ def print_plan(procedure: Procedure, *, as_json: bool) -> None:
     print(apply_colours(ColouredText((sanitize(procedure.title), Tone.STRONG))))
     if procedure.warning:
         print(wrap_for_terminal(ColouredText((f"  ▲ {sanitize(procedure.warning, 2000)}", Tone.WARN))))
-    for label, value in (*procedure.summary, *procedure.unread_summary):
+    for label, value in (*procedure.summary, *procedure.identity_summary, *procedure.unread_summary):
         print(wrap_for_terminal(ColouredText((f"  {sanitize(label)}: ", Tone.MUTED), sanitize(value, 2000))))
     for reason in procedure.reasons:
         print(wrap_for_terminal(f"  {sanitize(reason, 2000)}"))
@@ -61,6 +61,7 @@ def make_plan_event(procedure: Procedure) -> dict[str, object]:
         "title": procedure.title,
         "warning": procedure.warning,
         "summary": {_JSON_SUMMARY_KEYS.get(label, label): value for label, value in procedure.summary},
+        "api_identity": procedure.api_identity,
         "reasons": list(procedure.reasons),
         "steps": steps,
         "not_read": unread_sources_to_json(procedure.unread),

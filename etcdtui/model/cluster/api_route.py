@@ -19,3 +19,16 @@ class ApiRoute:
     login_problem: Problem | None = None  # why the login is not in use, while a host is
     # Why the hosts must not stand in for this login, as a clause.
     restriction: str = ""
+
+    def describe_identity(self) -> str:
+        """Say as whom a procedure will use the API, or "" if the setting leaves only the login."""
+        if self.host:
+            reason = ", while your login fails" if self.has_login else ""
+            return f"as {HOST_IDENTITY} via {self.host}{reason}"
+        if not self.allows_hosts:
+            return ""
+        if not self.has_login:
+            return f"as {HOST_IDENTITY} via a node's oc"
+        if self.restriction:
+            return "with your login only"
+        return f"with your login, or as {HOST_IDENTITY} via a node if it fails"

@@ -214,6 +214,11 @@ class ClusterView:
         return (self.api.problem or self.api_route.login_problem) if self.api_configured else None
 
     @property
+    def api_identity(self) -> str:
+        """As whom a procedure will use the API, or "" if no host's oc can stand in."""
+        return self.api_route.describe_identity() if any(host.offers_api for host in self.hosts) else ""
+
+    @property
     def api_max_age(self) -> float:
         return HOST_API_MAX_AGE_SECONDS if self.api_route.host else API_MAX_AGE_SECONDS
 

@@ -8,6 +8,8 @@ from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError, Forbidden, NotFound
+from etcdtui.model.cluster.api_route import HOST_IDENTITY
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift import debug_pod, etcd_pod, machine_api
 from etcdtui.openshift.permissions import (
     ACCESS_REVIEWS_PATH,
@@ -30,15 +32,7 @@ Commands = tuple[tuple[str, ...], ...]
 def check_api(config: ClusterConfig, log_in: Callable[[], ApiClient]) -> list[DoctorResult]:
     """Log in to the API, and check that the login has the permissions that etcdtui needs."""
     if config.kubeconfig is None:
-        message = "No kubeconfig: replace, recover and restore need the API."
-        return [
-            DoctorResult(
-                Topic.API,
-                DoctorCode.NOT_CONFIGURED,
-                message,
-                "Set one in clusters.toml, or use --kubeconfig.",
-            )
-        ]
+        return []  # check_host_api says what that means
     cache: dict[Permission, bool] = {}
 
     def is_permitted(permission: Permission) -> bool:
@@ -54,6 +48,30 @@ def check_api(config: ClusterConfig, log_in: Callable[[], ApiClient]) -> list[Do
     except EtcdTuiError as error:
         return [_explain_api_error(error, _build_login_command(config))]
     return [DoctorResult(Topic.API, DoctorCode.OK, f"Logged in to {api.server}."), *permission_results]
+
+
+def check_host_api(view: ClusterView, find_host: Callable[[], str]) -> list[DoctorResult]:
+    """Check that a host's oc can stand in for the login. ``find_host`` returns a host on which it works."""
+    route = view.api_route
+    if not view.api_identity:
+        if route.has_login:
+            return []
+        message = "No kubeconfig: replace, recover and restore need the API."
+        reason = "No host was found with oc and a kubeconfig." if route.allows_hosts else "host_api is false."
+        remedy = "Set one in clusters.toml, or use --kubeconfig."
+        return [DoctorResult(Topic.API, DoctorCode.NOT_CONFIGURED, message, remedy, details=(reason,))]
+    if route.restriction:
+        message = f"The hosts' oc does not stand in, because {route.restriction}."
+        return [DoctorResult(Topic.API, DoctorCode.NOT_CONFIGURED, message)]
+    try:
+        identity = f"{HOST_IDENTITY} via {find_host()}"
+    except EtcdTuiError as error:
+        # Beside a login, this is only a fallback, whose absence fails nothing.
+        code = DoctorCode.NOT_CONFIGURED if route.has_login else DoctorCode.UNREACHABLE
+        message = "The API cannot be used through the hosts' oc."
+        return [DoctorResult(Topic.API, code, message, error.hint, details=(error.message,))]
+    message = f"Without a working login, the API is used as {identity}."
+    return [DoctorResult(Topic.API, DoctorCode.OK, message)]
 
 
 def _has_bare_metal_machines(api: ApiClient) -> bool:

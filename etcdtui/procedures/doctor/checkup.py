@@ -26,7 +26,7 @@ from etcdtui.monitoring.readiness import (
 )
 from etcdtui.parallel import BackgroundCall, Failure, Timeout, Value
 from etcdtui.procedures.doctor import hosts
-from etcdtui.procedures.doctor.api import check_api
+from etcdtui.procedures.doctor.api import check_api, check_host_api
 from etcdtui.procedures.doctor.backups import check_backups, find_backup_finding
 from etcdtui.procedures.doctor.results import (
     Checkup,
@@ -86,7 +86,8 @@ class _CheckupProgress:
         self._on_progress = on_progress
         self._lock = threading.Lock()
         self._results: list[DoctorResult] = []
-        self._unfinished = dict.fromkeys(Checkup.before_start().pending, 1) | {Topic.STORE: store_count}
+        self._unfinished = dict.fromkeys(Checkup.before_start().pending, 1)
+        self._unfinished |= {Topic.API: 2, Topic.STORE: store_count}  # the login, and the hosts' oc
 
     def start(
         self,
@@ -172,6 +173,9 @@ def run_all_checks(
         view = cluster.wait(are_hosts_known, FIRST_VIEW_TIMEOUT)
         if is_awaiting_login(view):
             cluster.wait(are_logins_finished, view.login_allowance)
+    host_api_task = progress.start(
+        Topic.API, partial(check_host_api, cluster.view(), cluster.get_api_router().find_working_host)
+    )
     host_timeout = CHECK_TIMEOUT + cluster.view().login_allowance
     hosts_task = progress.start(
         Topic.SSH, partial(_check_hosts, cluster, config, host_timeout), host_timeout + MANIFEST_READ_TIMEOUT
@@ -194,7 +198,7 @@ def run_all_checks(
     )
     results = check_backups(view_with_backups)
     progress.add(Topic.BACKUP, results)
-    results += [*api_task.wait(), *hosts_task.wait(), *local_task.wait()]
+    results += [*api_task.wait(), *host_api_task.wait(), *hosts_task.wait(), *local_task.wait()]
     for name, task in store_tasks.items():
         results += assign_subject(name, task.wait())
     if not store_tasks:

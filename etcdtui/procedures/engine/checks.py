@@ -206,9 +206,10 @@ class Checker:
         )
 
 
-def choose_goal_pause(intervals: Intervals, waited_seconds: float) -> float:
+def choose_goal_pause(intervals: Intervals, waited_seconds: float, *, uses_host_api: bool = False) -> float:
     """Return the seconds until the next check of a goal, which grow while the step waits."""
-    return max(intervals.goal_poll_interval, min(waited_seconds / 4, intervals.max_goal_poll_interval))
+    longest = intervals.max_host_api_poll_interval if uses_host_api else intervals.max_goal_poll_interval
+    return max(intervals.goal_poll_interval, min(waited_seconds / 4, longest))
 
 
 class _GoalWaiter:
@@ -306,7 +307,9 @@ class _GoalWaiter:
         """
         session, step = self._session, self._step
         now = session.runtime.monotonic()
-        deadline = now + choose_goal_pause(session.intervals, now - self._wait_started)
+        uses_host_api = bool(self._checker.context.view().api_route.host)
+        waited = now - self._wait_started
+        deadline = now + choose_goal_pause(session.intervals, waited, uses_host_api=uses_host_api)
         while (remaining := deadline - session.runtime.monotonic()) > 0:
             session.report_progress(step, self._describe_progress())
             answer = session.wait_for_answer(step, min(remaining, session.intervals.progress_interval))

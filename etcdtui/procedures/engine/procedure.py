@@ -494,6 +494,7 @@ class Procedure:
     incomplete: str = field(default="", compare=False)
     warning: str = field(default="", compare=False)  # a reason not to run it at all
     unread: tuple[UnreadSource, ...] = field(default=(), compare=False)  # when the plan was made
+    api_identity: str = field(default="", compare=False)  # as whom it will write to the API
     alternative_command: ManualCommand | None = field(default=None, compare=False)  # to run in its place
     action: str = field(default="Start", compare=False)  # label of the Enter key on the plan
     noun: str = field(default="procedure", compare=False)  # as in "Stop the …"
@@ -524,6 +525,16 @@ class Procedure:
         """What was not read, except for the hosts that the plan gives up, which its summary explains."""
         given_up = {(SourceKind.HOST, host) for host in self.retired_hosts}
         return tuple(source for source in self.unread if (source.kind, source.name) not in given_up)
+
+    def with_api_identity(self, view: ClusterView) -> Procedure:
+        uses_api = get_kind(self.kind).uses_api or any(
+            isinstance(step.action, ApiWrites) for step in self.steps
+        )
+        return replace(self, api_identity=view.api_identity) if uses_api else self
+
+    @property
+    def identity_summary(self) -> LabelledLines:
+        return (("API", self.api_identity),) if self.api_identity else ()
 
     @property
     def unread_summary(self) -> LabelledLines:

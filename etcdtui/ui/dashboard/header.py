@@ -8,6 +8,7 @@ from etcdtui.model.assessment.headline import (
     format_member_count,
     format_reported_count,
 )
+from etcdtui.model.cluster.api_route import HOST_IDENTITY
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.operators.operator_status import count_operator_discrepancy
@@ -69,6 +70,10 @@ def render_identity(state: ScreenState) -> Line:
     if versions:
         role = Role.PLAIN if len(versions) == 1 else Role.WARN
         spans.append((f" · etcd {' and '.join(versions[:3])}", role))
+    if view.api_route.host:
+        spans.append((f" · {HOST_IDENTITY} via {sanitize(view.api_route.host, 40)}", Role.PLAIN))
+    elif view.api_identity and view.api_route.has_login and view.api_gap is None:
+        spans.append((" · your login", Role.MUTED))
     return tuple(spans)
 
 

@@ -19,12 +19,13 @@ from etcdtui.model.advice.rehearsals import RehearsalState, assess_rehearsals
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.verification import REHEARSAL_CHECK, Check, CheckOutcome
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.restore_scripts import parse_report
 from etcdtui.procedures.doctor import hosts
-from etcdtui.procedures.doctor.api import check_api, check_permissions
+from etcdtui.procedures.doctor.api import check_api, check_host_api, check_permissions
 from etcdtui.procedures.doctor.backups import check_backups
 from etcdtui.procedures.doctor.checkup import CheckTask, are_hosts_known
 from etcdtui.procedures.doctor.results import (
@@ -209,7 +210,34 @@ def test_refused_api_login_gives_a_single_result_that_lists_the_blocked_checks()
         [*check_api(CONFIG, log_in), hosts.explain_no_host(CONFIG, make_healthy_view())]
     )
     assert (result.code, result.blocked[:2]) == (DoctorCode.LOGIN_REFUSED, (Topic.PERMISSIONS, Topic.SSH))
-    assert list_codes(check_api(replace(CONFIG, kubeconfig=None), log_in)) == [DoctorCode.NOT_CONFIGURED]
+
+
+@pytest.mark.parametrize(
+    ("route", "offers_api", "is_down", "codes"),
+    [
+        (ApiRoute(has_login=False, allows_hosts=True), True, False, [DoctorCode.OK]),
+        (ApiRoute(has_login=False, allows_hosts=True), True, True, [DoctorCode.UNREACHABLE]),
+        (ApiRoute(has_login=False, allows_hosts=True), False, False, [DoctorCode.NOT_CONFIGURED]),
+        (ApiRoute(has_login=False), True, False, [DoctorCode.NOT_CONFIGURED]),
+        (ApiRoute(allows_hosts=True), True, True, [DoctorCode.NOT_CONFIGURED]),
+        (
+            ApiRoute(allows_hosts=True, restriction="it impersonates"),
+            True,
+            False,
+            [DoctorCode.NOT_CONFIGURED],
+        ),
+        (ApiRoute(), True, False, []),
+    ],
+)
+def test_oc_of_the_hosts_fails_the_checkup_only_if_it_is_the_only_route(route, offers_api, is_down, codes):
+    def find_host():
+        if is_down:
+            raise ConnectionRefused("The API on masternode1 refuses the connection.")
+        return "masternode1"
+
+    view = make_healthy_view(api_route=route)
+    view = replace(view, hosts=tuple(replace(host, offers_api=offers_api) for host in view.hosts))
+    assert list_codes(check_host_api(view, find_host)) == codes
 
 
 def test_api_that_is_down_without_a_known_host_leads_to_ssh():

@@ -1,0 +1,118 @@
+"""When the watcher and the router turn to the hosts. tests/scenarios/test_host_api.py has the procedures."""
+
+import json
+from dataclasses import replace
+from types import SimpleNamespace
+
+import pytest
+
+from etcdtui.config.clusters import ClusterConfig, ConfiguredHost
+from etcdtui.config.kubeconfig import is_impersonating
+from etcdtui.config.selection import select_host
+from etcdtui.errors import AuthFailed, ConfigError, Forbidden, NotFound, TimedOut, Unreachable
+from etcdtui.monitoring.api_router import ApiRouter, Login
+from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
+from etcdtui.monitoring.problems import make_problem
+from etcdtui.monitoring.watchers import api_watcher
+from etcdtui.openshift.api_objects import INFRASTRUCTURE_PATH
+from etcdtui.remote.kubernetes.api_errors import AnonymousForbidden, ApiBusy
+
+
+class FakeHostApi:
+    batch_count = 0
+
+    def require_ready(self):
+        pass
+
+    def prefetch(self, requests):
+        self.batch_count += 1
+
+    def get(self, path, *_):
+        if path != INFRASTRUCTURE_PATH:
+            raise NotFound(path)
+        return {"status": {"apiServerURL": "https://api.prod.example.com:6443"}}
+
+    def get_list(self, *_):
+        return []
+
+
+def make_state(*, has_login, **host_facts):
+    state = ClusterState(ClusterSettings("prod", False, has_login, host_api=True))
+    state.add_host("m0", "192.0.2.1")
+    state.update_host("m0", lambda host: replace(host, **host_facts))
+    return state
+
+
+def make_router(login_error, **login):
+    def log_in():
+        raise login_error
+
+    state = make_state(has_login=True, offers_api=True)
+    return ApiRouter(state, Login(log_in, **login), lambda _: FakeHostApi(), state.view, lambda: 0.0)
+
+
+@pytest.mark.parametrize(
+    "error",
+    [AuthFailed("401"), AnonymousForbidden("403"), TimedOut("silent"), ConfigError("no file")],
+    ids=repr,
+)
+def test_host_stands_in_for_a_login_that_the_api_has_not_seen_unless_it_impersonates(error):
+    assert make_router(error).get_list("/api/v1/nodes") == []
+    with pytest.raises(type(error)):
+        make_router(error, is_impersonating=True).get_list("/api/v1/nodes")
+
+
+@pytest.mark.parametrize("error", [Forbidden("403"), ApiBusy("429")], ids=repr)
+def test_host_does_not_stand_in_for_a_login_that_the_api_limits(error):
+    with pytest.raises(type(error)):
+        make_router(error).get_list("/api/v1/nodes")
+
+
+def test_login_that_never_answered_is_matched_with_the_hosts_by_the_name_of_its_server():
+    for name in ("api.prod.example.com", "localhost"):
+        assert make_router(AuthFailed("401"), server_name=name).get_list("/api/v1/nodes") == []
+    with pytest.raises(ConfigError, match=r"api\.prod\.example\.com and not api\.test\.example\.com"):
+        make_router(AuthFailed("401"), server_name="api.test.example.com").get_list("/api/v1/nodes")
+
+
+@pytest.mark.parametrize(
+    ("user", "expected"), [({"token": "t"}, False), ({"token": "t", "as": "jane"}, True)]
+)
+def test_impersonation_is_read_from_the_user_of_the_context(tmp_path, user, expected):
+    document = {
+        "current-context": "c",
+        "contexts": [{"name": "c", "context": {"user": "u"}}],
+        "users": [{"name": "u", "user": user}],
+    }
+    (tmp_path / "config").write_text(json.dumps(document))
+    assert is_impersonating(str(tmp_path / "config"), None) is expected
+
+
+def test_setting_holds_for_a_listed_host_that_is_named_with_a_flag():
+    entry = ClusterConfig("prod", (ConfiguredHost("m0", "m0"),), host_api=False)
+    assert not select_host("core@m0", None, None, [entry]).host_api
+    assert select_host("core@other", None, None, [entry]).host_api
+
+
+def test_api_is_late_until_the_hosts_have_answered_or_failed():
+    state = make_state(has_login=False)
+    assert state.view().api_configured and state.view().api_gap.is_late
+    state.record_host_failure("m0", make_problem(Unreachable("off")))
+    assert not state.view().api_configured
+    assert not make_state(has_login=False, offers_api=False).view().api_configured
+
+
+def test_watcher_reads_through_a_host_twice_a_minute_and_on_request(monkeypatch):
+    clock, api = SimpleNamespace(now=0.0), FakeHostApi()
+    monkeypatch.setattr(api_watcher, "time", SimpleNamespace(monotonic=lambda: clock.now))
+    state = make_state(has_login=False, offers_api=True)
+    router = ApiRouter(state, None, lambda _: api, state.view, lambda: clock.now)
+    watcher = api_watcher.ApiWatcher(None, None, state, router, lambda nodes: None, lambda: None)
+    while clock.now < 60:
+        watcher.poll()
+        clock.now += watcher.period
+    assert (api.batch_count, state.view().api_gap, state.view().api_route.host) == (2, None, "m0")
+    watcher.poll_was_requested = True
+    watcher.poll()
+    watcher.poll()
+    assert api.batch_count == 4
