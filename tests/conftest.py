@@ -9,12 +9,16 @@ import random
 import ssl
 import sys
 import traceback
+import uuid
 from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
 from hypothesis import given, strategies
 from xdist.scheduler import LoadFileScheduling
+
+from etcdtui.config.user import get_state_directory
+from etcdtui.monitoring.state_directory import verification_records
 
 pytest_plugins = [
     "pytester",
@@ -120,3 +124,15 @@ def shared_boto_loader() -> Iterator[None]:
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(session, "create_loader", functools.cache(session.create_loader))
         yield
+
+
+@pytest.fixture(autouse=True)
+def isolate_verification_records(monkeypatch, tmp_path_factory):
+    """Keep the records of a test that sets no state directory away from other tests and from the user's."""
+    shared_directory = get_state_directory()
+    own_directory = tmp_path_factory.getbasetemp() / "states" / uuid.uuid4().hex
+
+    def choose_directory():
+        return own_directory if get_state_directory() == shared_directory else get_state_directory()
+
+    monkeypatch.setattr(verification_records, "get_state_directory", choose_directory)

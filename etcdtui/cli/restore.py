@@ -53,7 +53,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command.add_argument(
         "--backup",
         metavar="STAMP|PATH",
-        help=f"the backup to restore, or {LAST_BACKUP_HELP} (default: the newest verified one in any "
+        help=f"the backup to restore, or {LAST_BACKUP_HELP} (default: the one with the newest data, in any "
         "location, unless quorum is lost and a member has newer data). A directory, archive or file is "
         "copied into the local backup directory, even with --read-only",
     )

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
 from etcdtui.guidance.current_hints import get_hint_style
+from etcdtui.model.backups.copy_readings import CopyReading
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
 from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
@@ -111,6 +112,7 @@ class ClusterState:
         self._api: Reading[PlatformFacts] = Reading()
         self._api_route = ApiRoute(settings.has_login, settings.host_api)
         self._stored_openshift = ClusterVersion()
+        self._copy_readings: tuple[CopyReading, ...] = ()
         self._planned_size = PlannedSize()
         self._locations: dict[Location, LocationView] = {}
         self._probes: Mapping[int, MemberProbeResult] = {}
@@ -159,6 +161,7 @@ class ClusterState:
                 hints=get_hint_style(),
                 locations=tuple(self._locations.values()),
                 max_backup_age=self._settings.max_backup_age,
+                copy_readings=self._copy_readings,
                 stored_openshift=self._stored_openshift,
                 planned_size=self._planned_size,
                 probes=self._probes,
@@ -418,6 +421,14 @@ class ClusterState:
             _ = self.view().known_backups
         had_failed = listing.copies.problem is not None
         self._notify(is_significant=not is_unchanged or had_failed)
+
+    def record_copy_readings(self, readings: tuple[CopyReading, ...]) -> None:
+        """Record what verifications have found. An unchanged tuple is kept, like an unchanged listing."""
+        with self._lock:
+            if readings == self._copy_readings:
+                return
+            self._copy_readings = readings
+        self._notify()
 
     def record_listing_failure(self, location: Location, problem: Problem) -> None:
         with self._lock:

@@ -2,17 +2,37 @@
 
 from dataclasses import replace
 from functools import partial
+from pathlib import Path
 
 import pytest
 
+from etcdtui.errors import NotAllowed
+from etcdtui.etcd.cluster_version import CLUSTER_VERSION_KEY
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import find_proposed_backup
-from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
+from etcdtui.model.backups.retention import RetentionRule
+from etcdtui.model.backups.revision_bump import format_revision_count
+from etcdtui.model.cluster.storage.backup_inventory import (
+    find_latest_verified_backup,
+    find_pending_uploads,
+    is_from_other_cluster,
+)
+from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
+from etcdtui.procedures.backup.prune_steps import list_removable_backups
+from etcdtui.procedures.restore.change_report import NO_CHANGES_MESSAGE
+from etcdtui.procedures.states import Ending, StepState
+from etcdtui.remote import upload
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
-from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3, OPENSHIFT_ID
 from tests.sim.cron_backups import take_cron_backup
+from tests.sim.faults import inject
 from tests.sim.files import LAYOUT
+from tests.sim.user import User
+from tests.support.restore.simulated import expect_restore, leave_after, list_host_changes
 
+CI = pytest.mark.tier("ci")
+OTHER_ID = "99999999-2222-3333-4444-555555555555"
 PLACES = ("host", "here", "store")
 
 
@@ -20,9 +40,9 @@ PLACES = ("host", "here", "store")
 def start(simulate, tmp_path):
     """Return the cluster, etcdtui, and a function that leaves a cron job's backup in one place."""
 
-    def start(**options):
+    def start(identity=None, **options):
         (tmp_path / "nas").mkdir()
-        store = ConfiguredStore("nas", partial(DirectoryStore, "nas", tmp_path / "nas"))
+        store = ConfiguredStore("nas", partial(DirectoryStore, "nas", tmp_path / "nas"), identity=identity)
         cluster, etcdtui = simulate(stores=(store,), **options)
         targets = {"host": None, "here": etcdtui.directory / "backups", "store": tmp_path / "nas/prod"}
 
@@ -86,3 +106,204 @@ def test_later_backup_of_a_member_that_was_cut_off_is_not_proposed(start):
     complete, stale = take("host", NODE_1, force=True), take("host", NODE_3, force=True)
     view = survey(etcdtui).view
     assert view.known_backups[0].stamp == stale and find_proposed_backup(view).stamp == complete
+
+
+def lose_all_data(cluster, etcdtui):
+    """masternode3 is off, and the others have damaged databases."""
+    cluster.put("/wanted/later")
+    cluster.hosts[NODE_3].power_off()
+    inject(cluster, "db", NODE_1, NODE_2)
+    etcdtui.wait(60)
+    cluster.changes.clear()
+
+
+def read_local_files(*directories):
+    files = (path for directory in directories for path in directory.glob("**/cron-*/*"))
+    return {path: (path.read_bytes(), path.stat().st_mode, path.stat().st_mtime) for path in files}
+
+
+def run_until_delivered(etcdtui, plan):
+    user = leave_after("deliver")
+    etcdtui.run(plan, user)
+    assert ("deliver", StepState.DONE) in user.states
+    return user
+
+
+def fail_and_abandon(etcdtui, plan):
+    finished = etcdtui.run(plan)
+    assert finished.ending is Ending.FAILED and NO_CHANGES_MESSAGE in finished.message
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "Another backup is needed.")
+    etcdtui.wait(60)
+    return finished
+
+
+def encrypt_store(directory):
+    """Encrypt the files as a job would with age, and save the identity beside the store."""
+    pyrage = pytest.importorskip("pyrage")
+    identity = pyrage.x25519.Identity.generate()
+    for path in list(directory.glob("nas/prod/*/*")):
+        Path(f"{path}.age").write_bytes(pyrage.encrypt(path.read_bytes(), [identity.to_public()]))
+        path.unlink()
+    (directory / "identity").touch(0o600)
+    (directory / "identity").write_text(f"{identity}\n")
+
+
+@pytest.mark.parametrize("place", ["host", *(pytest.param(p, marks=CI) for p in ("here", "store"))])
+def test_restore_verifies_a_cron_backup_and_leaves_its_files_as_they_are(start, tmp_path, place):
+    cluster, etcdtui, take = start(release="4.19")
+    cluster.put("/wanted/saved")
+    stamp = take(place)
+    lose_all_data(cluster, etcdtui)
+
+    def read_files():
+        host_files = cluster.hosts[NODE_2].files.items()
+        return read_local_files(tmp_path, etcdtui.directory), {
+            path: file for path, file in host_files if stamp in path and "/restore-" not in path
+        }
+
+    files, plan, user = read_files(), etcdtui.plan_restore(), leave_after("restore")
+    assert plan.decision.backup.stamp == stamp and not plan.decision.accept
+    with expect_restore(cluster, {"/wanted/saved"}):
+        etcdtui.run(plan, user)
+    assert [question.step for question in user.questions if question.step.startswith("accept")] == []
+    assert read_files() == files
+    assert etcdtui.monitor.refresh_backup_listings().known_backups[0].is_verified
+
+
+def test_backup_on_the_recovery_host_is_not_uploaded_again(start):
+    cluster, etcdtui, take = start()
+    take("host")
+    lose_all_data(cluster, etcdtui)
+    cluster.command_failures[upload._APPEND_SCRIPT] = "the backup crossed the network twice"
+    for expected_source in (NODE_2, ""):  # the second run has the first one's download
+        plan = etcdtui.plan_restore(host=NODE_2)
+        assert plan.decision.backup.source == expected_source
+        run_until_delivered(etcdtui, plan)
+        etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "Once more.")
+        etcdtui.wait(60)
+
+
+@pytest.mark.parametrize("place", ["host", *(pytest.param(p, marks=CI) for p in ("here", "store"))])
+def test_damage_that_only_the_verification_finds_stops_the_run_and_names_the_next_backup(
+    start, tmp_path, place
+):
+    cluster, etcdtui, take = start()
+    older, newer = take(place), take(place)
+    if place == "host":
+        overwrite_on_host(cluster, newer, 10 * 4096, 16)
+    for path in read_local_files(tmp_path, etcdtui.directory):
+        if path.name == f"snapshot_{newer}.db":
+            path.write_bytes(path.read_bytes()[:-32] + bytes(32))
+    lose_all_data(cluster, etcdtui)
+    plan = etcdtui.plan_restore()
+    assert plan.decision.backup.stamp == newer
+    assert older in fail_and_abandon(etcdtui, plan).message
+    assert list_host_changes(cluster) == []
+    with pytest.raises(NotAllowed) as refusal:
+        etcdtui.plan_restore(backup=newer)
+    assert refusal.value.code is Refusal.BAD_BACKUP
+    assert etcdtui.plan_restore().decision.backup.stamp == older
+
+
+def rewrite_cluster_version(cluster, old, new):
+    cluster.put(
+        CLUSTER_VERSION_KEY.decode(), cluster.state.keys[CLUSTER_VERSION_KEY.decode()].replace(old, new)
+    )
+
+
+def take_with_other_version(cluster, take, place, old, new):
+    rewrite_cluster_version(cluster, old, new)
+    stamp = take(place)
+    rewrite_cluster_version(cluster, new, old)
+    return stamp
+
+
+@pytest.mark.parametrize("place", ["host", "here"])
+def test_backup_of_an_earlier_installation_is_refused(start, place):
+    cluster, etcdtui, take = start()
+    own, foreign = take(place), take_with_other_version(cluster, take, place, OPENSHIFT_ID, OTHER_ID)
+    lose_all_data(cluster, etcdtui)
+    assert etcdtui.plan_restore().decision.backup.stamp == own
+    with pytest.raises(NotAllowed) as refusal:
+        etcdtui.plan_restore(backup=foreign)
+    assert refusal.value.code is Refusal.OTHER_CLUSTER
+
+
+def test_other_cluster_that_only_the_verification_shows_stops_the_run(start):
+    cluster, etcdtui, take = start()
+    own, foreign = take("store"), take_with_other_version(cluster, take, "store", OPENSHIFT_ID, OTHER_ID)
+    lose_all_data(cluster, etcdtui)
+    plan = etcdtui.plan_restore()
+    assert plan.decision.backup.stamp == foreign
+    assert own in fail_and_abandon(etcdtui, plan).message
+    assert etcdtui.plan_restore().decision.backup.stamp == own
+
+
+def test_release_that_only_the_verification_shows_must_be_accepted(start):
+    cluster, etcdtui, take = start()
+    version = cluster.release.openshift_version
+    take_with_other_version(cluster, take, "store", version, "4.9.1")
+    lose_all_data(cluster, etcdtui)
+    user = run_until_delivered(etcdtui, etcdtui.plan_restore())
+    assert [question.gate.phrase for question in user.questions] == [f"accept 4.9.1 on {version}"]
+
+
+def test_question_counts_the_loss_of_an_encrypted_backup_after_its_verification(start, tmp_path):
+    cluster, etcdtui, take = start(identity=tmp_path / "identity")
+    take("store")
+    backup_revision = find_proposed_backup(survey(etcdtui).view).revision
+    encrypt_store(tmp_path)
+    cluster.put("/wanted/later")
+    inject(cluster, "off", NODE_2, NODE_3)
+    etcdtui.wait(60)
+    plan, user = etcdtui.plan_restore(), leave_after("begin")
+    assert plan.decision.backup.revision == 0
+    etcdtui.run(plan, user)
+    lost = cluster.hosts[NODE_1].data.state.revision - backup_revision
+    gate = next(question.gate for question in user.questions if question.step == "begin")
+    assert f"at least {format_revision_count(lost)}:" in gate.prompt
+
+
+def test_encrypted_backup_without_an_identity_is_not_proposed(start, tmp_path):
+    _, etcdtui, take = start()
+    plain, _ = take("host"), take("store")
+    encrypt_store(tmp_path)
+    assert find_proposed_backup(survey(etcdtui).view).stamp == plain
+
+
+@pytest.mark.parametrize("state", [StepState.RUNNING, pytest.param(StepState.DONE, marks=CI)])
+def test_restore_killed_at_its_first_verification_is_resumed(start, state):
+    cluster, etcdtui, take = start(release="4.19")
+    cluster.put("/wanted/saved")
+    take("host")
+    lose_all_data(cluster, etcdtui)
+    plan = etcdtui.plan_restore()
+    etcdtui.run(plan, User().kill_at("prove", state))
+    with expect_restore(cluster, {"/wanted/saved"}):
+        etcdtui.resume(plan, leave_after("restore"))
+
+
+def test_job_on_every_host_gives_one_stamp_and_the_newest_data_is_restored(start):
+    cluster, etcdtui, take = start()
+    cluster.hosts[NODE_1].is_partitioned = True
+    cluster.put("/wanted/newer")
+    stale, stamp = take("host", NODE_1, force=True), take("host", NODE_2, force=True)
+    files = cluster.hosts[NODE_1].files
+    for path in [path for path in files if stale in path]:
+        files[path.replace(stale, stamp)] = replace(files.pop(path), modified=cluster.now)
+    etcdtui.wait(60)
+    assert etcdtui.plan_restore(backup=stamp, host=NODE_1).decision.backup.host == NODE_2
+
+
+def test_fetched_cron_backup_counts_as_verified_but_is_never_pruned_or_uploaded(start):
+    cluster, etcdtui, take = start(rule=RetentionRule(count=1))
+    stamp = take("store")
+    etcdtui.complete(etcdtui.plan(FetchRequest(stamp)))
+    view = etcdtui.monitor.refresh_backup_listings()
+    assert find_latest_verified_backup(view, off_cluster=True).stamp == stamp
+    assert find_pending_uploads(view, ["nas"]) == ()
+    cluster.advance(120)
+    etcdtui.take_backup()
+    view = etcdtui.monitor.refresh_backup_listings()
+    assert list_removable_backups(view, etcdtui.monitor.backup_locations, cluster.now) == ()
+    assert len(view.known_backups[1].copies) == 2

@@ -24,7 +24,13 @@ from etcdtui.procedures.restore.surveying.survey_data import SurveyProgress
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending
 from tests.support.clusters import views
-from tests.support.restore.builders import format_stamp, make_backup_copy, make_restore_survey, make_survivors
+from tests.support.restore.builders import (
+    format_stamp,
+    make_backup_copy,
+    make_restore_survey,
+    make_survivors,
+    remove_host_backups,
+)
 from tests.support.ui import fakes
 from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier
 from tests.support.ui.fake_backups import FakeClusterWithKeys, make_view_with_backups
@@ -38,7 +44,7 @@ def make_no_quorum_survey() -> Survey:
     return make_restore_survey(
         make_backup_copy(),
         make_backup_copy(ago=90000, revision=300),
-        make_backup_copy(ago=60, manifest=False),
+        make_backup_copy(ago=60, manifest=False, damage="Its checksum does not match."),
         make_backup_copy(Location(LocationKind.STORE, "nexus"), ago=200000, revision=200),
         surviving=_make_survivors(),
         reports={3: "masternode3 does not answer: no route to host."},
@@ -56,10 +62,10 @@ def make_healthy_survey() -> Survey:
     )
 
 
-def make_unverified_survey() -> Survey:
+def make_damaged_survey() -> Survey:
     return make_restore_survey(
-        make_backup_copy(manifest=False),
-        view=views.make_healthy_view(),
+        make_backup_copy(manifest=False, damage="Its checksum does not match."),
+        view=remove_host_backups(views.make_healthy_view()),
         surviving=make_survivors(900, 900, 900),
     )
 
@@ -67,7 +73,7 @@ def make_unverified_survey() -> Survey:
 SITUATIONS = {
     "no-quorum": make_no_quorum_survey,
     "healthy": make_healthy_survey,
-    "refused": make_unverified_survey,
+    "refused": make_damaged_survey,
 }
 
 
@@ -115,7 +121,7 @@ async def test_restore_pages_match_their_frames_and_escape_goes_back_without_run
         await driver.press("enter")
         if situation == "refused":
             assert driver.screen_name == "RestoreBackupScreen"
-            assert "This backup cannot be chosen" in driver.text and "was never verified" in driver.text
+            assert "This backup cannot be chosen" in driver.text and "cannot be restored" in driver.text
             return
         assert_frame(driver.app, f"restore-host-{situation}-{dimensions}")
         await driver.press("enter")
@@ -277,7 +283,7 @@ async def test_enter_lists_the_backups_if_one_is_newer_and_q_still_continues_fro
         assert "90 revisions of the backup" in driver.words
 
 
-async def test_newest_verified_backup_is_proposed_and_the_others_show_their_drawbacks() -> None:
+async def test_newest_intact_backup_is_proposed_and_the_others_show_their_drawbacks() -> None:
     async with drive_restore((120, 36)) as driver:
         await open_advice(driver)
         await driver.press("b")
@@ -285,8 +291,8 @@ async def test_newest_verified_backup_is_proposed_and_the_others_show_their_draw
         assert table.current.proposed  # type: ignore[attr-defined]
         assert "lacks at least 100 revisions" in driver.text and "You will confirm" not in driver.text
         for key, expected in (
-            ("k", "was never verified"),
-            ("G", "is only in nexus"),
+            ("k", "checksum does not match"),
+            ("G", "lacks at least 700 revisions"),
             ("k", "lacks at least 600 revisions"),
         ):
             await driver.press(key)

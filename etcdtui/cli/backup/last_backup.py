@@ -59,9 +59,9 @@ def resolve_last_to_search(
     return stamp[0], lambda: [own_directory]
 
 
-def find_search_scope(options: argparse.Namespace) -> tuple[SearchDirectories, str]:
-    """Return the local backup directories and the name of the selected cluster, which is empty if there is
-    none.
+def find_search_scope(options: argparse.Namespace) -> tuple[SearchDirectories, str, str]:
+    """Return the local backup directories and the selected cluster's name and OpenShift ID. Both are empty
+    if there is none.
     """
     from etcdtui.cli.backup.shared_directories import list_shared_directories
 
@@ -69,10 +69,14 @@ def find_search_scope(options: argparse.Namespace) -> tuple[SearchDirectories, s
     try:
         config = load_cluster_config(options)
     except ConfigError:
-        return directories, ""
+        return directories, "", ""
     own_directories = [directory for directory in directories if isinstance(directory, Path)]
-    shared_directories = list_shared_directories(config, load_saved_inventory(config))
-    return (*own_directories, *shared_directories), config.name
+    inventory = load_saved_inventory(config)
+    return (
+        (*own_directories, *list_shared_directories(config, inventory)),
+        config.name,
+        inventory.openshift_id,
+    )
 
 
 class _LocalSnapshot(NamedTuple):
@@ -81,7 +85,7 @@ class _LocalSnapshot(NamedTuple):
     directory: Path | SharedDirectory
 
 
-def find_last_reliable_backup(directories: SearchDirectories, cluster: str) -> Path:
+def find_last_reliable_backup(directories: SearchDirectories, cluster: str, openshift_id: str = "") -> Path:
     """Return the newest snapshot that is verified and was not taken with --force.
 
     If ``cluster`` is empty, a backup of any cluster will do.
@@ -94,7 +98,8 @@ def find_last_reliable_backup(directories: SearchDirectories, cluster: str) -> P
     backups.sort(key=lambda backup: (backup.manifest.taken_at, backup.path.name), reverse=True)
     for manifest, snapshot, directory in backups:
         if isinstance(directory, Path):
-            if cluster in ("", manifest.cluster):
+            is_own_external = manifest.is_external and openshift_id in ("", manifest.openshift_id)
+            if cluster in ("", manifest.cluster) or is_own_external:
                 return snapshot
         elif directory.accept(snapshot.parent):
             return snapshot
@@ -109,16 +114,21 @@ def find_last_reliable_backup(directories: SearchDirectories, cluster: str) -> P
 
 def _list_reliable_backups(directory: Path | SharedDirectory) -> Iterator[tuple[Manifest, Path]]:
     """Yield the manifest and snapshot path of each verified backup that was not taken with --force."""
+    from etcdtui.model.backups.copy_readings import make_files_key
     from etcdtui.model.backups.host_files import DIRTY_MARKER
-    from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
-    from etcdtui.procedures.backup.manifests import read_manifest
+    from etcdtui.monitoring.state_directory.verification_records import find_record
+    from etcdtui.procedures.backup.verification import (
+        find_manifest_beside,
+        find_resources_beside,
+        list_local_files,
+    )
 
     parent = directory if isinstance(directory, Path) else directory.path
-    for path in parent.glob(f"[!.]*/*{MANIFEST_SUFFIX}"):  # a search skips hidden directories too
+    for snapshot in parent.glob("[!.]*/snapshot_*.db"):  # a search skips hidden directories too
         with suppress(EtcdTuiError):
-            manifest = read_manifest(path)
-            if manifest is None:
-                continue
-            snapshot = path.with_name(manifest.snapshot.name)
-            if manifest.is_good and DIRTY_MARKER not in snapshot.name and os.path.isfile(snapshot):
+            files = list_local_files(snapshot, find_resources_beside(snapshot))
+            record, manifest = find_record(files), find_manifest_beside(snapshot)
+            if record is not None and make_files_key(record.files) == make_files_key(files):
+                manifest = None if record.damage else manifest or record.manifest
+            if manifest is not None and manifest.is_good and DIRTY_MARKER not in snapshot.name:
                 yield manifest, snapshot

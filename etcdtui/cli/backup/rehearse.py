@@ -68,7 +68,7 @@ def _run_rehearse_command(options: argparse.Namespace) -> int:
 
 def rehearse_backups(
     source: str,
-    get_search_scope: Callable[[], tuple[SearchDirectories, str]],
+    get_search_scope: Callable[[], tuple[SearchDirectories, str, str]],
     etcd_dir: Path | None,
     metrics: prometheus_metrics.MetricsFile,
     *,
@@ -120,7 +120,7 @@ def rehearse_backups(
 
 
 def _find_snapshots(
-    source: str, get_search_scope: Callable[[], tuple[SearchDirectories, str]]
+    source: str, get_search_scope: Callable[[], tuple[SearchDirectories, str, str]]
 ) -> Iterator[tuple[Path, Path, EtcdTuiError | None]]:
     """Yield each snapshot with its display path and, if it cannot be read, the error.
 
@@ -129,7 +129,7 @@ def _find_snapshots(
     from etcdtui.stores.search import find_local_backups, open_archive
 
     def get_directories() -> SearchDirectories:
-        directories, _ = get_search_scope()
+        directories, _, _ = get_search_scope()
         return directories
 
     if source == LAST_BACKUP:

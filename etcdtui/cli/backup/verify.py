@@ -6,8 +6,8 @@ import argparse
 import json
 import sys
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import contextmanager, suppress
 from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -19,10 +19,17 @@ from etcdtui.cli.cluster import load_cluster_config, load_saved_inventory
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.current_hints import get_hint_style
-from etcdtui.terminal_output import StatusLine, format_progress_bar, is_terminal, wrap_for_terminal
+from etcdtui.terminal_output import (
+    StatusLine,
+    format_progress_bar,
+    is_terminal,
+    print_wrapped,
+    wrap_for_terminal,
+)
 from etcdtui.text import format_size, sanitize
 
 if TYPE_CHECKING:
+    from etcdtui.model.backups.host_files import ListedFile
     from etcdtui.model.backups.manifest import Manifest
     from etcdtui.model.membership.cluster_version import ClusterVersion
     from etcdtui.stores.search import LocalBackupMatch, SearchDirectories
@@ -183,6 +190,7 @@ def _verify_backup_files(
 ) -> Iterator[FileVerification]:
     """Yield the results for both files of a backup, or only for the file that was named."""
     from etcdtui.procedures.backup.manifests import read_manifest
+    from etcdtui.procedures.backup.verification import list_local_files
 
     backup = backup_files.backup
     manifest: Manifest | None = None
@@ -199,15 +207,36 @@ def _verify_backup_files(
     files = {"snapshot": backup_files.snapshot_path}
     if backup is not None and not backup_files.file:  # no single file was named
         files["resources file"] = backup_files.directory / backup.resources.name if backup.resources else None
+    listed_files: tuple[ListedFile, ...] = ()
+    with suppress(EtcdTuiError):  # the verification of each file reports that
+        listed_files = list_local_files(*files.values())
+    results: list[FileVerification] = []
     for kind, path in files.items():
         if path is not None:
             result = _check_encryption(verify_file(path, manifest), backup_files)
+            results.append(result)
             yield replace(result, path=backup_files.display_path / path.name)
         elif backup is not None:
             message = f"The {kind} of {backup.stamp} is missing. A restore needs both files."
             yield FileVerification(backup_files.display_path, False, message)
     if manifest_error is not None:
         yield manifest_error
+    is_unpacked = backup_files.display_path != backup_files.directory
+    if not is_unpacked and (error_message := _record_results(listed_files, results)):
+        print_wrapped(error_message, sys.stderr)
+
+
+def _record_results(files: tuple[ListedFile, ...], results: Sequence[FileVerification]) -> str:
+    """Let all other commands know the result, if both files were read. Return a message if that fails."""
+    from etcdtui.model.backups.manifest_check import MANIFEST_CHECK
+    from etcdtui.model.backups.verification import ResourcesVerification, SnapshotVerification
+    from etcdtui.procedures.backup.verification import BackupVerification, record_verification
+
+    match [result.source for result in results]:
+        case [SnapshotVerification() as snapshot, ResourcesVerification() as resources]:
+            checks = (check for result in results for check in result.checks if check.name == MANIFEST_CHECK)
+            return record_verification(files, BackupVerification(snapshot, resources, tuple(checks)))
+    return ""
 
 
 def _verify_against_manifest(path: Path, manifest: Manifest | None, etcd_hash: bool) -> FileVerification:
@@ -225,7 +254,12 @@ def _verify_against_manifest(path: Path, manifest: Manifest | None, etcd_hash: b
         if path.name.endswith(".tar.gz"):
             resources = verify_resources(path)
             result = FileVerification(
-                path, resources.is_good, resources.verdict, resources.sha256, resources.checks
+                path,
+                resources.is_good,
+                resources.verdict,
+                resources.sha256,
+                resources.checks,
+                source=resources,
             )
             manifest_checks = [check_resources_against_manifest(manifest, resources)] if manifest else []
         else:
@@ -244,6 +278,7 @@ def _verify_against_manifest(path: Path, manifest: Manifest | None, etcd_hash: b
                 verification.checks,
                 verification.facts,
                 verification.kind,
+                source=verification,
             )
             manifest_checks = []
             if manifest:

@@ -12,7 +12,13 @@ from etcdtui.text import format_count, sanitize
 
 if TYPE_CHECKING:
     from etcdtui.model.backups.contents import ContentSummary, Tally
-    from etcdtui.model.backups.verification import Check, FileKind, SnapshotFacts
+    from etcdtui.model.backups.verification import (
+        Check,
+        FileKind,
+        ResourcesVerification,
+        SnapshotFacts,
+        SnapshotVerification,
+    )
 
 OUTCOME_SYMBOLS = {"ok": ("✓", Tone.GOOD), "failed": ("✗", Tone.BAD)}
 _VERDICT_TONES = {True: Tone.GOOD, False: Tone.BAD, None: Tone.WARN}
@@ -31,6 +37,7 @@ class FileVerification:
     kind: FileKind | None = None
     contents: ContentSummary | None = None
     foreign: bool | None = None  # True if it is not from the selected cluster; None if unknown
+    source: SnapshotVerification | ResourcesVerification | None = None
 
 
 def format_result(result: FileVerification) -> Iterator[str]:

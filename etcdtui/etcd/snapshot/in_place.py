@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from etcdtui.etcd.snapshot.bbolt import PageReader, read_meta_pages
-from etcdtui.etcd.snapshot.meta_buckets import parse_members
-from etcdtui.etcd.snapshot.position import _read_bucket, _read_entries, read_position
+from etcdtui.etcd.snapshot.bbolt import PageReader
+from etcdtui.etcd.snapshot.position import read_members, read_position
 from etcdtui.model.backups.copy_readings import SnapshotContents
 
 
@@ -24,7 +23,4 @@ class _CachedPages(PageReader):
 def read_snapshot_contents(pages: PageReader) -> SnapshotContents:
     """Return its revision and members. Raises DamagedDatabase and the errors of ``pages``."""
     cached = _CachedPages(pages)
-    position = read_position(cached)
-    (meta, *_), _ = read_meta_pages(cached)
-    members = parse_members(_read_bucket(cached, _read_entries(cached, meta.root, b""), b"members"))
-    return SnapshotContents(position.revision, members)
+    return SnapshotContents(read_position(cached).revision, read_members(cached))

@@ -28,6 +28,7 @@ from etcdtui.etcd.snapshot.meta_buckets import (
 )
 from etcdtui.etcd.snapshot.revisions import parse_revision
 from etcdtui.model.cluster.storage.surviving_data import DataPosition
+from etcdtui.model.membership.members import Member
 
 MAX_TREE_DEPTH = 16  # a database of 8 GiB has five levels
 MAX_SMALL_BUCKET_PAGES = 64
@@ -52,6 +53,14 @@ def read_position(pages: PageReader) -> DataPosition:
         raise
     _check_unchanged(pages, newest_meta)
     return result
+
+
+def read_members(pages: PageReader) -> tuple[Member, ...]:
+    """Return the members with their addresses, from a file that nothing writes to. Raises DamagedDatabase."""
+    valid, problems = read_meta_pages(pages)
+    if not valid:
+        raise DamagedDatabase(" ".join(problems))
+    return parse_members(_read_bucket(pages, _read_entries(pages, valid[0].root, b""), b"members"))
 
 
 def _parse_position(pages: PageReader, root: int) -> DataPosition:

@@ -13,10 +13,11 @@ from etcdtui.model.cluster.view import ClusterView
 def find_proposed_backup(view: ClusterView, *, without: Backup | None = None) -> Backup | None:
     """Return the backup that a restore uses by default, verified or not.
 
-    One that a restore saved is never proposed, because it holds the state that was given up.
+    One that a restore saved holds the state that was given up, and one from before an update may be years
+    old. Both must be chosen by name.
     """
-    backups = (backup for backup in view.known_backups if backup is not without and not backup.is_pre_restore)
-    return find_best_backup(view, backups)
+    regular = (backup for backup in view.known_backups if not (backup.is_pre_restore or backup.is_pre_update))
+    return find_best_backup(view, (backup for backup in regular if backup is not without))
 
 
 def find_best_backup(view: ClusterView, backups: Iterable[Backup]) -> Backup | None:
@@ -39,7 +40,7 @@ def list_usable_copies(view: ClusterView, backup: Backup) -> list[BackupCopy]:
 def _is_last_resort(view: ClusterView, backup: Backup) -> bool:
     """An unread backup is not doubted, because its verification will show its cluster."""
     has_doubtful_origin = backup.revision is not None and is_from_other_cluster(view, backup) is None
-    return has_doubtful_origin or backup.is_pre_update or backup.failed_rehearsal is not None
+    return has_doubtful_origin or backup.failed_rehearsal is not None
 
 
 def _find_newest_data(view: ClusterView, backups: Sequence[Backup]) -> Backup | None:

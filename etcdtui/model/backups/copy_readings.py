@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Iterable
 from dataclasses import dataclass, field
 
@@ -15,12 +16,11 @@ FilesKey = frozenset[tuple[str, str, str, int, float]]
 
 @dataclass(frozen=True, slots=True)
 class SnapshotContents:
-    """What a snapshot says about itself. ``last_write_time`` is in epoch seconds, or None if unknown."""
+    """What a snapshot says about itself. ``openshift`` is empty if it was not read."""
 
     revision: int
     members: tuple[Member, ...] = ()
     openshift: ClusterVersion = field(default_factory=ClusterVersion)
-    last_write_time: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -36,6 +36,11 @@ class CopyReading:
     manifest: Manifest | None = None
     damage: str = ""
     error: str = ""
+
+
+def format_download_label(files: Iterable[ListedFile]) -> str:
+    """Return a name for the download of files whose digests are unknown. No other files have the same."""
+    return f"copy-{hashlib.sha256(ascii(sorted(make_files_key(files))).encode()).hexdigest()[:8]}"
 
 
 def make_files_key(files: Iterable[ListedFile]) -> FilesKey:

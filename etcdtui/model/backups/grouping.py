@@ -25,7 +25,7 @@ def apply_readings(copies: Iterable[BackupCopy], readings: Sequence[CopyReading]
             return copy
         return replace(
             copy,
-            manifest=copy.manifest or reading.manifest,
+            manifest=copy.manifest or (None if copy.manifest_error else reading.manifest),
             contents=reading.contents,
             damage=reading.damage,
             read_error=reading.error,
@@ -110,7 +110,8 @@ def _make_backup(stamp: str, dirty: bool, copies: list[BackupCopy]) -> Backup:
     trusted = _filter_trusted_copies([copy for copy in copies if copy.matches_manifest])
     # Prefer the local copy, because its manifest also records rehearsals.
     verified = sorted(
-        (copy for copy in trusted if copy.is_verified), key=lambda copy: copy.location != LOCAL_MACHINE
+        (copy for copy in trusted if copy.is_verified),
+        key=lambda copy: (copy.trust_rank, copy.location != LOCAL_MACHINE),
     )
     manifest = next((copy.manifest for copy in (*verified, *trusted)), None)
     if manifest is not None and len(copies) > 1:

@@ -134,6 +134,11 @@ class BackupCopy:
         """Whether it is verified, or may pass a verification."""
         return self.is_complete and not self.known_fault
 
+    @property
+    def trust_rank(self) -> tuple[bool, bool, bool]:
+        """Lowest for a verified copy with etcdtui's own manifest, and highest for one with a fault."""
+        return not self.is_usable, not self.is_verified, self.manifest is None or self.manifest.is_external
+
     def get_stored_name(self, file: ListedFile) -> str:
         """Return the name that a file actually has in this location."""
         return file.name + ENCRYPTED_SUFFIX if self.encrypted else file.name
@@ -180,7 +185,7 @@ class Backup:
     @cached_property
     def backup_time(self) -> BackupTime | None:
         """Time of the backup, from its manifest or else from the most reliable copy; None if unknown."""
-        if self.manifest is not None:
+        if self.manifest is not None and not self.manifest.is_external:
             return BackupTime(self.manifest.taken_at.timestamp(), certain=True)
         times = [copy.file_set.backup_time for copy in self.copies if copy.file_set.backup_time]
         return min(
@@ -245,7 +250,11 @@ class Backup:
     @property
     def is_damaged(self) -> bool:
         """Whether damage was found, and no other copy may be intact."""
-        return any(copy.damage for copy in self.copies) and not any(copy.is_usable for copy in self.copies)
+        return any(copy.damage for copy in self.copies) and not self.is_usable
+
+    @property
+    def is_usable(self) -> bool:
+        return any(copy.is_usable for copy in self.copies)
 
     @property
     def is_database_copy(self) -> bool:
@@ -284,10 +293,7 @@ class Backup:
     def find_copy(self, location: Location) -> BackupCopy | None:
         """Return the copy in ``location``, preferring a verified one if there are several."""
         matching = [copy for copy in self.copies if copy.location == location]
-        for copy in matching:
-            if copy.is_verified:
-                return copy
-        return matching[0] if matching else None
+        return min(matching, key=lambda copy: copy.trust_rank, default=None)
 
     def is_foreign_to(self, cluster: RunningCluster) -> bool | None:
         """Return whether the backup belongs to another cluster, or None if that is unknown."""

@@ -44,7 +44,13 @@ from datetime import datetime
 from typing import Any, Final, TypeVar
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.backups.verification import IDENTITY_CHECK, OPENSHIFT_CHECK, Check, CheckOutcome
+from etcdtui.model.backups.verification import (
+    EXTERNAL_CHECK,
+    IDENTITY_CHECK,
+    OPENSHIFT_CHECK,
+    Check,
+    CheckOutcome,
+)
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import Member
 from etcdtui.text import sanitize
@@ -124,6 +130,11 @@ class Manifest:
     def is_identified(self) -> bool:
         """Whether the backup's cluster was confirmed at its verification."""
         return all(check.ok for check in self.checks if check.name == IDENTITY_CHECK)
+
+    @property
+    def is_external(self) -> bool:
+        """Whether it is the record of a verification of files that have no manifest beside them."""
+        return any(check.name == EXTERNAL_CHECK for check in self.checks)
 
     @property
     def openshift(self) -> ClusterVersion:

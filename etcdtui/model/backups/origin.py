@@ -9,7 +9,6 @@ from enum import StrEnum
 from etcdtui.model.backups.copy_readings import SnapshotContents
 from etcdtui.model.backups.manifest import Manifest
 from etcdtui.model.backups.verification import (
-    EXTERNAL_CHECK,
     IDENTITY_CHECK,
     Check,
     CheckOutcome,
@@ -87,7 +86,7 @@ def identify_origin(
         return OriginVerdict(Origin.THIS, "Taken from this cluster: the data on its hosts has the same IDs.")
     if isinstance(backup, SnapshotFacts):
         return _compare_members(backup.members, cluster.members, backup.removed)
-    if isinstance(backup, SnapshotContents) or any(check.name == EXTERNAL_CHECK for check in backup.checks):
+    if isinstance(backup, SnapshotContents) or backup.is_external:
         return _compare_members(backup.members, cluster.members)
     # A manifest has no cluster name if it was corrected because it named the wrong cluster.
     if not backup.cluster and not cluster.openshift.cluster_id:

@@ -10,7 +10,7 @@ import os
 import stat
 import time
 from collections import defaultdict
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from pathlib import Path
@@ -18,6 +18,7 @@ from typing import NamedTuple
 
 from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.errors import CommandFailed, EtcdTuiError, Forbidden, NotFound, UnexpectedOutput
+from etcdtui.model.backups.copy_readings import CopyReading
 from etcdtui.model.backups.file_names import make_safe_name
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.listing import (
@@ -32,9 +33,11 @@ from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location,
 from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.connections import is_local
 from etcdtui.monitoring.problems import make_problem
+from etcdtui.monitoring.state_directory.verification_records import load_records
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.runner import Runner
@@ -104,7 +107,8 @@ class LocalBackupsWatcher(LocationWatcher):
             with suppress(OSError):  # an error here must not hide the cluster's own directory
                 listings |= self._list_backups(former_directory, cached, now)
         self._cache = listings
-        cluster = get_cluster_identity(self.read_view())
+        view = self.read_view()
+        cluster = get_cluster_identity(view)
         copies = [
             copy
             for directory in sorted(listings, key=lambda path: path.name, reverse=True)
@@ -112,6 +116,7 @@ class LocalBackupsWatcher(LocationWatcher):
             if directory.parent == self._directory
             or identify_origin(copy.manifest, cluster).is_foreign is False
         ]
+        self.state.record_copy_readings(tuple(_select_records(view, listings)))
         self.state.record_listing(self.location, tuple(copies))
 
     def _list_backups(
@@ -148,6 +153,23 @@ class LocalBackupsWatcher(LocationWatcher):
         ):
             return cached
         return _DirectoryScan(mtime_ns, list_backup_directory(self.location, directory, now))
+
+
+def _select_records(view: ClusterView, directories: Iterable[Path]) -> Iterator[CopyReading]:
+    """Yield the records of verifications in this cluster's locations, with paths as the listing has them."""
+    records = load_records()
+    if not records:
+        return
+    listed_paths = {os.path.realpath(directory): str(directory) for directory in directories}
+    names = {host.name for host in view.hosts} | {listing.location.name for listing in view.locations}
+    for record in records:
+        location_name, directory = record.files[0].host, record.files[0].directory
+        if location_name != LOCAL_MACHINE.name:
+            if location_name in names:
+                yield record
+        elif directory in listed_paths:
+            files = tuple(replace(file, directory=listed_paths[directory]) for file in record.files)
+            yield replace(record, files=files)
 
 
 def list_backup_directory(location: Location, directory: Path, now: float) -> tuple[BackupCopy, ...]:

@@ -6,6 +6,7 @@ import hashlib
 import os
 import shutil
 import time
+from dataclasses import replace
 from pathlib import Path
 
 from etcdtui.errors import NotAllowed
@@ -26,10 +27,14 @@ from etcdtui.model.backups.file_names import format_backup_directory_name
 from etcdtui.model.backups.grouping import group_copies_into_backups
 from etcdtui.model.backups.host_files import DIRTY_MARKER, parse_stamp
 from etcdtui.model.backups.locations import LOCAL_MACHINE
-from etcdtui.model.backups.verification import IDENTITY_CHECK, FileKind
+from etcdtui.model.backups.manifest import RecordedCopy
+from etcdtui.model.backups.origin import identify_origin
+from etcdtui.model.backups.verification import FileKind
+from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.watchers.backup_watchers import list_backup_directory
 from etcdtui.procedures.backup.local_backups import ReadProgress, reverify_backup
+from etcdtui.procedures.backup.manifests import build_manifest, save_manifest, to_utc_datetime
 from etcdtui.stores.search import LocalBackupMatch, find_local_backups, open_archive
 from etcdtui.text import sanitize
 
@@ -170,13 +175,33 @@ def _verify_copy(path: str, view: ClusterView, directory: Path) -> None:
 
     ``path`` is where it was copied from, and appears only in messages.
     """
-    copies = list_backup_directory(LOCAL_MACHINE, directory, view.now)
-    backup = group_copies_into_backups(copies)[0]  # each backup has a directory of its own
-    if manifest_error := backup.copies[0].manifest_error:
-        raise NotAllowed(manifest_error, f"Move that manifest away from {path}.", code=Refusal.BAD_BACKUP)
-    result = reverify_backup(backup, ReadProgress(), view)
-    if not result.is_good:
-        is_other_cluster = any(check.name == IDENTITY_CHECK for check in result.manifest_checks)
-        code = Refusal.OTHER_CLUSTER if is_other_cluster else Refusal.BAD_BACKUP
-        reason = next(check.message for check in result.checks if not check.ok)
-        raise NotAllowed(f"{path} cannot be restored. {reason}", "Use another backup.", code=code)
+    (copy, *_) = list_backup_directory(LOCAL_MACHINE, directory, view.now)  # a directory of its own
+    if copy.manifest_error:
+        hint = f"Move that manifest away from {path}."
+        raise NotAllowed(copy.manifest_error, hint, code=Refusal.BAD_BACKUP)
+    result = reverify_backup(group_copies_into_backups([copy])[0], ReadProgress())
+    if result.damage:
+        message = f"{path} cannot be restored. {result.damage}"
+        raise NotAllowed(message, "Use another backup.", code=Refusal.BAD_BACKUP)
+    if copy.manifest is not None:
+        return
+    origin = identify_origin(result.snapshot.facts, get_cluster_identity(view))
+    copy_record = RecordedCopy(
+        LOCAL_MACHINE.label, str(directory), to_utc_datetime(view.now), "sha256 made here"
+    )
+    manifest = build_manifest(
+        view,
+        replace(copy.file_set, host=""),
+        result.snapshot,
+        result.resources,
+        [*result.file_checks, origin.check],
+        taken_at=copy.file_set.taken_at or copy.file_set.last_modified,
+        verified_at=view.now,
+        copies=[copy_record],
+        current_version=view.openshift,
+        just_taken=False,
+    )
+    save_manifest(directory, copy.file_set, manifest)
+    if origin.is_foreign:
+        message = f"{path} cannot be restored. {origin.evidence}"
+        raise NotAllowed(message, "Use another backup.", code=Refusal.OTHER_CLUSTER)

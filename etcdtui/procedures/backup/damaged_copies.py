@@ -31,11 +31,11 @@ def move_changed_files_aside(directory: Path, files: Iterable[ManifestFile], rep
 def invalidate_host_copy(
     context: StepContext, report: Reporter, host: str, snapshot_path: str, reason: str
 ) -> None:
-    """Add a failed check to the manifest of a copy on a host.
+    """Add a failed check to the manifest of a copy on a host, if it has one there.
 
     Removing the manifest would not do: the original on a host is verified by that of any other copy.
     """
-    copies = (copy for backup in context.view().known_backups for copy in backup.copies)
+    copies = (copy for listing in context.view().locations for copy in listing.copies.value or ())
     for copy in copies:
         files, manifest = copy.file_set, copy.manifest
         if (

@@ -16,30 +16,15 @@ from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed
 from etcdtui.etcd import cluster_version
 from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
 from etcdtui.etcd.snapshot.diff import compare_entries
-from etcdtui.etcd.snapshot.resources_archive import verify_resources
 from etcdtui.etcd.snapshot.stored_value import parse_key_value
-from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.contents import ContentSummary
 from etcdtui.model.backups.diff import Differences, list_differences
-from etcdtui.model.backups.file_names import format_manifest_name
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy
-from etcdtui.model.backups.manifest import Manifest
-from etcdtui.model.backups.manifest_check import (
-    MANIFEST_CHECK,
-    check_resources_against_manifest,
-    check_snapshot_against_manifest,
-)
-from etcdtui.model.backups.verification import (
-    Check,
-    CheckOutcome,
-    ResourcesVerification,
-    SnapshotVerification,
-)
 from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
-from etcdtui.procedures.backup.manifests import correct_stored_manifest, invalidate_manifest
+from etcdtui.procedures.backup.verification import BackupVerification, verify_backup
 
 if TYPE_CHECKING:
     from etcdtui.procedures.backup.rehearsal import RehearsalResult
@@ -81,25 +66,6 @@ LiveKeysOpener = Callable[
 
 
 @dataclass(frozen=True, slots=True)
-class Reverification:
-    """The result of verifying local files again. ``manifest_checks`` compares them with their manifest."""
-
-    snapshot: SnapshotVerification
-    resources: ResourcesVerification | None
-    manifest_checks: tuple[Check, ...] = ()
-
-    @property
-    def checks(self) -> tuple[Check, ...]:
-        resources_checks = self.resources.checks if self.resources else ()
-        return (*self.snapshot.checks, *resources_checks, *self.manifest_checks)
-
-    @property
-    def is_good(self) -> bool:
-        """Whether both files exist and every check passed."""
-        return self.resources is not None and all(check.ok for check in self.checks)
-
-
-@dataclass(frozen=True, slots=True)
 class SearchResult:
     """The versions of an object in one backup. ``error`` is set if the backup could not be searched."""
 
@@ -115,10 +81,7 @@ def find_local_copy(backup: Backup) -> BackupCopy | None:
         for copy in backup.copies
         if copy.location == LOCAL_MACHINE and copy.file_set.snapshot is not None and not copy.encrypted
     ]
-    for copy in local_copies:
-        if copy.is_verified:
-            return copy
-    return local_copies[0] if local_copies else None
+    return min(local_copies, key=lambda copy: copy.trust_rank, default=None)
 
 
 def list_own_local_backups(view: ClusterView) -> list[Backup]:
@@ -167,46 +130,16 @@ def read_cluster_version(snapshot: Path) -> ClusterVersion:
     return cluster_version.parse_value(bytes_fields[VALUE_FIELD])
 
 
-def reverify_backup(
-    backup: Backup, progress: ReadProgress, view: ClusterView | None = None
-) -> Reverification:
-    """Verify both local files completely. Raises NotAllowed, UnreadableDatabase, Cancelled, LocalFileError.
-
-    If they are damaged, their manifest is renamed, so that this copy no longer counts as verified. If they
-    are intact and have no manifest, one is written, provided that ``view`` is given.
-    """
+def reverify_backup(backup: Backup, progress: ReadProgress) -> BackupVerification:
+    """Verify the local copy. Raises NotAllowed, and like ``verify_backup``."""
     path = require_local_snapshot(backup)
-    copy = find_local_copy(backup)
     progress.update(path.name)
-    verification = verify_snapshot(
+    return verify_backup(
         path,
-        progress=lambda done, total: progress.update(path.name, done, total),
-        cancelled=progress.is_stopped,
+        _find_resources(backup),
+        lambda done, total: progress.update(path.name, done, total),
+        progress.is_stopped,
     )
-    resources_file = copy.file_set.resources if copy else None
-    resources = None
-    if resources_file is not None:
-        progress.update(resources_file.name)
-        resources = verify_resources(path.parent / resources_file.name, cancelled=progress.is_stopped)
-    manifest = copy.manifest if copy else None
-    manifest_checks = _compare_with_manifest(manifest, verification, resources) if manifest else ()
-    result = Reverification(verification, resources, manifest_checks)
-    if copy is None or manifest is None:
-        if copy is None or copy.manifest_error or resources is None or view is None or not result.is_good:
-            return result
-        from etcdtui.procedures.backup.first_manifest import write_first_manifest
-
-        return replace(result, manifest_checks=(write_first_manifest(view, copy, verification, resources),))
-    if result.is_good:
-        message = correct_stored_manifest(path, verification)
-        if not message:
-            return result
-        correction = Check(MANIFEST_CHECK, CheckOutcome.OK, message)
-        return replace(result, manifest_checks=(*manifest_checks, correction))
-    invalidation_note = invalidate_manifest(path.with_name(format_manifest_name(copy.file_set)))
-    message = invalidation_note or "It has no manifest, so it is not verified."
-    invalidation = Check("manifest", CheckOutcome.FAILED, message)
-    return replace(result, manifest_checks=(*manifest_checks, invalidation))
 
 
 def rehearse_local_backup(backup: Backup, progress: ReadProgress) -> RehearsalResult:
@@ -296,16 +229,3 @@ def _open_with_progress(
 
     snapshot = SnapshotReader(path, cancelled=report_and_check_stopped)
     return snapshot
-
-
-def _compare_with_manifest(
-    manifest: Manifest, verification: SnapshotVerification, resources: ResourcesVerification | None
-) -> tuple[Check, ...]:
-    """Check that the files are the ones in the manifest and have the recorded contents."""
-    snapshot_check = check_snapshot_against_manifest(manifest, verification)
-    if manifest.resources is None:
-        return (snapshot_check,)
-    if resources is None:
-        message = f"{manifest.resources.name} is listed in the manifest, but is missing."
-        return snapshot_check, Check("manifest", CheckOutcome.FAILED, message)
-    return snapshot_check, check_resources_against_manifest(manifest, resources)

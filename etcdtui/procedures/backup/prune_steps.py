@@ -182,6 +182,8 @@ def _determine_origin(copy: BackupCopy, cluster: RunningCluster) -> Origin:
     Because a removal cannot be undone, it counts as this cluster's only if the etcd cluster ID matches too.
     """
     manifest = copy.manifest
+    if copy.damage:  # what is left of it may be needed
+        return Origin.UNKNOWN
     if manifest is None:
         # Partial files in this cluster's own directory were left by an abandoned fetch.
         is_leftover = (

@@ -22,6 +22,7 @@ from etcdtui.child_processes.etcd_binaries import (
 from etcdtui.errors import Cancelled, EtcdTuiError
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.etcd.snapshot.contents import SnapshotReader
+from etcdtui.etcd.snapshot.resources_archive import verify_resources
 from etcdtui.etcd.snapshot.samples import Sample, parse_sample, read_samples
 from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.guidance.current_hints import get_hint_style
@@ -37,6 +38,12 @@ from etcdtui.model.backups.verification import (
     SnapshotVerification,
 )
 from etcdtui.procedures.backup import manifests
+from etcdtui.procedures.backup.verification import (
+    BackupVerification,
+    find_resources_beside,
+    list_local_files,
+    record_verification,
+)
 from etcdtui.remote.scratch_etcd import KeyRecord, ScratchEtcd, ScratchEtcdFailed
 from etcdtui.text import format_count, format_large_count, format_number, join_with_and, sanitize
 
@@ -339,12 +346,26 @@ def _read_cluster_name(snapshot: Path) -> str:
     return ""
 
 
+def _record_without_manifest(result: RehearsalResult) -> str:
+    """Complete the verification of a backup that etcdtui did not take, and record it with the rehearsal."""
+    archive = find_resources_beside(result.snapshot)
+    if archive is None or result.verification is None:
+        return ""
+    files = list_local_files(result.snapshot, archive)
+    check = None if result.outcome is CheckOutcome.NOT_APPLICABLE else result.check
+    return record_verification(
+        files, BackupVerification(result.verification, verify_resources(archive)), check
+    )
+
+
 def _save_result(result: RehearsalResult) -> RehearsalResult:
     """Save the result in the manifest. A failure to write it does not change the outcome."""
-    if result.outcome is CheckOutcome.NOT_APPLICABLE:
-        return result
     path = manifests.get_manifest_path(result.snapshot)
     try:
+        if _read_valid_manifest(result.snapshot) is None:
+            return replace(result, manifest_note=_record_without_manifest(result))
+        if result.outcome is CheckOutcome.NOT_APPLICABLE:
+            return result
         with manifests.lock_manifest(path):
             if (manifest := _read_valid_manifest(result.snapshot)) is None:
                 return result

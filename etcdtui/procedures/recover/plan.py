@@ -16,11 +16,14 @@ from etcdtui.guidance.current_hints import (
 )
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.backup_proposal import find_best_backup
 from etcdtui.model.backups.locations import LOCAL_MACHINE
-from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
+from etcdtui.model.backups.origin import identify_origin
+from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity, is_from_other_cluster
 from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import describe_unknown, list_unknown
+from etcdtui.procedures.backup.verification import verify_backup
 from etcdtui.procedures.engine.item_groups import NoItemToChange
 from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure
 from etcdtui.procedures.planning import PlanContext
@@ -88,14 +91,14 @@ class RecoverRequest:
 
     def _search_backups(self, view: ClusterView) -> tuple[RecoverySource, RecoveryScope]:
         """Return the first backup that has the selected objects, and those objects. Raises NotAllowed."""
-        stamps = [self.backup] if self.backup else _list_verified_local_stamps(view)
+        stamps = [self.backup] if self.backup else _list_usable_local_stamps(view)
         if not stamps:
             if gap := list_unknown(find_unlisted_locations(view).get(LOCAL_MACHINE)):
                 message = f"Could not list the backups on {describe_unknown(gap)}."
                 raise NotAllowed(
                     message, "Check the backup directory, then try again.", code=Refusal.STALE_DATA
                 )
-            message = f"No verified backup of {view.name} is on this machine."
+            message = f"No usable backup of {view.name} is on this machine."
             raise NotAllowed(message, f"Download one: {_format_download_hint()}.", code=Refusal.NO_BACKUP)
         for stamp in stamps:
             source = find_recovery_source(view, stamp)
@@ -111,19 +114,20 @@ class RecoverRequest:
         )
 
 
-def _list_verified_local_stamps(view: ClusterView) -> list[str]:
-    """List the stamps of this cluster's backups that have a verified copy on this machine."""
+def _list_usable_local_stamps(view: ClusterView) -> list[str]:
+    """List the stamps of this cluster's backups that have a usable copy on this machine."""
     stamps = []
     for backup in view.known_backups:
         copy = backup.find_copy(LOCAL_MACHINE)
-        if copy and copy.is_verified and not is_from_other_cluster(view, backup):
+        if copy and copy.is_usable and not is_from_other_cluster(view, backup):
             stamps.append(backup.stamp)
     return stamps
 
 
 def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:
     """Return the verified local files of a backup of this cluster. Raises NotAllowed."""
-    backup = selection.find_backup(view, stamp)
+    local = [known for known in view.known_backups if known.stamp == stamp and known.find_copy(LOCAL_MACHINE)]
+    backup = find_best_backup(view, local) or next(iter(local), None) or selection.find_backup(view, stamp)
     if is_from_other_cluster(view, backup):
         raise NotAllowed(
             f"The backup {backup.stamp} is from another cluster, so its volumes and accounts do not "
@@ -140,28 +144,37 @@ def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:
             f"Download it: {download_hint}.",
             code=Refusal.NO_BACKUP,
         )
+    local_copy = backup.find_copy(LOCAL_MACHINE)
+    assert local_copy is not None
+    backup = replace(backup, copies=(local_copy,))
     backup_files = selection.add_snapshot_version(
         view, backup, selection.choose_backup_files(view, backup, "")
     )
-    if backup_files.host:  # a copy on a host was chosen instead of the local one
-        verify_hint = choose_wording(
-            "in :backups, press Enter, then v", format_cli_command("verify", backup.stamp)
-        )
-        raise NotAllowed(
-            f"The copy of {backup.stamp} on this machine is not verified.",
-            f"Verify it: {verify_hint}.",
-            code=Refusal.BAD_BACKUP,
-        )
-    snapshot, resources = (
-        str(Path(backup_files.directory).absolute() / file.name) for file in backup_files.files
-    )
-    source = RecoverySource(
-        backup.stamp, snapshot, resources, backup_files.snapshot.sha256, view.openshift.cluster_id
-    )
-    file_check = check_snapshot_unchanged(source)
-    if not file_check.allowed:
+    snapshot, resources = (Path(backup_files.directory).absolute() / file.name for file in backup_files.files)
+    sha256 = backup_files.snapshot.sha256 or _verify_first_time(view, snapshot, resources)
+    source = RecoverySource(backup.stamp, str(snapshot), str(resources), sha256, view.openshift.cluster_id)
+    if backup_files.is_verified and not (file_check := check_snapshot_unchanged(source)).allowed:
         raise NotAllowed(file_check.reason, code=file_check.code)
     return source
+
+
+def _verify_first_time(view: ClusterView, snapshot: Path, resources: Path) -> str:
+    """Return the snapshot's SHA-256. Raises NotAllowed unless the backup is intact and of this cluster."""
+    try:
+        result = verify_backup(snapshot, resources, lambda done, total: None, cancelled=lambda: False)
+    except EtcdTuiError as error:
+        raise NotAllowed(
+            error.message, "Correct that, or use another backup.", code=Refusal.BAD_BACKUP
+        ) from error
+    if result.damage:
+        raise NotAllowed(result.damage, "Use another backup.", code=Refusal.BAD_BACKUP)
+    origin = identify_origin(result.snapshot.facts, get_cluster_identity(view))
+    if origin.is_foreign:
+        hint = f"Use a backup of this cluster. {_suggest_extract()}"
+        raise NotAllowed(
+            f"{snapshot.name} cannot be used. {origin.evidence}", hint, code=Refusal.OTHER_CLUSTER
+        )
+    return result.snapshot.sha256
 
 
 def decide_recovery(

@@ -6,7 +6,7 @@ from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.backups.origin import identify_origin
+from etcdtui.model.backups.origin import OriginVerdict, identify_origin
 from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.model.backups.verification import DATABASE_COPY_CAVEAT
 from etcdtui.model.cluster.health import HealthLevel
@@ -17,8 +17,10 @@ from etcdtui.model.cluster.storage.surviving_data import (
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.restore.decision import (
     HAS_QUORUM_RISK,
+    IDENTITY_RISK,
     NEWER_DATA_RISK,
     QUORUM_UNKNOWN_RISK,
+    RELEASE_RISK,
     ChosenBackup,
 )
 
@@ -26,13 +28,16 @@ from etcdtui.procedures.restore.decision import (
 def list_restore_risks(
     data: DataInventory, backup: Backup, chosen_backup: ChosenBackup
 ) -> tuple[AcceptableRisk, ...]:
-    """Return all risks of restoring this backup now."""
+    """Return the known risks of restoring this backup. Its first verification may show more."""
     view = data.view
     backup_label = format_backup_label(backup, view.now)
+    origin = identify_origin(backup.description, get_cluster_identity(view))
+    identity_risk = find_identity_risk(view.name, origin, backup.stamp, backup_label)
+    release_risk = find_release_risk(view.name, view.openshift.version, chosen_backup.version, backup_label)
     risks = (
         _find_quorum_risk(view),
-        _find_identity_risk(view, backup, backup_label),
-        _find_release_risk(view, chosen_backup.version, backup_label),
+        identity_risk if backup.description else None,
+        release_risk if chosen_backup.is_verified or chosen_backup.version else None,
         _find_consistency_risk(backup, backup_label),
         _find_rehearsal_risk(backup, backup_label),
         _find_data_loss_risk(data, backup, backup_label),
@@ -61,31 +66,33 @@ def _find_quorum_risk(view: ClusterView) -> AcceptableRisk | None:
     )
 
 
-def _find_identity_risk(view: ClusterView, backup: Backup, backup_label: str) -> AcceptableRisk | None:
-    """Return a risk if the backup's manifest does not settle which cluster it is from."""
-    origin = identify_origin(backup.manifest, get_cluster_identity(view))
-    if backup.manifest is None or origin.is_foreign is not None:
+def find_identity_risk(
+    cluster: str, origin: OriginVerdict, stamp: str, backup_label: str
+) -> AcceptableRisk | None:
+    """Return a risk if nothing settles which cluster the backup is from."""
+    if origin.is_foreign is not None:
         return None
     return AcceptableRisk(
-        "identity",
+        IDENTITY_RISK,
         "Confirm the backup's cluster",
-        f"The {backup_label} may be from another cluster, and would then destroy {view.name}. "
+        f"The {backup_label} may be from another cluster, and would then destroy {cluster}. "
         f"{origin.evidence}",
-        f"{backup.stamp} is of {view.name}",
+        f"{stamp} is of {cluster}",
     )
 
 
-def _find_release_risk(view: ClusterView, backup_version: str, backup_label: str) -> AcceptableRisk | None:
+def find_release_risk(
+    cluster: str, cluster_version: str, backup_version: str, backup_label: str
+) -> AcceptableRisk | None:
     """Return a risk unless the backup is known to be from the OpenShift release that the cluster runs."""
-    cluster_version = view.openshift.version
     if backup_version and cluster_version:
         if backup_version == cluster_version:
             return None
         if _parse_minor_release(backup_version) != _parse_minor_release(cluster_version):
             return AcceptableRisk(
-                "release",
+                RELEASE_RISK,
                 "Accept another minor release",
-                f"The {backup_label} was taken on {backup_version}, but {view.name} runs {cluster_version}. "
+                f"The {backup_label} was taken on {backup_version}, but {cluster} runs {cluster_version}. "
                 "OpenShift does not support this, and the cluster may not start.",
                 f"accept {backup_version} on {cluster_version}",
             )
@@ -94,13 +101,13 @@ def _find_release_risk(view: ClusterView, backup_version: str, backup_label: str
         f"was taken on {backup_version}" if backup_version else "does not record its release"
     )
     if cluster_version:
-        cluster_release_text = f"{view.name} runs {cluster_version}"
+        cluster_release_text = f"{cluster} runs {cluster_version}"
         phrase = f"accept {backup_version or 'unknown'} on {cluster_version}"
     else:
-        cluster_release_text = f"the release of {view.name} is unknown"
-        phrase = f"{view.name} runs {backup_version or 'the same release'}"
+        cluster_release_text = f"the release of {cluster} is unknown"
+        phrase = f"{cluster} runs {backup_version or 'the same release'}"
     return AcceptableRisk(
-        "release",
+        RELEASE_RISK,
         "Accept another release",
         f"The {backup_label} {backup_release_text}, and {cluster_release_text}. "
         "OpenShift only supports restoring to the same release, so the cluster may not start.",

@@ -1,7 +1,8 @@
-"""The backup that a running restore uses. One that is made from a database is known only later."""
+"""The backup that a running restore uses. One that was never verified is fully known only later."""
 
 from __future__ import annotations
 
+from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
@@ -13,10 +14,11 @@ from etcdtui.procedures.restore.decision import ChosenBackup, RestoreDecision
 VERIFY_STEP_KEY: Final = "prove"
 VERIFY_STOPPED_STEP_KEY: Final = "prove stopped"
 COLLECTED_BACKUP_FACT: Final = "backup"
+COUNTED_FACT: Final = "counted"
 
 
 def get_backup(decision: RestoreDecision, context: StepContext) -> ChosenBackup:
-    if not decision.makes_backup:
+    if not (decision.makes_backup or decision.awaits_verification):
         return decision.backup
     facts = (
         context.get_fact(key, COLLECTED_BACKUP_FACT) for key in (VERIFY_STOPPED_STEP_KEY, VERIFY_STEP_KEY)
@@ -25,9 +27,19 @@ def get_backup(decision: RestoreDecision, context: StepContext) -> ChosenBackup:
     return msgspec.convert(collected, ChosenBackup) if collected else decision.backup
 
 
+def add_verified_facts(decision: RestoreDecision, context: StepContext) -> RestoreDecision:
+    """Return the decision as it would be if its backup had been verified before the plan was made."""
+    counted = context.get_fact(VERIFY_STEP_KEY, COUNTED_FACT) if decision.awaits_verification else None
+    if counted is None:
+        return decision
+    return replace(decision, backup=get_backup(decision, context), counted=counted)
+
+
 def locate_local_backup(decision: RestoreDecision, context: StepContext) -> Path:
     """Return the local directory of the backup's files, where they are now or will be after the download."""
     backup = decision.backup
+    if backup.store_copy:
+        return context.backup_locations.get_backup_directory(backup.store_copy.folder)
     if backup.host:
         return context.backup_locations.get_backup_directory(backup.local_directory_name)
     return Path(backup.directory)

@@ -4,14 +4,17 @@ from __future__ import annotations
 
 import posixpath
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.backups.file_names import format_backup_directory_name
-from etcdtui.model.backups.host_files import PRE_RESTORE_PREFIX
+from etcdtui.model.backups.host_files import PRE_RESTORE_PREFIX, ListedFile
 from etcdtui.model.backups.manifest import ManifestFile
+from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.openshift import releases
 from etcdtui.openshift.paths import Layout
+from etcdtui.procedures.backup.downloads.fetch_steps import FetchDecision
+from etcdtui.text import format_number
 
 QUORUM_RESTORE_KIND = "quorum-restore"
 """The kind of the procedures that have a QuorumDecision."""
@@ -24,6 +27,8 @@ HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK = "answers", "may answer"
 """The keys of the risks to accept when the cluster has quorum, and when that is unknown."""
 
 NEWER_DATA_RISK, UNREADABLE_DATA_RISK = "newer", "unknown"
+
+IDENTITY_RISK, RELEASE_RISK = "identity", "release"
 
 QUORUM_ACCEPTED = "may_have_quorum"
 """In ``Gate.accepts`` of an undo: the user agreed to stop a cluster that may be working."""
@@ -62,9 +67,10 @@ class ControlPlaneNode:
 
 @dataclass(frozen=True, slots=True)
 class ChosenBackup:
-    """The backup to restore: facts from its manifest, and the location of the copy.
+    """The backup to restore: what is known of it, and the location of the copy.
 
-    ``host`` is empty for this machine. ``directory`` contains the files.
+    ``directory`` contains the files: on ``host``, in the store of ``store_copy``, or else on this machine.
+    Before its first verification, the files have no digests, and numbers that were not read are 0.
     """
 
     stamp: str
@@ -77,7 +83,20 @@ class ChosenBackup:
     resources: ManifestFile
     host: str
     directory: str
-    origin: str  # the host on which it was taken
+    origin: str  # names its download: the host on which it was taken, if that is known
+    store_copy: FetchDecision | None = None
+    listed_files: tuple[ListedFile, ...] = ()  # of the copy, at planning time
+    recovery_directory: str = ""  # where the recovery host has a further copy
+    next_choice: str = ""  # what to use if the copy is damaged
+
+    @property
+    def is_verified(self) -> bool:
+        return bool(self.snapshot.sha256)
+
+    @property
+    def source(self) -> str:
+        """The host or store to fetch it from, or "" if it is on this machine."""
+        return self.store_copy.store if self.store_copy else self.host
 
     @property
     def files(self) -> tuple[ManifestFile, ManifestFile]:
@@ -326,6 +345,26 @@ class RestoreDecision(RestoreTargets):
     counted: bool = True  # whether the loss can be counted in revisions
     old_data: OldData | None = None  # set in an undo, which makes its backup from these files
     from_survivor: bool = False  # the backup is made from the recovery host's own database
+    identity: RunningCluster = field(default_factory=RunningCluster)  # as the survey found it
+    newest_member_ids: tuple[int, ...] = ()  # of the data that the loss is counted against
+
+    @property
+    def awaits_verification(self) -> bool:
+        """Whether the run verifies an existing backup for the first time."""
+        return not (self.makes_backup or self.backup.is_verified)
+
+    @property
+    def early_risks(self) -> tuple[AcceptableRisk, ...]:
+        """The risks to accept at the start. Those that a first verification decides come after it."""
+        later = (IDENTITY_RISK, RELEASE_RISK) if self.awaits_verification else ()
+        return tuple(risk for risk in self.extra_risks if risk.key not in later)
+
+    @property
+    def backup_state(self) -> str:
+        revision = format_number(self.backup.revision)
+        if not self.awaits_verification:
+            return f"verified, revision {revision}"
+        return f"revision {revision if self.backup.revision else 'unknown'}, to be verified first"
 
     @property
     def continues_from_survivor(self) -> bool:

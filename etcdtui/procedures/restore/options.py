@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.backup_proposal import find_proposed_backup
 from etcdtui.model.advice.restore_advice import RestoreAdvice
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.backups.locations import Backup
@@ -68,12 +70,9 @@ def build_restore_options(survey: Survey, unfinished_message: str = "") -> Resto
     """Return the options that a survey allows, with the backups sorted newest first."""
     view = survey.view
     advice = advise_on_survey(survey)
-    try:
-        proposed_backup = selection.find_backup(view, None)
-    except NotAllowed:
-        proposed_backup = None
+    proposed_backup = find_proposed_backup(view)
     backups = [
-        _make_backup_option(survey, backup, gap, backup == proposed_backup)
+        _make_backup_option(survey, backup, gap, backup is proposed_backup)
         for backup, gap in zip(view.known_backups, advice.gaps, strict=True)
     ]
     if proposed := next((option for option in backups if option.proposed), None):
@@ -93,7 +92,12 @@ def _is_only_older(option: BackupOption, proposed: BackupOption) -> bool:
 def _make_backup_option(survey: Survey, backup: Backup, gap: BackupGap, proposed: bool) -> BackupOption:
     try:
         chosen_backup = selection.choose_backup_files(survey.view, backup, recovery_host="")
-        selection.find_backup(survey.view, backup.stamp)  # refuses an ambiguous stamp
+        if selection.find_backup(survey.view, backup.stamp) is not backup:
+            raise NotAllowed(
+                "Another backup was taken in the same second, and is at least as new.",
+                "Choose that one.",
+                code=Refusal.SEVERAL_BACKUPS,
+            )
     except NotAllowed as refusal:
         return BackupOption(backup, gap, refusal)
     risks = list_restore_risks(survey.data, backup, chosen_backup)

@@ -12,6 +12,7 @@ from etcdtui.model.advice.data_inventory import list_hosts
 from etcdtui.model.advice.restore_advice import RestoreAdvice, describe_missing_ssh
 from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.cluster.etcd_versions import supports_revision_bump
+from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.storage.surviving_data import has_comparable_revisions
 from etcdtui.model.cluster.topology import PACEMAKER, find_external_manager
 from etcdtui.model.cluster.view import ClusterView, HostView
@@ -52,7 +53,7 @@ LayoutLookup = Callable[[str], Layout]
 class RestoreRequest:
     """A request to restore the backup with the stamp ``backup`` on ``host``.
 
-    The defaults are the newest verified backup and the best host.
+    The defaults are the proposed backup and the best host.
     """
 
     survey: Survey
@@ -87,7 +88,7 @@ def plan_restore(
 ) -> Procedure:
     """Plan the restore of the backup with the time stamp ``backup`` on ``host``.
 
-    The defaults are the newest verified backup and the best host. ``stamp`` becomes part of the names of
+    The defaults are the proposed backup and the best host. ``stamp`` becomes part of the names of
     moved files. The backup taken at the end is uploaded to ``stores``. Changes nothing. Raises NotAllowed.
     """
     view = survey.view
@@ -103,6 +104,7 @@ def plan_restore(
     )
     backup_files = selection.choose_backup_files(view, selected_backup, candidate.host.name)
     backup_files = selection.add_snapshot_version(view, selected_backup, backup_files)
+    backup_files = selection.name_next_choice(view, selected_backup, backup_files)
     decision = make_restore_decision(
         survey,
         layout_of,
@@ -114,11 +116,14 @@ def plan_restore(
         backup_etcd_version=selected_backup.manifest.etcd_version if selected_backup.manifest else "",
     )
     require_client_url(decision.recovery)
+    newest = survey.data.newest_database
     decision = replace(
         decision,
         lost=selection.describe_data_loss(selected_backup, survey),
         accept=list_restore_risks(survey.data, selected_backup, backup_files),
-        counted=has_comparable_revisions(selected_backup, survey.data.newest_database),
+        counted=selected_backup.revision is not None and has_comparable_revisions(selected_backup, newest),
+        identity=get_cluster_identity(view),
+        newest_member_ids=newest.member_ids if newest else (),
     )
     advice = advise_on_survey(survey, (selected_backup,))
     warning = format_restore_warning(survey, decision, advice)
@@ -291,7 +296,7 @@ def build(
 ) -> Procedure:
     recovery_host, backup = decision.recovery.host, decision.backup
     title = f"Restore {decision.cluster_label} from the backup of {backup.when} on {recovery_host}"
-    source_row = ("Backup", f"{backup.when}, verified, revision {format_number(backup.revision)}")
+    source_row = ("Backup", f"{backup.when}, {decision.backup_state}")
     if decision.from_survivor:
         title, source_row = describe_quorum_restore(decision)
     steps = make_backup_restore_steps(procedure_id, decision)

@@ -9,15 +9,18 @@ from pathlib import Path
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import (
-    choose_wording,
     format_cli_command,
-    format_key_hint,
 )
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, LocationKind
-from etcdtui.model.backups.manifest import Manifest
+from etcdtui.model.advice.backup_proposal import find_best_backup, find_proposed_backup, list_usable_copies
+from etcdtui.model.backups.copy_readings import format_download_label
+from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location, LocationKind
+from etcdtui.model.backups.manifest import ManifestFile
+from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.backups.revision_bump import format_revision_count
-from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup, is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import (
+    get_cluster_identity,
+)
 from etcdtui.model.cluster.storage.surviving_data import (
     format_backup_label,
     has_comparable_revisions,
@@ -25,6 +28,7 @@ from etcdtui.model.cluster.storage.surviving_data import (
 from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.state_directory.saved_inventory import get_inventory_path
+from etcdtui.procedures.backup.downloads.fetch_plan import decide_fetch
 from etcdtui.procedures.backup.local_backups import read_cluster_version
 from etcdtui.procedures.restore.decision import ChosenBackup
 from etcdtui.procedures.restore.surveying.survey import Survey
@@ -32,55 +36,29 @@ from etcdtui.text import format_number, join_with_and
 
 
 def find_backup(view: ClusterView, stamp: str | None) -> Backup:
-    """Return the backup with that time stamp.
+    """Return the backup with that time stamp, by default the proposed one. Raises NotAllowed.
 
-    Without a stamp, return the newest verified backup that is, or may be, from this cluster. Raises
-    NotAllowed.
+    A job on every host gives several backups the same stamp. The one with the newest data is meant then.
     """
     if stamp is None:
-        newest = find_latest_verified_backup(view)
-        if newest is None:
-            unknown_origin_backups = (
-                backup for backup in view.known_backups if _is_verified_with_unknown_origin(view, backup)
-            )
-            newest = next(unknown_origin_backups, None)
-        if newest is None:
+        proposed = find_proposed_backup(view)
+        if proposed is None:
             raise NotAllowed(
-                qualify_missing_backup(view, f"No verified backup of {view.name} was found"),
-                f"List all backups with {format_cli_command('backups')}. "
-                "Downloading one from its host verifies "
-                "it. For a backup kept elsewhere: "
+                qualify_missing_backup(view, f"No usable backup of {view.name} was found"),
+                f"List all backups with {format_cli_command('backups')}. For a backup kept elsewhere: "
                 f"{format_cli_command('restore --dry-run --backup FOLDER')}.",
                 code=Refusal.NO_BACKUP,
             )
-        return newest
+        return proposed
     matches = [backup for backup in view.known_backups if backup.stamp == stamp]
     if not matches:
         raise NotAllowed(
             qualify_missing_backup(view, f"No backup called {stamp} was found"),
             f"Give a time stamp as shown by {format_cli_command('backups')}, or a directory, "
-            "archive or file on "
-            "this machine.",
+            "archive or file on this machine.",
             code=Refusal.NO_BACKUP,
         )
-    verified = [backup for backup in matches if backup.is_verified]
-    if len(verified) > 1:
-        locations = join_with_and([", ".join(backup.location_labels) for backup in verified])
-        raise NotAllowed(
-            f"Several different backups are called {stamp}: {locations}.",
-            "Two hosts took a backup in the same second. Delete the wrong one.",
-            code=Refusal.SEVERAL_BACKUPS,
-        )
-    return verified[0] if verified else matches[0]
-
-
-def _is_verified_with_unknown_origin(view: ClusterView, backup: Backup) -> bool:
-    """Return whether the backup is verified but its cluster is unknown.
-
-    While the cluster is down, such a backup may be the only one available.
-    """
-    is_usable = backup.is_verified and not backup.dirty and backup.age(view.now) is not None
-    return is_usable and is_from_other_cluster(view, backup) is None
+    return find_best_backup(view, matches) or max(matches, key=lambda backup: backup.is_complete)
 
 
 def choose_backup_files(view: ClusterView, backup: Backup, recovery_host: str) -> ChosenBackup:
@@ -88,67 +66,85 @@ def choose_backup_files(view: ClusterView, backup: Backup, recovery_host: str) -
 
     Raises NotAllowed if the backup must not be restored.
     """
-    backup_label = format_backup_label(backup, view.now)
-    if not backup.is_complete:
-        raise NotAllowed(
-            f"The {backup_label} is incomplete: one of its two files is missing.",
-            "Choose another backup.",
-            code=Refusal.BAD_BACKUP,
-        )
-    manifest = backup.manifest
-    if manifest is not None and is_from_other_cluster(view, backup):
-        raise NotAllowed(
-            f"The {backup_label} is from another cluster ({_describe_other_cluster(manifest, view)}). "
-            "Restoring it would destroy "
-            "this one.",
-            f"Choose a backup of this cluster.{_advise_if_reinstalled(view)}",
-            code=Refusal.OTHER_CLUSTER,
-        )
-    if not backup.is_verified or manifest is None or manifest.resources is None or not manifest.is_good:
-        raise NotAllowed(
-            f"The {backup_label} was never verified.", _advise_verification(backup), code=Refusal.BAD_BACKUP
-        )
-    copies = [
-        candidate
-        for candidate in backup.copies
-        if candidate.is_verified
-        and not candidate.encrypted
-        and candidate.location.kind is not LocationKind.STORE
-    ]
-    if not copies:
-        raise NotAllowed(
-            f"The {backup_label} is only in {join_with_and(backup.location_labels)}. "
-            "A restore needs it on this machine or "
-            "on a host.",
-            "Download it: "
-            f"{choose_wording('press d, then b, or run ', '')}{format_cli_command('fetch', backup.stamp)}.",
-            code=Refusal.NO_BACKUP,
-        )
-    copy = min(copies, key=lambda candidate: _rank_copy_by_distance(candidate, recovery_host))
-    taken_at = manifest.taken_at.timestamp()
-    _, _, origin_host = manifest.host.rpartition("@")  # without the SSH user
+    copy, *other_copies = sorted(
+        _require_usable_copies(view, backup), key=lambda copy: _rank_copy(copy, recovery_host)
+    )
+    taken_at = backup.taken_at or 0.0
+    on_recovery_host = (
+        other for other in other_copies if other.location == Location(LocationKind.HOST, recovery_host)
+    )
+    snapshot, resources = _describe_files(copy)
+    description = backup.description
+    manifest = copy.manifest if copy.is_verified else None
+    origin = format_download_label(copy.file_set.files)
+    if manifest is not None and not manifest.is_external:
+        _, _, origin_host = manifest.host.rpartition("@")  # without the SSH user
+        origin = origin_host or manifest.member or copy.location.name
     return ChosenBackup(
         stamp=backup.stamp,
         taken=taken_at,
         when=_format_unique_time(view, backup, taken_at),
-        revision=manifest.revision,
-        live_keys=manifest.live_keys,
-        version=manifest.z_stream,
-        snapshot=manifest.snapshot,
-        resources=manifest.resources,
-        host=copy.location.name if copy.location.kind is LocationKind.HOST else "",
+        revision=backup.revision or 0,
+        live_keys=manifest.live_keys if manifest else 0,
+        version=description.openshift.version if description else "",
+        snapshot=snapshot,
+        resources=resources,
+        host=copy.location.name if copy.location.is_host else "",
         directory=copy.file_set.directory,
-        origin=origin_host or manifest.member or copy.location.name,
+        origin=origin,
+        store_copy=decide_fetch(copy) if copy.location.kind is LocationKind.STORE else None,
+        listed_files=copy.file_set.files,
+        recovery_directory=next((other.file_set.directory for other in on_recovery_host), ""),
+        next_choice=f"its other copy ({other_copies[0].location.label})" if other_copies else "",
     )
 
 
-def _advise_verification(backup: Backup) -> str:
-    """Return advice on how to verify the backup, depending on where its files are."""
-    if backup.find_copy(LOCAL_MACHINE) is not None:
-        return f"Verify it: {choose_wording('press d, then v', format_cli_command('verify', backup.stamp))}."
-    if any(copy.location.is_host for copy in backup.copies):
-        return f"Download it, which verifies it: {format_key_hint('press d, then b', ':backups')}."
-    return "Choose another backup."
+def name_next_choice(view: ClusterView, backup: Backup, chosen_backup: ChosenBackup) -> ChosenBackup:
+    """Return ``chosen_backup`` with the backup to use if its last copy turns out to be damaged."""
+    fallback = None if chosen_backup.next_choice else find_proposed_backup(view, without=backup)
+    if fallback is None:
+        return chosen_backup
+    return replace(chosen_backup, next_choice=f"the backup {fallback.stamp}")
+
+
+def _require_usable_copies(view: ClusterView, backup: Backup) -> list[BackupCopy]:
+    """Return the copies that can be restored. Raises NotAllowed if there is none."""
+    label = format_backup_label(backup, view.now)
+    if not backup.is_complete:
+        message = f"The {label} is incomplete: one of its two files is missing or cut short."
+        raise NotAllowed(message, "Choose another backup.", code=Refusal.BAD_BACKUP)
+    origin = identify_origin(backup.description, get_cluster_identity(view))
+    if origin.is_foreign:
+        raise NotAllowed(
+            f"Restoring the {label} would destroy {view.name}. {origin.evidence}",
+            f"Choose a backup of this cluster.{_advise_if_reinstalled(view)}",
+            code=Refusal.OTHER_CLUSTER,
+        )
+    if copies := list_usable_copies(view, backup):
+        return copies
+    if unavailable := [copy.location.label for copy in backup.copies if copy.is_usable]:
+        raise NotAllowed(
+            f"The {label} is in {join_with_and(unavailable)}, which cannot be read now.",
+            "Try again when that is back, or choose another backup.",
+            code=Refusal.NO_BACKUP,
+        )
+    copy = next(copy for copy in backup.copies if copy.is_complete)
+    raise NotAllowed(
+        f"The {label} ({copy.location.label}) cannot be restored. {copy.known_fault}",
+        "Correct that and plan again, or choose another backup."
+        if copy.read_error
+        else "Choose another backup.",
+        code=Refusal.BAD_BACKUP,
+    )
+
+
+def _describe_files(copy: BackupCopy) -> tuple[ManifestFile, ManifestFile]:
+    """Return the snapshot and the resources archive. They have no digests before their first verification."""
+    if copy.is_verified and copy.manifest and copy.manifest.resources:
+        return copy.manifest.snapshot, copy.manifest.resources
+    snapshot, resources = copy.file_set.snapshot, copy.file_set.resources
+    assert snapshot is not None and resources is not None
+    return ManifestFile(snapshot.name, snapshot.size, ""), ManifestFile(resources.name, resources.size, "")
 
 
 def add_snapshot_version(view: ClusterView, backup: Backup, chosen_backup: ChosenBackup) -> ChosenBackup:
@@ -157,7 +153,7 @@ def add_snapshot_version(view: ClusterView, backup: Backup, chosen_backup: Chose
     The snapshot is read only if the manifest's release did not come from it: older versions of etcdtui
     recorded the release of the cluster they were watching. Raises NotAllowed.
     """
-    if chosen_backup.host or backup.manifest is None or backup.manifest.has_identity_from_snapshot:
+    if chosen_backup.source or backup.manifest is None or backup.manifest.has_identity_from_snapshot:
         return chosen_backup
     try:
         snapshot_identity = read_cluster_version(Path(chosen_backup.directory) / chosen_backup.snapshot.name)
@@ -173,17 +169,6 @@ def add_snapshot_version(view: ClusterView, backup: Backup, chosen_backup: Chose
             code=Refusal.OTHER_CLUSTER,
         )
     return replace(chosen_backup, version=snapshot_identity.version or chosen_backup.version)
-
-
-def _describe_other_cluster(manifest: Manifest, view: ClusterView) -> str:
-    """Describe what distinguishes the backup's cluster from this one."""
-    backup_cluster, current_cluster = manifest.openshift, view.openshift
-    if backup_cluster.is_different_cluster(current_cluster):
-        return f"{backup_cluster}; {view.name} has the ID {current_cluster.cluster_id}"
-    member_names = join_with_and([member.stored_label for member in manifest.members])
-    if not manifest.cluster:
-        return f"with the members {member_names}"
-    return f"{manifest.cluster}, with the members {member_names}"
 
 
 def _format_unique_time(view: ClusterView, backup: Backup, taken_at: float) -> str:
@@ -204,29 +189,30 @@ def _advise_if_reinstalled(view: ClusterView) -> str:
     return f" If {view.name} was reinstalled since etcdtui last saw it, remove {path} and plan again."
 
 
-def _rank_copy_by_distance(copy: BackupCopy, recovery_host: str) -> int:
-    """Rank a copy: on this machine first, then on the recovery host, then anywhere else."""
-    if copy.location.kind is LocationKind.LOCAL:
-        return 0
-    return 1 if copy.location.name == recovery_host else 2
+def _rank_copy(copy: BackupCopy, recovery_host: str) -> tuple[bool, ...]:
+    """Rank a copy: verified first, then on this machine, on the recovery host, on any host, in a store."""
+    return (
+        not copy.is_verified,
+        copy.location != LOCAL_MACHINE,
+        copy.revision is None,
+        copy.location.name != recovery_host,
+        not copy.location.is_host,
+        copy.encrypted,
+    )
 
 
 def get_backup_file_sizes(backup: Backup) -> tuple[int, int]:
-    """Return the verified sizes of the snapshot and the resources archive, in bytes."""
-    manifest = backup.manifest
-    if manifest is None:
+    """Return the sizes of the snapshot and the resources archive, in bytes."""
+    copy = min(backup.copies, key=lambda copy: copy.trust_rank)
+    if not copy.is_complete:
         return 0, 0
-    resources_size = manifest.resources.size if manifest.resources else 0
-    return manifest.snapshot.size, resources_size
+    snapshot, resources = _describe_files(copy)
+    return snapshot.size, resources.size
 
 
 def find_hosts_with_copy(backup: Backup) -> frozenset[str]:
-    """Return the names of the hosts that have a verified copy of the backup."""
-    return frozenset(
-        copy.location.name
-        for copy in backup.copies
-        if copy.is_verified and copy.location.kind is LocationKind.HOST
-    )
+    """Return the names of the hosts that have a usable copy of the backup."""
+    return frozenset(copy.location.name for copy in backup.copies if copy.is_usable and copy.location.is_host)
 
 
 def describe_data_loss(backup: Backup, survey: Survey) -> str:

@@ -80,7 +80,7 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
         assign_phase(
             CHECK_PHASE,
             make_host_check_step(decision),
-            *map(make_accept_risk_step, decision.extra_risks),
+            *map(make_accept_risk_step, decision.early_risks),
         ),
         preparation,
         _make_stop_phase(decision, stop_steps),

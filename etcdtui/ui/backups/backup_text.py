@@ -20,7 +20,7 @@ from etcdtui.model.cluster.storage.backup_inventory import (
 )
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
-from etcdtui.procedures.backup.local_backups import Reverification
+from etcdtui.procedures.backup.verification import BackupVerification
 from etcdtui.text import format_count, format_duration, format_number, format_size, join_with_and, sanitize
 from etcdtui.ui.backups.symbols import (
     OUTCOME_SYMBOLS,
@@ -115,7 +115,9 @@ def render_checks(results: Sequence[Check]) -> list[Paragraph]:
     return paragraphs
 
 
-def render_reverification(verification: Reverification, cluster_version: ClusterVersion) -> list[Paragraph]:
+def render_reverification(
+    verification: BackupVerification, cluster_version: ClusterVersion
+) -> list[Paragraph]:
     """Render the result of verifying the local copy again. ``cluster_version`` is the open cluster's."""
     symbol, role = ("✓ ", Role.GOOD) if verification.is_good else ("✗ ", Role.BAD)
     verdicts = [verification.snapshot.format_verdict(get_hint_style())]
@@ -189,6 +191,9 @@ def _render_warnings(view: ClusterView, backup: Backup, verify_hint: str) -> Ite
         yield make_warning("This backup is still being written and cannot be used yet.")
     elif not backup.is_complete:
         yield make_warning("This backup is incomplete: a restore needs both files in full.", Role.BAD)
+    elif backup.is_damaged:
+        damage = next(copy.damage for copy in backup.copies if copy.damage)
+        yield make_warning(f"This backup is damaged. {sanitize(damage, 600)}", Role.BAD)
     elif not backup.is_verified:
         yield make_warning(f"Not verified: only names and sizes were checked.{verify_hint}")
     else:

@@ -15,12 +15,12 @@ from etcdtui.model.backups.contents import ContentSummary
 from etcdtui.model.backups.locations import Backup, BackupCopy
 from etcdtui.model.cluster.storage.backup_inventory import choose_download_source
 from etcdtui.procedures.backup.local_backups import (
-    Reverification,
     find_local_copy,
     rehearse_local_backup,
     reverify_backup,
     summarise_backup,
 )
+from etcdtui.procedures.backup.verification import BackupVerification
 from etcdtui.ui import keys
 from etcdtui.ui.backups import backup_text
 from etcdtui.ui.backups.reading_page import BackgroundTask, ReadingPage
@@ -57,7 +57,7 @@ class BackupScreen(ReadingPage, TextPage):
         self._state = state
         self._is_listed: bool | None = None  # None until it has appeared in a listing
         self._contents_task: BackgroundTask[ContentSummary] | None = None
-        self._verification_task: BackgroundTask[Reverification] | None = None
+        self._verification_task: BackgroundTask[BackupVerification] | None = None
         self._rehearsal_task: BackgroundTask[RehearsalResult] | None = None
         self.contents_view = TextView(id="contents", classes="text")
 
@@ -114,7 +114,7 @@ class BackupScreen(ReadingPage, TextPage):
             message = "Cannot verify the backup: it is not on this machine."
             self.app.show_error(NotAllowed(message, "Download it first."))
         elif self._verification_task is None or not self._verification_task.running:
-            verify = partial(reverify_backup, self.backup, view=self._state.view)
+            verify = partial(reverify_backup, self.backup)
             self._verification_task = self.start_task(verify, "verification")
             self.show_results()
             self.body.scroll_home(animate=False)

@@ -94,6 +94,8 @@ def _format_incomplete_status(copy: BackupCopy) -> Span:
 
 def format_unverified_status(backup: Backup) -> Span:
     """Return a label that says why a complete backup does not count as verified."""
+    if backup.is_damaged:
+        return "✗ damaged", Role.BAD
     manifest = backup.manifest
     if manifest is not None and not manifest.is_good:
         failed_checks = [check.name for check in manifest.checks if check.outcome is CheckOutcome.FAILED]

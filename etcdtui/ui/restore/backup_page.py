@@ -82,7 +82,7 @@ class RestoreBackupScreen(RestorePage):
     def __init__(self, result: FinishedSurvey) -> None:
         super().__init__(result)
         self.offer = result.offer
-        self._last_listings: list[tuple[BackupCopy, ...] | None] | None = None  # one for each location
+        self._last_listings: list[object] | None = None
         self.table = BackupOfferTable(lambda backup_offer: format_distinct_time(backup_offer, self.offer))
         self.details_pane = EvidencePane("beside", can_focus=True)
         self.data_pane, self.hosts_pane = EvidencePane("member-data"), EvidencePane("possible-hosts")
@@ -108,12 +108,14 @@ class RestoreBackupScreen(RestorePage):
         """
         super().refresh_survey_status()
         result = self.survey_result
-        locations = self.app.cluster.view().locations
+        view = self.app.cluster.view()
+        locations = view.locations
         previous_listings = self._last_listings
-        self._last_listings = [location.copies.value for location in locations]
+        self._last_listings = [view.copy_readings, *(location.copies.value for location in locations)]
         if result is None or previous_listings is None or previous_listings == self._last_listings:
             return
-        updated_view = replace(result.offer.survey.view, locations=locations)
+        readings = tuple(dict.fromkeys((*result.offer.survey.view.copy_readings, *view.copy_readings)))
+        updated_view = replace(result.offer.survey.view, locations=locations, copy_readings=readings)
         survey = replace(result.offer.survey, view=updated_view)
         self.offer = build_restore_options(survey, result.offer.unfinished_message)
         self.survey_result = replace(result, offer=self.offer)

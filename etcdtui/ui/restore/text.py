@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.restore_advice import (
     SURVIVOR_CAVEAT,
     Alternative,
@@ -242,14 +243,20 @@ def _choose_survivor_symbol(survivor: Survivor) -> Span:
 def format_restorability_cell(backup_offer: BackupOption) -> Span:
     """Return a label that says whether the backup can be restored."""
     if backup_offer.refusal is not None:
-        is_foreign = not backup_offer.gap.comparable
+        is_foreign = backup_offer.refusal.code is Refusal.OTHER_CLUSTER
         text, role = format_backup_status(backup_offer.backup, is_foreign)
-        return ("✗ not local", Role.WARN) if role is Role.GOOD else (text, role)
+        return (
+            ("✗ unavailable", Role.WARN) if backup_offer.backup.is_usable and not is_foreign else (text, role)
+        )
     if backup_offer.proposed:
         return "✓ proposed", Role.GOOD
     if backup_offer.is_only_older:
         return "○ older", Role.PLAIN
-    return ("▲ needs confirmation", Role.WARN) if backup_offer.risks else ("✓ verified", Role.GOOD)
+    if backup_offer.risks:
+        return "▲ needs confirmation", Role.WARN
+    return (
+        ("✓ verified", Role.GOOD) if backup_offer.backup.is_verified else ("○ not verified yet", Role.PLAIN)
+    )
 
 
 def format_loss_cell(backup_offer: BackupOption) -> Span:
@@ -273,6 +280,9 @@ def render_backup_offer(backup_offer: BackupOption, width: int) -> list[Line]:
     message = sanitize(backup_offer.gap.description, 600)
     symbol = "✓ " if backup_offer.proposed else "· "
     lines = wrap_line(((symbol, Role.GOOD), (message, Role.PLAIN)), width, 2)
+    if not backup_offer.backup.is_verified:
+        note = "The restore verifies it before anything stops."
+        lines += wrap_line((("· ", Role.MUTED), (note, Role.PLAIN)), width, 2)
     if extra_risks := [risk for risk in backup_offer.risks if risk.key != NEWER_DATA_RISK]:
         phrases = join_with_and([f"“{risk.phrase}”" for risk in extra_risks])
         lines += wrap_line(

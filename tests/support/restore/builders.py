@@ -58,6 +58,7 @@ def make_backup_copy(
     version: str = "4.16.3",
     revision: int = 800,
     dirty: bool = False,
+    damage: str = "",
 ) -> BackupCopy:
     taken = NOW - ago
     stamp, suffix = format_stamp(taken), "__POSSIBLY_DIRTY__" if dirty else ""
@@ -82,7 +83,7 @@ def make_backup_copy(
         host="masternode2",
     )
     file_set = BackupSet(location.name, "/b", stamp, files[:file_count], dirty)
-    return BackupCopy(location, file_set, backup_manifest if manifest else None)
+    return BackupCopy(location, file_set, backup_manifest if manifest else None, damage=damage)
 
 
 def make_host_report(number: int, **changes: object) -> HostReport:
@@ -143,6 +144,16 @@ def make_restore_survey(
     host_reports = {f"masternode{n}": (reports or {}).get(n, make_host_report(n)) for n in (1, 2, 3)}
     survivors = surviving or make_survivors(900, 900, 900)
     return Survey(add_survey_probes(full_view, survivors), survivors, host_reports)
+
+
+def remove_host_backups(view: ClusterView) -> ClusterView:
+    """Return the view without the unverified backup that the sample hosts have."""
+    hosts = tuple(
+        replace(host, facts=replace(host.facts, value=replace(host.facts.value, backups=())))
+        for host in view.hosts
+        if host.facts.value is not None
+    )
+    return replace(view, hosts=hosts)
 
 
 def make_view_without_quorum(**changes: object) -> ClusterView:

@@ -384,7 +384,7 @@ def test_imported_database_copy_is_still_flagged_as_a_database_copy(content, tmp
         DataInventory(view, ()), backup, selection.choose_backup_files(view, backup, "masternode1")
     )
     assert "database-copy" in [risk.key for risk in risks]
-    assert reverify_backup(backup, ReadProgress(), view).is_good
+    assert reverify_backup(backup, ReadProgress()).is_good
     code, report = run_verify(capsys, require_local_snapshot(backup))
     assert (code, report["files"][0]["kind"]) == (2, "database-copy")
 

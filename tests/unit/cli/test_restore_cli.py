@@ -29,6 +29,7 @@ from tests.support.restore.builders import (
     make_host_report,
     make_restore_survey,
     make_survivors,
+    remove_host_backups,
 )
 from tests.support.restore.etcd_only_release import RELATED_FILES, SCRIPT
 
@@ -88,9 +89,12 @@ def test_dry_run_exits_with_1_if_the_restore_is_risky_and_with_2_if_it_is_refuse
         == 1
     )
     assert "accept 4.16.2 on 4.16.3" in capsys.readouterr().out
-    assert run_dry_run(make_restore_survey(view=make_healthy_view()), monkeypatch, tmp_path) == 2
+    assert (
+        run_dry_run(make_restore_survey(view=remove_host_backups(make_healthy_view())), monkeypatch, tmp_path)
+        == 2
+    )
     output = capsys.readouterr().out
-    assert "refused   No verified backup of prod was found" in output and output.startswith("NO. ")
+    assert "refused   No usable backup of prod was found" in output and output.startswith("NO. ")
 
 
 def test_json_dry_run_has_the_advice_the_plan_and_any_refusal(monkeypatch, tmp_path, capsys):

@@ -144,8 +144,7 @@ def test_backup_of_an_earlier_installation_is_refused_for_a_restore(tmp_path):
     view = make_reinstalled_view()
     with pytest.raises(
         NotAllowed,
-        match=f"another cluster .OpenShift cluster {SNAPSHOT_OPENSHIFT_ID}.* prod has the ID "
-        f"{RUNNING_OPENSHIFT_ID}",
+        match=f"another cluster: OpenShift cluster {SNAPSHOT_OPENSHIFT_ID}.* ID is {RUNNING_OPENSHIFT_ID}",
     ):
         choose_backup_files(view, backup, "")
     # A remembered ID also leads to a refusal, with a hint on how to reset it.

@@ -11,6 +11,8 @@ from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.text import join_with_and, sanitize
 
+MIN_MEMBERS_WITH_SPARE = 3  # a smaller cluster is left with one member by a single removal
+
 
 def is_from_other_cluster(view: ClusterView, backup: Backup) -> bool | None:
     """Return whether the backup belongs to a different cluster than the viewed one, or None if unknown."""
@@ -85,6 +87,30 @@ def find_latest_verified_backup(view: ClusterView, *, off_cluster: bool = False)
     return next((backup for backup in reliable_backups if backup.is_off_cluster or not off_cluster), None)
 
 
+def find_latest_current_backup(view: ClusterView, *, off_cluster: bool = False) -> Backup | None:
+    """Like ``find_latest_verified_backup``, but never one from before a restore. Only this can be fresh."""
+    backup = find_latest_verified_backup(view, off_cluster=off_cluster)
+    return None if backup is None or is_from_before_restore(view, backup) else backup
+
+
+def is_from_before_restore(view: ClusterView, backup: Backup) -> bool:
+    """Return whether the working cluster shows that a restore or an undo has changed its data since."""
+    member_list = view.members.value
+    statuses = (endpoint.status.get_if_fresh(view.now, endpoint.max_age) for endpoint in view.endpoints)
+    leader = next((status for status in statuses if status and status.is_leader), None)
+    if member_list is None or leader is None or backup.revision is None:
+        return False
+    member_ids = {member.id for member in member_list.members if member.listed}
+    if leader.member_id not in member_ids:
+        return False  # the list is outdated
+    has_same_etcd_id = backup.manifest is not None and backup.manifest.cluster_id == f"{leader.cluster_id:x}"
+    if backup.member_ids and member_ids.isdisjoint(backup.member_ids) and not has_same_etcd_id:
+        return True  # a restore from a snapshot changes every ID
+    # A quorum restore keeps one member and raises the revision, whereas a write takes a raft entry.
+    is_last_of_its_members = len(member_ids) == 1 and len(backup.member_ids) >= MIN_MEMBERS_WITH_SPARE
+    return is_last_of_its_members or leader.revision - backup.revision > leader.raft_index
+
+
 def find_pending_uploads(view: ClusterView, stores: Iterable[str]) -> tuple[tuple[Backup, str], ...]:
     """Return (backup, store name) for each verified local backup that still has to be uploaded, newest first.
 
@@ -154,8 +180,10 @@ def _find_backups_missing_from_store(
     """Return the verified local backups that ``store`` still needs. The lists are sorted newest first."""
 
     def has_verified_local_copy(backup: Backup) -> bool:
+        """An upload needs the manifest beside the files."""
         copy = backup.find_copy(LOCAL_MACHINE)
-        return copy is not None and copy.is_verified
+        is_own = copy is not None and copy.manifest is not None and not copy.manifest.is_external
+        return is_own and copy is not None and copy.is_verified
 
     def is_in_store(backup: Backup) -> bool:
         copy = backup.find_copy(store)

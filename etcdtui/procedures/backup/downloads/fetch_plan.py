@@ -10,7 +10,8 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.model.backups.file_names import format_manifest_name
+from etcdtui.model.backups.copy_readings import format_download_label
+from etcdtui.model.backups.file_names import format_backup_directory_name, format_manifest_name
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, LocationKind
 from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
@@ -86,15 +87,7 @@ def plan_fetch(
         )
     copy = _choose_copy(view, locations, backup, store)
     store_name = copy.location.name
-    decision = FetchDecision(
-        stamp=backup.stamp,
-        store=store_name,
-        directory=copy.file_set.directory,
-        manifest=format_manifest_name(copy.file_set),
-        folder=Path(copy.file_set.directory).name,
-        encrypted=copy.encrypted,
-        identity=str(identity) if identity else "",
-    )
+    decision = decide_fetch(copy, identity)
     reasons = [f"{format_size(copy.file_set.size)} will be downloaded from “{store_name}”."]
     if copy.encrypted:
         identity_file = fetch_steps.resolve_identity_file(locations.get_store(store_name), decision.identity)
@@ -104,6 +97,23 @@ def plan_fetch(
         warning = "It is a backup of ANOTHER cluster, or of this one before it was reinstalled."
     procedure = build(procedure_id, locations.cluster, decision, tuple(reasons))
     return replace(procedure, warning=warning)
+
+
+def decide_fetch(copy: BackupCopy, identity: Path | None = None) -> FetchDecision:
+    """Return the decision to fetch this copy from its store."""
+    file_set = copy.file_set
+    has_manifest = copy.manifest is not None and not copy.manifest.is_external
+    own_folder = format_backup_directory_name(file_set.stamp, format_download_label(file_set.files))
+    return FetchDecision(
+        stamp=file_set.stamp,
+        store=copy.location.name,
+        directory=file_set.directory,
+        manifest=format_manifest_name(file_set) if has_manifest else "",
+        folder=Path(file_set.directory).name if has_manifest else own_folder,
+        encrypted=copy.encrypted,
+        identity=str(identity) if identity else "",
+        files=file_set.files,
+    )
 
 
 def _list_store_copies(backup: Backup, store: str | None) -> list[BackupCopy]:
@@ -130,8 +140,9 @@ def _choose_copy(
             "To copy it from a host, open its details in the dashboard and press b.",
             code=Refusal.NO_BACKUP,
         )
-    verified_copies = [copy for copy in copies if copy.is_verified]
-    if not verified_copies:
+    # Damage that an earlier download found may have happened on the way.
+    candidates = [copy for copy in copies if replace(copy, damage="").is_usable and not copy.manifest_unread]
+    if not candidates:
         first = copies[0]
         raise NotAllowed(
             f"The copy of {backup.stamp} in {first.location.label} cannot be relied on: "
@@ -142,9 +153,10 @@ def _choose_copy(
     available = {location_view.location for location_view in view.locations if location_view.is_listed}
     store_order = [configured.name for configured in locations.stores]
     return min(
-        verified_copies,
+        candidates,
         key=lambda copy: (
             copy.location not in available,
+            copy.trust_rank,
             copy.encrypted,
             store_order.index(copy.location.name),
         ),
@@ -156,8 +168,8 @@ def _describe_copy_problem(copy: BackupCopy) -> str:
         return "one of its two files is missing."
     if copy.manifest_error:
         return copy.manifest_error
-    if copy.manifest is None:
-        return "its manifest has not been read yet." if copy.manifest_unread else "it has no manifest."
+    if copy.manifest_unread:
+        return "its manifest has not been read yet."
     return "its files do not match its manifest, or were not verified."
 
 
@@ -170,7 +182,9 @@ def build(
         Step(
             key="fetch",
             title=f"Download from “{decision.store}”",
-            explanation="Both files are compared with their manifest.",
+            explanation="Both files are compared with their manifest."
+            if decision.manifest
+            else "It has no manifest.",
             action=LocalWork(fetch_steps.fetch_backup_files(decision)),
             cancel_note=cancel_note,
             skippable=False,

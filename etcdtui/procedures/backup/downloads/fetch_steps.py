@@ -26,15 +26,20 @@ from etcdtui.local_files import (
     write_file_atomically,
 )
 from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX
-from etcdtui.model.backups.host_files import parse_stamp
+from etcdtui.model.backups.host_files import ListedFile, parse_stamp
 from etcdtui.model.backups.locations import LOCAL_MACHINE
 from etcdtui.model.backups.manifest import BadManifest, Manifest, ManifestFile, RecordedCopy
 from etcdtui.model.backups.manifest_check import correct_cluster_identity
 from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.backups.verification import IDENTITY_CHECK, REHEARSAL_CHECK
 from etcdtui.model.cluster.storage import backup_inventory
+from etcdtui.monitoring.state_directory.verification_records import remove_record
 from etcdtui.procedures.backup import manifests
-from etcdtui.procedures.backup.downloads.verify_download import verify_downloaded_files
+from etcdtui.procedures.backup.downloads.verify_download import (
+    make_progress_callback,
+    verify_downloaded_files,
+)
+from etcdtui.procedures.backup.verification import record_verification, verify_backup
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with_warnings
 from etcdtui.stores.backup_locations import ConfiguredStore
@@ -53,7 +58,7 @@ class FetchDecision:
 
     ``directory`` and ``manifest`` are object names in ``store``. ``folder`` is the name of the local
     directory. ``identity`` is the requested identity file; if it is empty, the one configured when the step
-    runs is used.
+    runs is used. ``manifest`` is empty if the store has none; ``files`` are those of its listing.
     """
 
     stamp: str
@@ -63,13 +68,14 @@ class FetchDecision:
     folder: str
     encrypted: bool
     identity: str
+    files: tuple[ListedFile, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class _StoredFile:
     """One file of the backup, and the object that contains it."""
 
-    file: ManifestFile
+    file: ManifestFile  # without a manifest, it has no digest and the size of the object
     object_name: str
     size: int  # size of the object in bytes
     sha256: str | None  # digest of the object; None if the manifest does not have it
@@ -89,6 +95,10 @@ def resolve_identity_file(store: ConfiguredStore, requested_path: str) -> Path:
 
 @deferred_work
 def fetch_backup_files(context: StepContext, report: Reporter, decision: FetchDecision) -> CheckResult:
+    return download_store_copy(context, report, decision)
+
+
+def download_store_copy(context: StepContext, report: Reporter, decision: FetchDecision) -> CheckResult:
     """Download both files. The smaller one comes first, so that a wrong identity is noticed early."""
     directory = context.backup_locations.get_backup_directory(decision.folder)
     ensure_private_directory(directory)
@@ -105,15 +115,19 @@ def _download_from_store(
 ) -> CheckResult:
     """Download the manifest and both files into ``directory``, and decrypt the files if necessary."""
     store = configured.open()
-    raw, manifest = _read_store_manifest(store, decision)
-    write_file_atomically(directory / FETCHED_MANIFEST_FILE, raw)
-    stored_files = sorted(
-        _list_stored_files(store, decision, manifest), key=lambda stored_file: stored_file.size
-    )
+    if decision.manifest:
+        raw, manifest = _read_store_manifest(store, decision)
+        write_file_atomically(directory / FETCHED_MANIFEST_FILE, raw)
+        stored_files = _list_stored_files(store, decision, manifest)
+    else:
+        stored_files = _list_files_without_manifest(decision)
+    stored_files.sort(key=lambda stored_file: stored_file.size)
     missing_bytes = sum(_count_missing_bytes(directory, stored_file) for stored_file in stored_files)
     require_free_space(directory, missing_bytes)
     identity = resolve_identity_file(configured, decision.identity) if decision.encrypted else None
     for stored_file in stored_files:
+        if not decision.manifest and is_fully_written(directory / stored_file.file.name):
+            continue  # from an earlier attempt
         if identity is None:
             local_file = _download_plain(store, stored_file, directory, report)
         else:
@@ -121,11 +135,8 @@ def _download_from_store(
         report.log(f"{local_file.name}  {format_size(local_file.size)}  sha256 {local_file.sha256}")
     total = format_size(sum(stored_file.file.size for stored_file in stored_files))
     decrypted_note = ", decrypted" if identity else ""
-    return CheckResult(
-        True,
-        f"Both files ({total}{decrypted_note}) are in {directory}, "
-        "and their SHA-256 digests match the manifest.",
-    )
+    digest_note = ", and their SHA-256 digests match the manifest" if decision.manifest else ""
+    return CheckResult(True, f"Both files ({total}{decrypted_note}) are in {directory}{digest_note}.")
 
 
 def _download_plain(
@@ -168,7 +179,7 @@ def _download_and_decrypt(
             progress=report.report_progress,
             cancelled=report.cancelled,
         )
-    expected = (stored_file.file.size, stored_file.file.sha256)
+    expected = (stored_file.file.size, stored_file.file.sha256) if stored_file.file.sha256 else None
     try:
         local_file = decrypt_file(
             encrypted_path, target, identity, report.report_progress, report.cancelled, expected=expected
@@ -200,7 +211,29 @@ def verify_fetched_backup(context: StepContext, report: Reporter, decision: Fetc
     """Verify every byte of both files, and only then write their manifest."""
     directory = context.backup_locations.get_backup_directory(decision.folder)
     with lock_directory(directory):
-        return _verify_and_write_manifest(context, decision, directory, report)
+        if not decision.manifest:
+            return _verify_without_manifest(context, decision, directory, report)
+        result = _verify_and_write_manifest(context, decision, directory, report)
+    if result.allowed:
+        remove_record(decision.files)  # an earlier download may have failed
+    return result
+
+
+def _verify_without_manifest(
+    context: StepContext, decision: FetchDecision, directory: Path, report: Reporter
+) -> CheckResult:
+    snapshot, archive = (directory / name for name in sorted(file.name for file in decision.files))
+    result = verify_backup(
+        snapshot, archive, make_progress_callback(report, snapshot), report.cancelled.is_set
+    )
+    record_verification(decision.files, result)
+    if result.damage:
+        return CheckResult(False, f"{result.damage} Use another backup.", code=Refusal.BAD_BACKUP)
+    origin = identify_origin(result.snapshot.facts, backup_inventory.get_cluster_identity(context.view()))
+    return pass_with_warnings(
+        f"{result.snapshot.format_verdict(get_hint_style())} Both files are in {directory}.",
+        "" if origin.is_foreign is False else origin.evidence,
+    )
 
 
 def _verify_and_write_manifest(
@@ -276,6 +309,16 @@ def _read_store_manifest(store: BackupStore, decision: FetchDecision) -> tuple[b
             code=Refusal.BAD_BACKUP,
         )
     return raw, manifest
+
+
+def _list_files_without_manifest(decision: FetchDecision) -> list[_StoredFile]:
+    suffix = ENCRYPTED_SUFFIX if decision.encrypted else ""
+    return [
+        _StoredFile(
+            ManifestFile(file.name, file.size, ""), f"{file.directory}/{file.name}{suffix}", file.size, None
+        )
+        for file in decision.files
+    ]
 
 
 def _list_stored_files(store: BackupStore, decision: FetchDecision, manifest: Manifest) -> list[_StoredFile]:

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.etcd.snapshot.resources_archive import verify_resources
-from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import TransferProgress, translate_os_errors
@@ -24,6 +22,7 @@ from etcdtui.model.backups.verification import (
     SnapshotVerification,
 )
 from etcdtui.procedures.backup import manifests
+from etcdtui.procedures.backup.verification import list_local_files, record_damage, verify_files
 from etcdtui.procedures.engine.procedure import Reporter
 
 OUTCOME_SYMBOLS = {CheckOutcome.OK: "✓", CheckOutcome.FAILED: "✗", CheckOutcome.NOT_APPLICABLE: "·"}
@@ -55,6 +54,8 @@ class DownloadedBackup:
         else:
             file_name = self.snapshot_verification.name
         advice = f"Do not rely on it. Move {self.backup.directory} away and copy it again, or take a new one."
+        paths = (Path(self.backup.directory, file.name) for file in self.backup.files)
+        record_damage(list_local_files(*paths), f"{file_name} is NOT good: {failed_check.message}")
         manifest_note = manifests.invalidate_manifest(self.manifest_path)
         message = f"{file_name} is NOT good: {failed_check.message} {advice} {manifest_note}"
         return CheckResult(False, message.rstrip(), code=Refusal.BAD_BACKUP)
@@ -94,16 +95,12 @@ def verify_downloaded_files(
         raise NotAllowed(
             f"The backup in {directory} is incomplete.", "Copy it again.", code=Refusal.BAD_BACKUP
         )
-    snapshot = directory / backup.snapshot.name
-    is_cancelled = report.cancelled.is_set
-    verification = verify_snapshot(
-        snapshot,
-        progress=lambda done, total: report.report_progress(
-            TransferProgress(f"verification of {snapshot.name}", done, total)
-        ),
-        cancelled=is_cancelled,
+    snapshot, archive = directory / backup.snapshot.name, directory / backup.resources.name
+    result = verify_files(
+        snapshot, archive, make_progress_callback(report, snapshot), report.cancelled.is_set
     )
-    resources = verify_resources(directory / backup.resources.name, cancelled=is_cancelled)
+    verification, resources = result.snapshot, result.resources
+    assert resources is not None
     actual_digests = {verification.name: verification.sha256, resources.name: resources.sha256}
     if actual_digests == digests:
         arrival_check = Check(
@@ -112,15 +109,15 @@ def verify_downloaded_files(
     else:
         message = f"A file has changed since it was fetched from {origin}: its SHA-256 does not match."
         arrival_check = Check("arrival", CheckOutcome.FAILED, message)
-    checks = (*combine_file_checks(verification, resources), arrival_check)
+    checks = (*result.file_checks, arrival_check)
     for check in checks:
         report.log(f"{OUTCOME_SYMBOLS[check.outcome]} {check.name}: {check.message}")
     return DownloadedBackup(backup, verification, resources, checks)
 
 
-def combine_file_checks(snapshot: SnapshotVerification, resources: ResourcesVerification) -> list[Check]:
-    """Return the checks of both files. Checks of the resources archive get the prefix "resources"."""
-    return [*snapshot.checks, *(replace(check, name=f"resources {check.name}") for check in resources.checks)]
+def make_progress_callback(report: Reporter, snapshot: Path) -> Callable[[int, int], None]:
+    label = f"verification of {snapshot.name}"
+    return lambda done, total: report.report_progress(TransferProgress(label, done, total))
 
 
 def _merge_manifests(manifest: Manifest, earlier: Manifest, *, keep_rehearsal: bool) -> Manifest:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 
-from etcdtui.errors import NotFound
+from etcdtui.errors import CommandFailed, NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
@@ -29,13 +29,13 @@ from etcdtui.procedures.engine.procedure import (
     keep_ages_current,
 )
 from etcdtui.procedures.host_query import describe_unreadable_host
-from etcdtui.procedures.restore.chosen_backup import get_backup, locate_local_backup
+from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.revision_bump import build_restore_command
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan, parse_script_progress
 from etcdtui.procedures.restore.script_progress import make_script_watcher
 from etcdtui.procedures.restore.steps.checks.stale_watches import describe_current_loss, describe_loss
-from etcdtui.procedures.restore.steps.checks.verify_backup import make_verify_backup_step
+from etcdtui.procedures.restore.steps.checks.verify_backup import make_verify_backup_steps
 from etcdtui.procedures.restore.steps.collect_old_data import make_collect_old_data_step
 from etcdtui.procedures.restore.steps.failed_script import (
     check_restored_etcd_started,
@@ -85,10 +85,8 @@ def make_copy_to_host_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps that verify the backup and copy it to the host, before anything is stopped."""
     estimate = estimate_verification_seconds(decision)
     if decision.old_data:
-        verify_step = make_collect_old_data_step(decision, decision.old_data, estimate)
-    else:
-        verify_step = make_verify_backup_step(decision, estimate)
-    return verify_step, make_deliver_step(decision)
+        return make_collect_old_data_step(decision, decision.old_data, estimate), make_deliver_step(decision)
+    return (*make_verify_backup_steps(decision, estimate), make_deliver_step(decision))
 
 
 def estimate_verification_seconds(decision: RestoreDecision) -> float:
@@ -201,6 +199,7 @@ def make_restore_script_steps(decision: RestoreDecision, *after_copy: Step) -> t
 
 @deferred
 def _make_current_restore_gate(context: StepContext, decision: RestoreDecision) -> Gate:
+    decision = add_verified_facts(decision, context)
     lost = describe_current_loss(decision, context)
     return keep_ages_current(lambda: make_restore_gate(decision, lost, context.now()))
 
@@ -219,7 +218,7 @@ def make_restore_gate(decision: RestoreDecision, lost: str, now: float | None = 
         decision.phrase,
         f"Restore {decision.cluster_label} to {backup.when}? You will lose {lost.rstrip('.')}.",
         facts=(
-            ("Backup", f"{backup.stamp}, {backup_age}verified, revision {format_number(backup.revision)}"),
+            ("Backup", f"{backup.stamp}, {backup_age}{decision.backup_state}"),
             *caveat,
             *((("Unknown", f"the data on {unread} cannot be read, and may be newer"),) if unread else ()),
             ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),
@@ -242,19 +241,30 @@ def _copy_backup_to_recovery_host(
     sudo = recovery.layout.sudo
     directory = locate_local_backup(decision, context)
     report.check_before_change()
-    if backup.host == recovery.host and not decision.makes_backup:  # the files are there already
+    host_directory = backup.directory if backup.host == recovery.host else backup.recovery_directory
+    if host_directory and not decision.makes_backup:  # the files need not cross the network
         for file in backup.files:
+            if not _has_file(context, decision, f"{host_directory}/{file.name}", file.sha256):
+                continue
             args = (
                 "sh",
                 "-c",
                 _COPY_FILE_SCRIPT,
                 "etcdtui-copy",
-                f"{backup.directory}/{file.name}",
+                f"{host_directory}/{file.name}",
                 decision.restore_directory,
             )
             runner.run((*sudo, *args), timeout=HOST_COPY_TIMEOUT)
     copy_to_host(runner, sudo, backup.files, directory, decision.restore_directory, report)
     return check_backup_digests(decision)(context)
+
+
+def _has_file(context: StepContext, decision: RestoreDecision, path: str, sha256: str) -> bool:
+    recovery = decision.recovery
+    try:
+        return compute_digest_on_host(context.runner(recovery.host), recovery.layout.sudo, path) == sha256
+    except CommandFailed:
+        return False
 
 
 @precheck(Refusal.FILE_CHANGED)

@@ -3,6 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -12,9 +14,11 @@ from etcdtui.model.backups.copy_readings import CopyReading, SnapshotContents
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationKind
 from etcdtui.model.cluster.storage.backup_inventory import find_unavailable_locations
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.parallel import BackgroundCall
+from etcdtui.procedures.backup.local_backups import read_cluster_version
 from etcdtui.procedures.engine.procedure import ClusterAccess
-from etcdtui.remote.etcd_data import RemotePages
+from etcdtui.remote.etcd_data import RemotePages, read_cluster_version_on_host
 from etcdtui.stores.object_pages import NoRangeRequests, ObjectPages
 
 MAX_READ_BACKUPS_PER_LOCATION = 4  # each takes about ten requests
@@ -29,8 +33,15 @@ def start_backup_reading(cluster: ClusterAccess, view: ClusterView) -> Callable[
     readings: list[CopyReading] = []
 
     def read_copies(copies: Sequence[BackupCopy]) -> None:
+        is_identified = False
         for copy in copies[:MAX_READ_BACKUPS_PER_LOCATION]:
-            readings.append(_read_copy(cluster, copy))  # noqa: PERF401 - a timeout keeps the earlier ones
+            reading = _read_copy(cluster, copy)
+            readings.append(reading)
+            # That takes a pass over the file, so it stops at the first one that may be of this cluster.
+            if reading.contents is not None and not is_identified:
+                openshift = _read_openshift(cluster, copy)
+                readings.append(replace(reading, contents=replace(reading.contents, openshift=openshift)))
+                is_identified = not openshift.is_different_cluster(view.openshift)
 
     calls = [
         BackgroundCall(
@@ -88,10 +99,27 @@ def _read_copy(cluster: ClusterAccess, copy: BackupCopy) -> CopyReading:
         return CopyReading(files, error=error.message)
 
 
+def _read_openshift(cluster: ClusterAccess, copy: BackupCopy) -> ClusterVersion:
+    """Return the OpenShift cluster and release, unless the file would have to cross the network."""
+    path, name = _get_snapshot_path(copy), copy.location.name
+    with suppress(DamagedDatabase, UnreadableDatabase):  # the verification will say what is wrong
+        if copy.location.is_host:
+            runner, sudo = cluster.runner(name), cluster.get_layout(name).sudo
+            return read_cluster_version_on_host(runner, sudo, path) or ClusterVersion()
+        if copy.location.kind is LocationKind.LOCAL:
+            return read_cluster_version(Path(path))
+    return ClusterVersion()
+
+
+def _get_snapshot_path(copy: BackupCopy) -> str:
+    assert copy.file_set.snapshot is not None
+    return f"{copy.file_set.directory}/{copy.file_set.snapshot.name}"
+
+
 def _read_contents(cluster: ClusterAccess, copy: BackupCopy) -> SnapshotContents:
     snapshot, name = copy.file_set.snapshot, copy.location.name
     assert snapshot is not None
-    path = f"{snapshot.directory}/{snapshot.name}"
+    path = _get_snapshot_path(copy)
     if copy.location.kind is LocationKind.STORE:
         store = cluster.backup_locations.get_store(name).open()
         return read_snapshot_contents(ObjectPages(store, path, snapshot.size))

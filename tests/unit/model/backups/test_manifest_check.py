@@ -11,12 +11,12 @@ import pytest
 from etcdtui.cli import main
 from etcdtui.model.backups.grouping import group_copies_into_backups
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy
+from etcdtui.monitoring.state_directory.verification_records import load_records
 from etcdtui.procedures.backup.local_backups import ReadProgress, reverify_backup
-from etcdtui.procedures.backup.manifests import decode_manifest
+from etcdtui.procedures.backup.manifests import decode_manifest, save_manifest
 from tests.support.backups.local_backups import write_local_copy
 from tests.support.backups.manifest_editing import STAMP, ManifestEdit, edit_manifest
 from tests.support.backups.snapshot_files import REAL_SNAPSHOTS
-from tests.support.clusters.views import make_healthy_view
 from tests.support.recorded_output import RECORDED_VERSIONS
 
 OLD, NEW = RECORDED_VERSIONS
@@ -118,12 +118,12 @@ def test_edited_manifest_fails_verification_and_the_difference_is_named(edit, ex
     files = json.loads(capsys.readouterr().out)["files"]
     (bad,) = [check for file in files for check in file["checks"] if check["outcome"] == "failed"]
     assert bad["name"] == "manifest" and expected in bad["sentence"]
-    # Verifying from the dashboard fails too, and withdraws the manifest so that nothing relies on it.
+    # Verifying from the dashboard fails too, and records that so that nothing relies on the copy.
     document = decode_manifest(manifest.read_bytes(), "")
     (backup,) = group_copies_into_backups([BackupCopy(LOCAL_MACHINE, copy.file_set, document)])
     result = reverify_backup(backup, ReadProgress())
     assert not result.is_good and expected in " ".join(check.message for check in result.manifest_checks)
-    assert not manifest.exists()
+    assert manifest.exists() and expected in load_records()[0].damage
 
 
 def test_different_snapshot_under_the_same_name_fails_verification(tmp_path, capsys):
@@ -163,23 +163,12 @@ def test_missing_archive_that_the_manifest_lists_is_reported(tmp_path):
     copy = write_local_copy(tmp_path, STAMP, OLD)
     (tmp_path / "half").mkdir()
     half = write_local_copy(tmp_path / "half", STAMP, OLD, resources=False)
+    save_manifest(Path(half.file_set.directory), half.file_set, copy.manifest)
     (backup,) = group_copies_into_backups([BackupCopy(LOCAL_MACHINE, half.file_set, copy.manifest)])
     result = reverify_backup(backup, ReadProgress())
     assert f"{ARCHIVE} is listed in the manifest, but is missing." in [
         check.message for check in result.manifest_checks
     ]
-
-
-def test_manually_copied_backup_gets_a_manifest_when_verified_against_a_cluster(tmp_path):
-    copy = write_local_copy(tmp_path, STAMP, OLD)
-    manifest = Path(copy.file_set.directory) / f"snapshot_{STAMP}.manifest.json"
-    manifest.unlink()
-    (backup,) = group_copies_into_backups([BackupCopy(LOCAL_MACHINE, copy.file_set)])
-    assert reverify_backup(backup, ReadProgress()).is_good and not manifest.exists(), "its cluster is unknown"
-    assert reverify_backup(backup, ReadProgress(), make_healthy_view(name="prod")).manifest_checks
-    saved = decode_manifest(manifest.read_bytes(), "")
-    assert (saved.cluster, saved.live_keys) == ("prod", 74)
-    assert saved.copies[0].location_name == LOCAL_MACHINE.label
 
 
 @pytest.mark.parametrize("version", RECORDED_VERSIONS)

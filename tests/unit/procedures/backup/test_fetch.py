@@ -164,8 +164,6 @@ def test_backup_corrupted_in_the_store_fails_verification(store_only, number, da
 @pytest.mark.parametrize(
     ("change", "expected"),
     [
-        (lambda g: (g.store_copy / MANIFEST_NAME).unlink(), "it has no manifest"),
-        (lambda g: (g.store_copy / MANIFEST_NAME).write_text("{}"), "The manifest is not valid"),
         (lambda g: (g.store_copy / BACKUP_FILE_NAMES[1]).unlink(), "one of its two files is missing"),
         (
             lambda g: os.truncate(g.store_copy / BACKUP_FILE_NAMES[1], 5),
@@ -173,7 +171,7 @@ def test_backup_corrupted_in_the_store_fails_verification(store_only, number, da
         ),
     ],
 )
-def test_incomplete_store_copy_or_invalid_manifest_is_refused(store_only, change, expected):
+def test_incomplete_store_copy_is_refused(store_only, change, expected):
     change(store_only)
     with pytest.raises(NotAllowed, match=expected):
         run_fetch(store_only)

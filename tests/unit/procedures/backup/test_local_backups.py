@@ -12,6 +12,7 @@ from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.model.backups.contents import ChangedKey, SnapshotComparison
 from etcdtui.model.backups.diff import ChangeType, filter_differences, group_differences, list_differences
 from etcdtui.model.backups.locations import Backup
+from etcdtui.monitoring.state_directory.verification_records import load_records
 from etcdtui.procedures.backup.local_backups import (
     ReadProgress,
     SearchResult,
@@ -65,7 +66,7 @@ def test_reverification_fails_when_the_snapshot_no_longer_matches_the_manifest(b
     assert "is not the file that was verified earlier" in verification.manifest_checks[0].message
 
 
-def test_reverification_invalidates_the_manifest_of_a_corrupt_backup(backup):
+def test_reverification_records_the_damage_of_a_corrupt_backup_and_renames_nothing(backup):
     copy = find_local_copy(backup)
     assert copy is not None and copy.file_set.snapshot is not None
     directory = Path(copy.file_set.directory)
@@ -74,8 +75,8 @@ def test_reverification_invalidates_the_manifest_of_a_corrupt_backup(backup):
     (directory / copy.file_set.snapshot.name).write_bytes(REAL_SNAPSHOTS[OLD][:-5] + b"xxxxx")
     verification = reverify_backup(backup, ReadProgress())
     assert not verification.snapshot.is_good
-    assert "no longer counts as verified" in verification.manifest_checks[-1].message
-    assert not list(directory.glob("*.manifest.json")) and list(directory.glob("*.refuted"))
+    assert [record.damage for record in load_records()] == [verification.damage]
+    assert list(directory.glob("*.manifest.json")) and not list(directory.glob("*.refuted"))
 
 
 def test_backup_without_static_resources_fails_reverification(tmp_path):

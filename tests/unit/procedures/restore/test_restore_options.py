@@ -26,6 +26,7 @@ from tests.support.restore.builders import (
     make_restore_survey,
     make_survivors,
     make_view_without_quorum,
+    remove_host_backups,
 )
 
 
@@ -34,7 +35,7 @@ def make_options() -> RestoreOptions:
         make_restore_survey(
             make_backup_copy(),
             make_backup_copy(ago=90000, revision=300),
-            make_backup_copy(ago=60, manifest=False),
+            make_backup_copy(ago=60, manifest=False, damage="It is torn."),
             make_backup_copy(Location(LocationKind.STORE, "nexus"), ago=200000),
             make_backup_copy(ago=100, file_count=1),
             surviving=make_survivors(900, 850, 700, running=frozenset({1})),
@@ -52,7 +53,7 @@ def test_each_backup_is_listed_with_its_refusal_or_its_risks() -> None:
     assert best.gap is not None and best.gap.revisions == 100
     older = by_stamp[format_stamp(NOW - 90000)]
     assert not older.proposed and [a.phrase for a in older.risks] == ["lose 600 revisions"]
-    for ago, expected in ((60, "never verified"), (200000, "only in nexus"), (100, "is incomplete")):
+    for ago, expected in ((60, "It is torn"), (100, "is incomplete")):
         refusal = by_stamp[format_stamp(NOW - ago)].refusal
         assert refusal is not None and expected in refusal.message and refusal.hint
 
@@ -128,7 +129,9 @@ def test_backups_of_one_minute_show_seconds_and_only_a_further_risk_needs_confir
         make_backup_copy(ago=minute_start - 5, revision=700),
         make_backup_copy(ago=minute_start + 3600, revision=600, dirty=True),
     )
-    offer = build_restore_options(make_restore_survey(*copies))
+    offer = build_restore_options(
+        make_restore_survey(*copies, view=remove_host_backups(make_view_without_quorum()))
+    )
     options = [option for option in offer.backups if option.refusal is None]
     times = [format_distinct_time(option, offer) for option in options]
     assert [time[16:] for time in times] == [":40", ":05", ""]

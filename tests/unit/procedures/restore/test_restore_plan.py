@@ -41,16 +41,17 @@ from tests.support.restore.builders import (
     make_restore_survey,
     make_survivors,
     make_view_without_quorum,
+    remove_host_backups,
 )
 
 # -- the backup
 
 
-def test_newest_verified_backup_is_chosen_unless_another_is_named() -> None:
+def test_newest_backup_is_chosen_unless_another_is_named() -> None:
     survey = make_restore_survey(
         make_backup_copy(ago=7200), make_backup_copy(ago=90000), make_backup_copy(ago=60, manifest=False)
     )
-    assert make_restore_decision(survey).backup.stamp == format_stamp(NOW - 7200)
+    assert make_restore_decision(survey).backup.stamp == format_stamp(NOW - 60)
     assert make_restore_decision(survey, backup=format_stamp(NOW - 90000)).backup.stamp == format_stamp(
         NOW - 90000
     )
@@ -59,17 +60,16 @@ def test_newest_verified_backup_is_chosen_unless_another_is_named() -> None:
 @pytest.mark.parametrize(
     ("wrong", "expected"),
     [
-        (make_backup_copy(manifest=False), "never verified"),
-        (make_backup_copy(verified=False), "never verified"),
+        (make_backup_copy(manifest=False, damage="It is torn."), "cannot be restored. It is torn"),
+        (make_backup_copy(verified=False), "cannot be restored. So"),
         (make_backup_copy(file_count=1), "is incomplete"),
         (
             make_backup_copy(name="other", members=(make_member(9, peer_urls=(), client_urls=()),)),
             "from another cluster",
         ),
-        (make_backup_copy(Location(LocationKind.STORE, "nexus")), "only in nexus"),
     ],
 )
-def test_backup_that_is_unverified_incomplete_remote_or_from_another_cluster_is_refused(
+def test_backup_that_is_damaged_incomplete_or_from_another_cluster_is_refused(
     wrong: BackupCopy, expected: str
 ) -> None:
     with pytest.raises(NotAllowed, match=expected):
@@ -77,8 +77,8 @@ def test_backup_that_is_unverified_incomplete_remote_or_from_another_cluster_is_
 
 
 def test_plan_is_refused_if_there_is_no_backup_or_the_named_backup_does_not_exist() -> None:
-    with pytest.raises(NotAllowed, match="No verified backup"):
-        make_restore_plan(make_restore_survey())
+    with pytest.raises(NotAllowed, match="No usable backup"):
+        make_restore_plan(make_restore_survey(view=remove_host_backups(make_view_without_quorum())))
     with pytest.raises(NotAllowed, match="No backup called 2020-01-01_000000 was found"):
         make_restore_plan(make_restore_survey(make_backup_copy()), backup="2020-01-01_000000")
 
@@ -107,7 +107,8 @@ def test_backup_of_a_different_or_unknown_release_requires_a_typed_phrase() -> N
 def test_backup_whose_cluster_cannot_be_identified_requires_a_typed_phrase() -> None:
     elsewhere = (make_member(9, peer_urls=("https://10.9.9.9:2380",), client_urls=()),)
     (risk,) = make_restore_decision(
-        make_restore_survey(make_backup_copy(members=elsewhere), surviving=make_survivors(700, 700, 700))
+        make_restore_survey(make_backup_copy(members=elsewhere), surviving=make_survivors(700, 700, 700)),
+        backup=format_stamp(NOW - 7200),
     ).accept
     assert risk.key == "identity" and risk.phrase == f"{format_stamp(NOW - 7200)} is of prod"
     assert "would then destroy prod" in risk.sentence and "another cluster" in risk.sentence

@@ -13,7 +13,7 @@ from etcdtui.model.advice.data_inventory import DataInventory, list_hosts
 from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, StepContext, keep_ages_current
-from etcdtui.procedures.restore.chosen_backup import get_backup
+from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_backup
 from etcdtui.procedures.restore.decision import (
     QuorumDecision,
     RestoreDecision,
@@ -59,7 +59,9 @@ def ask_if_loss_grew(context: StepContext, decision: RestoreDecision) -> Gate:
         return Gate()
     unread_hosts = (*_list_accepted_hosts(context), *unaccepted_hosts)
     accepts = {ACCEPTED_LAST_REVISION: revision, ACCEPTED_UNREADABLE_HOSTS: " ".join(unread_hosts)}
-    current = replace(decision, unread_hosts=(*decision.unread_hosts, *unread_hosts))
+    current = replace(
+        add_verified_facts(decision, context), unread_hosts=(*decision.unread_hosts, *unread_hosts)
+    )
 
     def build_gate() -> Gate:
         gate = make_restore_gate(current, describe_loss(current, revision), context.now())

@@ -11,7 +11,7 @@ from etcdtui.monitoring.api_servers import probe_watches
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import WARNING_FACT, LocalWork, Reporter, Step, StepContext
-from etcdtui.procedures.restore.chosen_backup import get_backup
+from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.revision_bump import MIN_REVISION_MARGIN
 from etcdtui.procedures.restore.steps.raise_revision import (
@@ -116,7 +116,10 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
 def describe_current_loss(decision: RestoreDecision, context: StepContext) -> str:
     """Describe what is lost, including anything written between planning and stopping etcd."""
     later_revisions = (context.get_fact("safe", "revision"), context.get_accepted(ACCEPTED_LAST_REVISION))
-    return describe_loss(decision, max([decision.highest_revision, *filter(None, later_revisions)]))
+    return describe_loss(
+        add_verified_facts(decision, context),
+        max([decision.highest_revision, *filter(None, later_revisions)]),
+    )
 
 
 def describe_loss(decision: RestoreDecision, last_revision: int) -> str:

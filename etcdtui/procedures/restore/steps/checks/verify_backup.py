@@ -1,94 +1,224 @@
-"""Verifies the backup again before a restore stops anything. A damaged copy stops counting as verified."""
+"""Fetches and verifies the backup before a restore stops anything. A damaged copy is never proposed again."""
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Iterable
+from dataclasses import replace
 from pathlib import Path
 
+import msgspec
+
 from etcdtui.errors import UnexpectedOutput
-from etcdtui.etcd.snapshot.resources_archive import verify_resources
-from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.local_files import TransferProgress
-from etcdtui.model.backups.origin import RunningCluster, identify_origin
+from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.backups.manifest import ManifestFile
+from etcdtui.model.backups.origin import OriginVerdict, RunningCluster, identify_origin
+from etcdtui.model.backups.verification import SnapshotFacts
+from etcdtui.model.cluster.storage.surviving_data import is_same_cluster
+from etcdtui.procedures.accept_steps import make_accept_risk_step
 from etcdtui.procedures.backup.damaged_copies import invalidate_host_copy, move_changed_files_aside
-from etcdtui.procedures.backup.manifests import (
-    correct_stored_manifest,
-    get_manifest_path,
-    invalidate_manifest,
+from etcdtui.procedures.backup.downloads.fetch_steps import download_store_copy
+from etcdtui.procedures.backup.downloads.verify_download import make_progress_callback
+from etcdtui.procedures.backup.verification import (
+    BackupVerification,
+    list_local_files,
+    record_damage,
+    record_verification,
+    verify_backup,
 )
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred_work
+from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.history import StepHistory
-from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
-from etcdtui.procedures.restore.chosen_backup import VERIFY_STEP_KEY, locate_local_backup
-from etcdtui.procedures.restore.decision import ChosenBackup, RestoreDecision
+from etcdtui.procedures.engine.procedure import Gate, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.restore.acceptance import find_identity_risk, find_release_risk
+from etcdtui.procedures.restore.chosen_backup import (
+    COLLECTED_BACKUP_FACT,
+    COUNTED_FACT,
+    VERIFY_STEP_KEY,
+    locate_local_backup,
+)
+from etcdtui.procedures.restore.decision import IDENTITY_RISK, RELEASE_RISK, ChosenBackup, RestoreDecision
 from etcdtui.procedures.states import StepState
 from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, download_from_host
+from etcdtui.stores.base import DigestMismatch
+from etcdtui.text import format_number
+
+_RISKS_FACT = "risks"
 
 
-def make_verify_backup_step(decision: RestoreDecision, estimate: float) -> Step:
+def make_verify_backup_steps(decision: RestoreDecision, estimate: float) -> tuple[Step, ...]:
+    """Return the verification and, after a first one, the questions that only its result can answer."""
+    backup = decision.backup
+
     def list_changes(history: StepHistory) -> Iterable[StepChange]:
-        if decision.backup.host and history.state is StepState.FAILED:
-            yield StepChange("the backup is marked as damaged", host=decision.backup.host, is_certain=False)
+        if backup.host and backup.is_verified and history.state is StepState.FAILED:
+            yield StepChange("the backup is marked as damaged", host=backup.host, is_certain=False)
 
-    return Step(
+    title, explanation = (
+        "Verify the backup",
+        "Every byte of both files is checked, before anything is stopped.",
+    )
+    if backup.source:
+        title = f"Fetch the backup from {backup.source} and verify it"
+    elif backup.is_verified:
+        title, explanation = f"{title} again", "Its files may have changed since they were last verified."
+    verification = Step(
         key=VERIFY_STEP_KEY,
-        title="Verify the backup again",
-        explanation="Its files may have changed since they were last verified.",
-        action=LocalWork(_verify_backup_again(decision)),
+        title=title,
+        explanation=explanation,
+        action=LocalWork(_fetch_and_verify(decision)),
         skippable=False,
         estimate=estimate,
         changes=(),
         derive_changes=list_changes,
     )
+    if backup.is_verified:
+        return (verification,)
+    return (
+        verification,
+        _make_question_step(IDENTITY_RISK, "Confirm the backup's cluster"),
+        _make_question_step(RELEASE_RISK, "Confirm the backup's release"),
+    )
+
+
+def _make_question_step(risk_key: str, title: str) -> Step:
+    return Step(
+        key=f"accept {risk_key}",
+        title=title,
+        explanation="You are asked unless the verified backup is known to match this cluster.",
+        make_gate=_ask_about_risk(risk_key),
+        skippable=False,
+    )
+
+
+@deferred
+def _ask_about_risk(context: StepContext, risk_key: str) -> Gate:
+    risks = msgspec.convert(context.get_fact(VERIFY_STEP_KEY, _RISKS_FACT), list[AcceptableRisk])
+    return next((make_accept_risk_step(risk).gate for risk in risks if risk.key == risk_key), Gate())
 
 
 @deferred_work
-def _verify_backup_again(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
-    """Download the backup if it is on a host, then verify its files, their checksums and their cluster."""
-    backup = decision.backup
-    directory = locate_local_backup(decision, context)
-    snapshot = directory / backup.snapshot.name
-    if backup.host and (damage := _download_backup(context, report, backup, directory)):
-        return _reject_host_copy(context, report, backup, damage)
-    snapshot_result = verify_snapshot(
-        snapshot,
-        progress=lambda done, total: report.report_progress(
-            TransferProgress(f"the verification of {backup.stamp}", done, total)
-        ),
-        cancelled=report.cancelled.is_set,
+def _fetch_and_verify(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
+    backup, directory = decision.backup, locate_local_backup(decision, context)
+    if damage := _download_backup(context, report, backup, directory):
+        return _reject_copy(context, report, backup, damage)
+    snapshot, archive = (directory / file.name for file in backup.files)
+    result = verify_backup(
+        snapshot, archive, make_progress_callback(report, snapshot), report.cancelled.is_set
     )
-    resources_result = verify_resources(directory / backup.resources.name, cancelled=report.cancelled.is_set)
-    for check in (*snapshot_result.checks, *resources_result.checks):
+    for check in result.checks:
         report.log(f"{check.name}: {check.message}")
-    verdict, damage = snapshot_result.format_verdict(get_hint_style()), ""
-    if not snapshot_result.is_good:
-        damage = verdict
-    elif not resources_result.is_good:
-        damage = resources_result.verdict
-    elif (snapshot_result.sha256, resources_result.sha256) != tuple(file.sha256 for file in backup.files):
-        damage = f"The SHA-256 of the files in {directory} does not match the manifest."
+    damage = result.damage
+    if not damage and backup.is_verified and _describe_files(result) != backup.files:
+        damage = f"The files in {directory} are not those that were verified earlier."
+        record_damage(list_local_files(snapshot, archive), damage)
     if damage:
-        invalidate_manifest(get_manifest_path(snapshot))
-        # A download has the digests of the files on the host, so those are as bad.
-        return _reject_host_copy(context, report, backup, damage) if backup.host else _reject_copy(damage)
-    origin = identify_origin(snapshot_result.facts, RunningCluster(openshift=context.view().openshift))
+        if backup.source and not backup.is_verified:
+            shutil.rmtree(directory, ignore_errors=True)  # only this download uses it
+        return _reject_copy(context, report, backup, damage)
+    if backup.source and not backup.is_verified:
+        record_verification(backup.listed_files, result)
+    return _compare_with_plan(context, decision, result)
+
+
+def _compare_with_plan(
+    context: StepContext, decision: RestoreDecision, result: BackupVerification
+) -> CheckResult:
+    """Check an intact backup against the cluster, and pass on its facts if the plan had to do without."""
+    backup, facts = decision.backup, result.snapshot.facts
+    assert facts is not None and result.resources is not None
+    cluster = _identify_cluster(context, decision)
+    origin = identify_origin(facts, cluster)
     if origin.is_foreign:
-        # Correct its manifest, so that no other plan uses this backup.
-        correct_stored_manifest(snapshot, snapshot_result)
-        return CheckResult(False, f"{backup.snapshot.name} will not be restored. {origin.evidence}")
-    return CheckResult(True, f"{verdict} {resources_result.verdict}")
+        message = f"{backup.snapshot.name} will not be restored. {origin.evidence} {_advise_next(backup)}"
+        return CheckResult(False, message, code=Refusal.OTHER_CLUSTER)
+    verdict = f"{result.snapshot.format_verdict(get_hint_style())} {result.resources.verdict}"
+    if backup.is_verified:
+        return CheckResult(True, verdict)
+    if backup.revision not in (0, facts.revision, facts.last_revision):
+        return CheckResult(
+            False,
+            f"{backup.snapshot.name} has revision {format_number(facts.revision)}, but was chosen for "
+            f"revision {format_number(backup.revision)}. {_advise_new_plan()}.",
+            code=Refusal.FILE_CHANGED,
+        )
+    snapshot, resources = _describe_files(result)
+    verified = replace(
+        backup,
+        revision=facts.revision,
+        live_keys=facts.live_keys,
+        version=facts.openshift.version,
+        snapshot=snapshot,
+        resources=resources,
+    )
+    member_ids = [member.id for member in facts.members]
+    step_facts = {
+        COLLECTED_BACKUP_FACT: msgspec.to_builtins(verified),
+        COUNTED_FACT: is_same_cluster(member_ids, decision.newest_member_ids) is not False,
+        _RISKS_FACT: msgspec.to_builtins(_list_risks(decision, cluster, origin, facts)),
+    }
+    return CheckResult(True, verdict, step_facts)
+
+
+def _identify_cluster(context: StepContext, decision: RestoreDecision) -> RunningCluster:
+    """Prefer what the plan read on the hosts to an ID that an earlier session saved."""
+    view, planned = context.view(), decision.identity
+    openshift = (
+        view.openshift if view.openshift.version or not planned.openshift.cluster_id else planned.openshift
+    )
+    # The plan has compared the members of a verified backup, with the help of its manifest.
+    return (
+        RunningCluster(openshift=openshift)
+        if decision.backup.is_verified
+        else replace(planned, openshift=openshift)
+    )
+
+
+def _list_risks(
+    decision: RestoreDecision, cluster: RunningCluster, origin: OriginVerdict, facts: SnapshotFacts
+) -> list[AcceptableRisk]:
+    label = f"backup of {decision.backup.when}"
+    risks = (
+        find_identity_risk(decision.cluster, origin, decision.backup.stamp, label),
+        find_release_risk(decision.cluster, cluster.openshift.version, facts.openshift.version, label),
+    )
+    return [risk for risk in risks if risk is not None]
+
+
+def _describe_files(result: BackupVerification) -> tuple[ManifestFile, ...]:
+    files = (result.snapshot, result.resources)
+    return tuple(ManifestFile(file.name, file.size, file.sha256) for file in files if file)
 
 
 def _download_backup(context: StepContext, report: Reporter, backup: ChosenBackup, directory: Path) -> str:
-    """Return what is wrong with the files on the host, or "" once they are in ``directory``."""
+    """Return what is wrong with the files in their location, or "" once they are in ``directory``."""
+    if backup.source and backup.is_verified:
+        move_changed_files_aside(directory, backup.files, report)
+    if backup.host:
+        return _download_from_host(context, report, backup, directory)
+    if backup.store_copy is None:
+        return ""
+    from etcdtui.stores.encryption import CannotDecrypt, WrongIdentity
+
+    try:
+        download_store_copy(context, report, backup.store_copy)
+    except WrongIdentity:
+        raise
+    except (CannotDecrypt, DigestMismatch) as error:
+        return error.message
+    return ""
+
+
+def _download_from_host(context: StepContext, report: Reporter, backup: ChosenBackup, directory: Path) -> str:
     runner, sudo = context.runner(backup.host), context.get_layout(backup.host).sudo
-    files = [HostFileSpec(f"{backup.directory}/{file.name}", file.size, file.sha256) for file in backup.files]
-    move_changed_files_aside(directory, backup.files, report)
+    files = [
+        HostFileSpec(f"{backup.directory}/{file.name}", file.size, file.sha256 or None)
+        for file in backup.files
+    ]
     try:
         download_from_host(
             runner,
@@ -101,24 +231,28 @@ def _download_backup(context: StepContext, report: Reporter, backup: ChosenBacku
         )
     except UnexpectedOutput:
         for file in files:  # the transfer may be at fault instead
-            if compute_digest_on_host(runner, sudo, file.path) != file.sha256:
+            if file.sha256 and compute_digest_on_host(runner, sudo, file.path) != file.sha256:
                 return f"{file.path} on {backup.host} has changed since it was verified."
         raise
     return ""
 
 
-def _reject_host_copy(
-    context: StepContext, report: Reporter, backup: ChosenBackup, damage: str
-) -> CheckResult:
-    snapshot_path = f"{backup.directory}/{backup.snapshot.name}"
-    invalidate_host_copy(context, report, backup.host, snapshot_path, damage)
-    return _reject_copy(damage)
+def _reject_copy(context: StepContext, report: Reporter, backup: ChosenBackup, damage: str) -> CheckResult:
+    """A download has the digests of the files in their location, so those are as bad."""
+    note = record_damage(backup.listed_files, damage) if backup.source else ""
+    if backup.host:
+        invalidate_host_copy(
+            context, report, backup.host, f"{backup.directory}/{backup.snapshot.name}", damage
+        )
+    parts = (damage, "This copy will not be restored.", note, _advise_next(backup))
+    return CheckResult(False, " ".join(filter(None, parts)), code=Refusal.BAD_BACKUP)
 
 
-def _reject_copy(damage: str) -> CheckResult:
-    return CheckResult(
-        False,
-        f"{damage} This copy will not be restored, and no longer counts as verified. Abandon this run "
-        f"({format_key(WriteKey.ABANDON)}) and plan again, to use another copy or an older backup.",
-        code=Refusal.BAD_BACKUP,
-    )
+def _advise_new_plan() -> str:
+    return f"Abandon this run ({format_key(WriteKey.ABANDON)}) and plan again"
+
+
+def _advise_next(backup: ChosenBackup) -> str:
+    if backup.next_choice:
+        return f"{_advise_new_plan()}, to use {backup.next_choice}."
+    return f"{_advise_new_plan()}, to see what other data there is."
