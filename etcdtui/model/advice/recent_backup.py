@@ -8,7 +8,11 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.reasons import WeightedReason, make_blocker, make_ok_reason
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup, is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import (
+    find_latest_verified_backup,
+    is_from_before_restore,
+    is_from_other_cluster,
+)
 from etcdtui.model.cluster.view import (
     ClusterView,
 )
@@ -42,7 +46,13 @@ def check_recent_backup(view: ClusterView) -> Iterator[WeightedReason]:
         description = (
             f"{format_duration(backup_age)} old ({join_with_and(_list_off_cluster_locations(view, newest))})"
         )
-        if backup_age <= view.max_backup_age:
+        if is_from_before_restore(view, newest):
+            yield make_blocker(
+                "The last verified backup off the cluster is from before a restore. "
+                f"{advice}.{unlisted_note}",
+                Refusal.NO_BACKUP,
+            )
+        elif backup_age <= view.max_backup_age:
             yield make_ok_reason(f"The last verified backup off the cluster is {description}.")
         else:
             limit = f"the limit is {format_duration(view.max_backup_age)}"

@@ -14,7 +14,9 @@ from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.storage.backup_inventory import (
     describe_searched_directories,
     find_all_pending_uploads,
+    find_latest_current_backup,
     find_latest_verified_backup,
+    is_from_before_restore,
 )
 from etcdtui.model.cluster.unread_sources import SourceKind, has_late_source
 from etcdtui.model.cluster.view import ClusterView
@@ -36,7 +38,7 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
     if not _list_non_host_locations(view):
         return
     latest = find_latest_verified_backup(view)
-    latest_off_cluster = find_latest_verified_backup(view, off_cluster=True)
+    latest_off_cluster = find_latest_current_backup(view, off_cluster=True)
     if latest_off_cluster is not None and _get_backup_age(view, latest_off_cluster) <= view.max_backup_age:
         yield Finding(
             FindingCode.BACKUP_GOOD,
@@ -50,6 +52,16 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
         return  # A location that has not been listed yet may have the missing backup.
     elif latest is None:
         yield _make_no_verified_backup_finding(view, health)
+    elif is_from_before_restore(view, latest):
+        yield Finding(
+            FindingCode.BACKUP_OLD,
+            "backup",
+            Severity.WARNING,
+            "The last verified backup is from before a restore.",
+            make_rows("Backup", _describe_backup_locations(latest))
+            + make_rows("Risk", "It may lack the data that the cluster continued from."),
+            advise_taking_backup(view, health),
+        )
     elif _get_backup_age(view, latest) > view.max_backup_age:
         newest = view.known_backups[0]  # verified or not
         evidence = (

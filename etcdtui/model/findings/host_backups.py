@@ -91,6 +91,8 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
 
 def describe_no_backup_found(view: ClusterView) -> str:
     """Return the message that no backup was found, noting any hosts that could not be searched."""
+    if view.origin is None and all(host.facts.value is None for host in view.hosts):
+        return "Backups not checked: no host could be searched."
     has_unsearched_hosts = any(
         host.facts.value is not None and not host.facts.value.has_host_access for host in view.hosts
     )

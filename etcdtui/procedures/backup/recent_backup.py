@@ -8,7 +8,7 @@ from dataclasses import replace
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup, is_from_before_restore
 from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.deferred import deferred
@@ -56,6 +56,9 @@ def _check_age(view: ClusterView, max_age: float) -> CheckResult:
             view, "No verified backup was found off the cluster", off_cluster=True
         )
         return CheckResult(False, f"{missing} {hint}", code=Refusal.NO_BACKUP)
+    if is_from_before_restore(view, backup):
+        outdated = "The last verified backup off the cluster is from before a restore, and may lack its data."
+        return CheckResult(False, f"{outdated} {hint}", code=Refusal.NO_BACKUP)
     backup_age = view.now - backup.taken_at if backup.taken_at is not None else None
     if backup_age is None or backup_age > max_age:
         stale = (

@@ -32,7 +32,7 @@ from etcdtui.model.advice.risks import (
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import MemberHealth
-from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
@@ -196,7 +196,7 @@ def _plan_backup(view: ClusterView, cluster: ClusterAccess, procedure_id: str, n
 
 
 def _describe_last_backup(view: ClusterView) -> str:
-    last = find_latest_verified_backup(view, off_cluster=True)
+    last = find_latest_current_backup(view, off_cluster=True)
     if last is None or last.taken_at is None:
         return "There is no known recent, verified backup off the cluster."
     return f"The last verified backup off the cluster is {format_duration(view.now - last.taken_at)} old."

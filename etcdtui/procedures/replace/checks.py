@@ -19,7 +19,7 @@ from etcdtui.model.advice.member_removal import assess_member_removal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.quorum import compute_quorum
-from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
@@ -420,7 +420,7 @@ def describe_quorum_after_removal(view: ClusterView, member_id: int) -> str:
 
 
 def _describe_newest_backup(view: ClusterView, now: float) -> str:
-    backup = find_latest_verified_backup(view, off_cluster=True)
+    backup = find_latest_current_backup(view, off_cluster=True)
     if backup is None:
         return "NONE verified off the cluster"
     age_text = f", {format_duration(now - backup.taken_at)} old" if backup.taken_at is not None else ""

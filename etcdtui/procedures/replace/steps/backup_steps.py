@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_cli_command
-from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
@@ -35,7 +35,7 @@ _BACKUP_STEP_KEYS = ("take", "verify", "bring", "prove", "manifest")  # and ever
 
 def describe_reused_backup(view: ClusterView) -> str:
     """Describe the recent backup that makes a new one unnecessary. Return "" if there is none."""
-    newest = find_latest_verified_backup(view, off_cluster=True)
+    newest = find_latest_current_backup(view, off_cluster=True)
     if newest is None or newest.taken_at is None or view.now - newest.taken_at > MAX_BACKUP_AGE_SECONDS:
         return ""
     clock_time = time.strftime("%H:%M", time.localtime(newest.taken_at))

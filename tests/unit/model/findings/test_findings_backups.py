@@ -81,7 +81,7 @@ def test_missing_backup_is_a_warning_that_names_the_unreachable_stores():
     finding = get_single_finding(make_view_with_copies(problem=problem), "backup")
     assert (
         finding.severity is Severity.WARNING
-        and finding.summary == "No backup found in the locations that could be read."
+        and finding.summary == "Backups not checked: no host could be searched."
     )
     assert finding.evidence_text == "Not reached: nexus." and "Press b" in finding.next_step
 
