@@ -95,7 +95,7 @@ def choose_backup_files(view: ClusterView, backup: Backup, recovery_host: str) -
         store_copy=decide_fetch(copy) if copy.location.kind is LocationKind.STORE else None,
         listed_files=copy.file_set.files,
         recovery_directory=next((other.file_set.directory for other in on_recovery_host), ""),
-        next_choice=f"its other copy ({other_copies[0].location.label})" if other_copies else "",
+        next_choice=f"its copy {_format_location(other_copies[0])}" if other_copies else "",
     )
 
 
@@ -122,20 +122,26 @@ def _require_usable_copies(view: ClusterView, backup: Backup) -> list[BackupCopy
         )
     if copies := list_usable_copies(view, backup):
         return copies
-    if unavailable := [copy.location.label for copy in backup.copies if copy.is_usable]:
+    if unavailable := [_format_location(copy) for copy in backup.copies if copy.is_usable]:
         raise NotAllowed(
-            f"The {label} is in {join_with_and(unavailable)}, which cannot be read now.",
+            f"The {label} is only {join_with_and(unavailable)}, which cannot be read now.",
             "Try again when that is back, or choose another backup.",
             code=Refusal.NO_BACKUP,
         )
     copy = next(copy for copy in backup.copies if copy.is_complete)
     raise NotAllowed(
-        f"The {label} ({copy.location.label}) cannot be restored. {copy.known_fault}",
+        f"The {label} {_format_location(copy)} cannot be restored. {copy.known_fault}",
         "Correct that and plan again, or choose another backup."
         if copy.read_error
         else "Choose another backup.",
         code=Refusal.BAD_BACKUP,
     )
+
+
+def _format_location(copy: BackupCopy) -> str:
+    if copy.location.kind is LocationKind.STORE:
+        return f"in “{copy.location.name}”"
+    return f"on {copy.location.name if copy.location.is_host else 'this machine'}"
 
 
 def _describe_files(copy: BackupCopy) -> tuple[ManifestFile, ManifestFile]:

@@ -160,8 +160,8 @@ def make_healthy_view(
         hosts,
         Reading(make_api_facts(names), now - 3),
         True,
-        names[0],
-        len(names),
+        query_host=names[0],
+        query_host_count=len(names),
         started=now - 3600,
     )
 
