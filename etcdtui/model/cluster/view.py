@@ -144,7 +144,6 @@ class ClusterView:
     api: Reading[PlatformFacts] = field(default_factory=Reading)
     # Whether there is a login, or a host that offers its oc or may be about to. The API may still be down.
     api_configured: bool = False
-    api_route: ApiRoute = field(default_factory=ApiRoute)
     query_host: str = ""
     query_host_count: int = 0  # number of usable query hosts
     checked_from: tuple[str, ...] = ()  # The hosts from which the current problem was checked.
@@ -171,6 +170,7 @@ class ClusterView:
     prometheus: PrometheusData = field(default_factory=PrometheusData, hash=False, repr=False)
     log_review: LogReview | None = None  # only where the whole logs were read
     origin: Origin | None = None  # None for a live cluster
+    api_route: ApiRoute = field(default_factory=ApiRoute)
 
     @property
     def is_saved_without_hosts(self) -> bool:
