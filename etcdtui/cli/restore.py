@@ -214,6 +214,7 @@ def _plan_to_json(advice: RestoreAdvice, procedure: Procedure) -> dict[str, Any]
         "title": procedure.title,
         "backup": None if decision.continues_from_survivor else decision.backup.stamp,
         "host": decision.recovery.host,
+        "api_identity": procedure.api_identity,
         "reasons": list(procedure.reasons),
         "accept": [
             {"key": risk.key, "sentence": risk.sentence, "phrase": risk.phrase} for risk in decision.accept

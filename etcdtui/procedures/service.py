@@ -6,6 +6,7 @@ The modules that do this are imported on demand, so that the dashboard starts qu
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -28,6 +29,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.reports.incident import Incident
 
 CLOSE_TIMEOUT = 5.0  # seconds to delete debug pods on exit; the next start deletes the rest
+MAX_PLAN_API_AGE_SECONDS = 10.0  # through a host, the API is read less often than that
 FIRST_POLL_TIMEOUT = 10.0  # seconds after startup during which a plan waits for all sources
 
 
@@ -51,6 +53,9 @@ class Operations(RestoreOperations):
         if remaining_seconds > 0 and not is_view_complete(view):
             view = cluster.wait(is_view_complete, remaining_seconds)
         view = self._wait_out_election(view)
+        if view.api_route.host and (view.api.age(view.now) or 0.0) > MAX_PLAN_API_AGE_SECONDS:
+            fresh = cluster.refresh_view(FIRST_POLL_TIMEOUT)
+            view = replace(view, api=fresh.api, api_route=fresh.api_route)
         return make_plan(request, PlanContext(cluster, view, self._journal, cluster.now()))
 
     def list_guard_reminders(self) -> Sequence[GuardReminder]:

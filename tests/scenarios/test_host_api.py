@@ -16,7 +16,7 @@ from tests.sim import api_scripts
 from tests.sim.api import CLUSTER_VERSIONS
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
-from tests.support.procedures.replacements import OFF, assert_replaced, make_user, planned
+from tests.support.procedures.replacements import OFF, REQUEST, assert_replaced, make_user, planned
 
 CI = pytest.mark.tier("ci")
 PATCH = {"spec": {"logLevel": "Debug"}}
@@ -184,3 +184,13 @@ def test_plan_and_header_name_the_identity(simulate, options, is_expired, identi
     view = etcdtui.monitor.view()
     state = SimpleNamespace(view=view, health=assess_cluster(view).health, read_only=False, paused_badge=())
     assert render_identity(state)[-1][0] == header
+
+
+def test_plan_does_not_rest_on_an_old_reading_through_a_host(simulate):
+    cluster, etcdtui = simulate(api=False)
+    inject(cluster, OFF, NODE_3)
+    etcdtui.wait(1)
+    cluster.advance(20)
+    assert etcdtui.monitor.view().api.age(cluster.now) >= 20
+    etcdtui.operations.plan(REQUEST)
+    assert etcdtui.monitor.view().api.age(cluster.now) < 10

@@ -20,15 +20,17 @@ class ApiRoute:
     # Why the hosts must not stand in for this login, as a clause.
     restriction: str = ""
 
+    @property
+    def user(self) -> str:
+        return HOST_IDENTITY if self.host or not self.has_login else "your login"
+
     def describe_identity(self) -> str:
-        """Say as whom a procedure will use the API, or "" if the setting leaves only the login."""
+        """Say as whom a procedure will use the API."""
         if self.host:
             reason = ", while your login fails" if self.has_login else ""
             return f"as {HOST_IDENTITY} via {self.host}{reason}"
-        if not self.allows_hosts:
-            return ""
         if not self.has_login:
             return f"as {HOST_IDENTITY} via a node's oc"
-        if self.restriction:
+        if self.restriction or not self.allows_hosts:
             return "with your login only"
         return f"with your login, or as {HOST_IDENTITY} via a node if it fails"

@@ -214,9 +214,9 @@ class ClusterView:
         return (self.api.problem or self.api_route.login_problem) if self.api_configured else None
 
     @property
-    def api_identity(self) -> str:
-        """As whom a procedure will use the API, or "" if no host's oc can stand in."""
-        return self.api_route.describe_identity() if any(host.offers_api for host in self.hosts) else ""
+    def has_host_api(self) -> bool:
+        """Whether a host offers its oc, and the setting allows it."""
+        return self.api_route.allows_hosts and any(host.offers_api for host in self.hosts)
 
     @property
     def api_max_age(self) -> float:

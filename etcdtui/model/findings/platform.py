@@ -48,10 +48,9 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         step = ssh_step or problem.hint or _advise_working_without_api(view)
         # An API that is only slow may answer the next command, which then finds more.
         unchecked = "nodes, pods, rollouts and the quorum guard" if problem.fault is Fault.SILENT else ""
-        if is_bypassed:
-            unchecked = ""
         if is_bypassed and is_unresponsive:
-            summary = "The Kubernetes API is not responding at its address."
+            summary, unchecked = "The Kubernetes API is not responding at its address.", ""
+            step = "Check this machine's route to the API, then the load balancer and DNS."
         finding = Finding(
             FindingCode.API_UNAVAILABLE,
             "api",
@@ -182,7 +181,7 @@ def _describe_stand_in(view: ClusterView) -> tuple[EvidenceRow, ...]:
     route = view.api_route
     if route.host and view.api.problem is None:
         return make_rows("In use", f"{HOST_IDENTITY}, through the oc on {route.host}")
-    if route.allows_hosts and route.restriction and any(host.offers_api for host in view.hosts):
+    if view.has_host_api and route.restriction:
         return make_rows("Not used", f"the nodes' own kubeconfig, because {route.restriction}")
     return ()
 

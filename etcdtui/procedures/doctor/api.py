@@ -53,7 +53,7 @@ def check_api(config: ClusterConfig, log_in: Callable[[], ApiClient]) -> list[Do
 def check_host_api(view: ClusterView, find_host: Callable[[], str]) -> list[DoctorResult]:
     """Check that a host's oc can stand in for the login. ``find_host`` returns a host on which it works."""
     route = view.api_route
-    if not view.api_identity:
+    if not view.has_host_api:
         if route.has_login:
             return []
         message = "No kubeconfig: replace, recover and restore need the API."

@@ -15,6 +15,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import CancelEvent, TransferProgress
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.unread_sources import SourceKind
 from etcdtui.model.cluster.view import ClusterView
@@ -494,7 +495,7 @@ class Procedure:
     incomplete: str = field(default="", compare=False)
     warning: str = field(default="", compare=False)  # a reason not to run it at all
     unread: tuple[UnreadSource, ...] = field(default=(), compare=False)  # when the plan was made
-    api_identity: str = field(default="", compare=False)  # as whom it will write to the API
+    api_route: ApiRoute | None = field(default=None, compare=False)  # if it could write through a host's oc
     alternative_command: ManualCommand | None = field(default=None, compare=False)  # to run in its place
     action: str = field(default="Start", compare=False)  # label of the Enter key on the plan
     noun: str = field(default="procedure", compare=False)  # as in "Stop the …"
@@ -530,7 +531,11 @@ class Procedure:
         uses_api = get_kind(self.kind).uses_api or any(
             isinstance(step.action, ApiWrites) for step in self.steps
         )
-        return replace(self, api_identity=view.api_identity) if uses_api else self
+        return replace(self, api_route=view.api_route) if uses_api and view.has_host_api else self
+
+    @property
+    def api_identity(self) -> str:
+        return self.api_route.describe_identity() if self.api_route else ""
 
     @property
     def identity_summary(self) -> LabelledLines:

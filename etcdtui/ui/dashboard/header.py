@@ -72,7 +72,7 @@ def render_identity(state: ScreenState) -> Line:
         spans.append((f" · etcd {' and '.join(versions[:3])}", role))
     if view.api_route.host:
         spans.append((f" · {HOST_IDENTITY} via {sanitize(view.api_route.host, 40)}", Role.PLAIN))
-    elif view.api_identity and view.api_route.has_login and view.api_gap is None:
+    elif view.has_host_api and view.api_route.has_login and view.api_gap is None:
         spans.append((" · your login", Role.MUTED))
     return tuple(spans)
 

@@ -53,7 +53,12 @@ def _format_run_state(run: DisplayedRun) -> Span:
         symbol, role = get_result_symbol(run.finished)
         return f"{symbol} {run.finished.status_text} · {format_elapsed(run.elapsed)}", role
     if not run.has_started:
-        return "interrupted earlier" if run.resumed else "plan · nothing has run", Role.MUTED
+        # The summary has no row to spare at 80×24, so the full identity is in the details.
+        route = run.procedure.api_route
+        state = "interrupted earlier" if run.resumed else "nothing has run"
+        if route is not None:
+            return f"as {route.user} · {state}", Role.MUTED
+        return state if run.resumed else f"plan · {state}", Role.MUTED
     if step is None:
         return "starting", Role.ADVICE
     position = f"step {run.get_phase_number(step)} of {len(run.phases)} · "

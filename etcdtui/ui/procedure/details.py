@@ -50,6 +50,8 @@ def render_phase_details(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]
     if finished is not None and current in phase.steps:
         for group in (group for group in finished.item_groups if group.note):
             paragraphs += [_make_labelled_row(group.outcome, group.describe(in_full=True)), Paragraph(())]
+    if phase is run.phases[0] and run.procedure.api_identity:
+        paragraphs += [_make_labelled_row("API", sanitize(run.procedure.api_identity, 200)), Paragraph(())]
     if phase is run.phases[0] and run.procedure.reasons:
         paragraphs += [
             Paragraph(((sanitize(reason, 1000), Role.PLAIN),), 2) for reason in run.procedure.reasons
