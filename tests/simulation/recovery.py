@@ -14,6 +14,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
@@ -43,7 +44,7 @@ _REQUESTS = {
     NextStepKind.EXCHANGE: lambda step: ReplaceRequest(step.member_id, exchange=True),
     NextStepKind.APPROVE: lambda step: CsrRequest(),
 }
-_PROBLEMS_OF_LOGIN = (Cause.API_LOAD_BALANCER, Cause.API_UNREACHABLE)
+_PROBLEMS_OF_LOGIN = (Cause.API_LOAD_BALANCER, Cause.API_UNREACHABLE, FindingCode.API_UNAVAILABLE)
 
 
 class Cure(StrEnum):
@@ -65,7 +66,7 @@ def recover(world, run, policy):
         return cure
     if world.is_unaided:
         if cluster.api.is_up or world.referee.data.list_data_within_reach(cluster.now):
-            obstacle = next(iter(world.obstacles), "no step is possible")
+            obstacle = max(world.obstacles, key=world.obstacles.count, default="no step is possible")
             world.dead_end = f"{_explain_remaining_fault(world)}: {obstacle}"
             world.log(f"dead end: {world.dead_end}")
         users.get_help(world)
@@ -79,6 +80,7 @@ def recover(world, run, policy):
 def _treat_until_healthy(world):
     """Return None if the user gets no further."""
     cluster, idle_count = world.cluster, 0
+    world.obstacles.clear()
     deadline = cluster.now + MAX_RECOVERY_SECONDS
     for _ in range(MAX_ROUNDS):
         if _wait_for_health(world):
@@ -87,7 +89,7 @@ def _treat_until_healthy(world):
         if cluster.now > deadline or (world.is_unaided and idle_count == MAX_IDLE_ROUNDS):
             break
         was_host_missing = any(Refusal.NO_HOST in obstacle for obstacle in world.obstacles)
-        world.obstacles.clear()
+        obstacle_count = len(world.obstacles)
         if not world.uses_ssh:  # the API reaches only hosts that work
             world.start_etcdtui()
         if cluster.state is None and (was_host_missing or not world.is_unaided):
@@ -96,6 +98,7 @@ def _treat_until_healthy(world):
         by_hand.bind_address_claims(world)
         world.etcdtui.wait(60)
         idle_count = 0 if _treat_cluster(world) else idle_count + 1
+        del world.obstacles[obstacle_count + 1 :]  # the others are those of the last resorts
         if idle_count and not cluster.api.is_up and not _has_usable_data(world):
             return Cure.NO_DATA
     return None
@@ -202,7 +205,7 @@ def _treat_cluster(world):
         world.referee.data.note_commit(cluster.state)  # the user has chosen whose writes to give up
         by_hand.restart_api_servers(cluster)  # they may have cached the other cluster's data
         return True
-    if world.is_unaided and _take_step(world, _read_first_step(world)):
+    if world.is_unaided and _take_step(world, next(iter(_read_next_steps(world)), None)):
         return True
     if world.is_unaided and not cluster.api.is_up:
         return _try_proposed_restore(world) or _try_undo(world)
@@ -261,12 +264,14 @@ def _try_proposed_restore(world):
     return _try_request(world, request)
 
 
-def _read_first_step(world):
-    """This user can do nothing about the login, and takes no backups."""
+def _read_next_steps(world):
+    """An unprepared user can do nothing about the login, and takes no backups."""
     steps = assess_cluster(diagnose_members(world.etcdtui.monitor)).next_steps
-    step = next((s for s in steps if s.problem not in _PROBLEMS_OF_LOGIN and not _is_about_backups(s)), None)
+    if world.is_unaided:
+        steps = [s for s in steps if s.problem not in _PROBLEMS_OF_LOGIN and not _is_about_backups(s)]
+    step = next(iter(steps), None)
     world.log(f"advice: {step.kind} {step.problem}: {step.message}" if step else "advice: none")
-    return step
+    return steps
 
 
 def _is_about_backups(step):
@@ -275,9 +280,8 @@ def _is_about_backups(step):
 
 def _follow_advice(world):
     """Take the assessment's first next step. Return whether that has changed anything."""
-    steps = assess_cluster(diagnose_members(world.etcdtui.monitor)).next_steps
+    steps = _read_next_steps(world)
     step = next(iter(steps), None)
-    world.log(f"advice: {step.kind} {step.problem}: {step.message}" if step else "advice: none")
     is_about_members = step is not None and step.kind in (*_REQUESTS, NextStepKind.WAIT, NextStepKind.MANUAL)
     is_about_members = is_about_members and not _is_about_backups(step)
     if _take_step(world, step) or (not is_about_members and _retire_surplus_member(world)):

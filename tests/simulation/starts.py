@@ -374,6 +374,7 @@ def _lose_host_during_restore(world):
     world.etcdtui.wait(60)
     operations = world.etcdtui.operations
     operations.abandon(operations.get_interruption(run.procedure.id), "Its host is gone.")
+    run.ending = None  # nothing of it is left to resume
 
 
 def _lose_only_database(world):
