@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from importlib import import_module
 from typing import TYPE_CHECKING, Protocol
@@ -244,8 +244,8 @@ class WatchList:
     def _handle_host_access(self, host: ConfiguredHost, access: HostAccess) -> None:
         """Merge the host's duplicates, and watch the endpoints that its etcd.env lists.
 
-        Those endpoints correct a saved member list until a member reports the real one. After a power cut,
-        no member answers and the API is down, so nothing else names the other hosts.
+        Those endpoints correct a saved member list until a member reports the real one. After a power cut or
+        in the middle of a restore, only that file names all the other hosts.
         """
         self.merge_duplicate_hosts(host, access)
         self._record_configured_endpoints(host, access)
@@ -259,7 +259,7 @@ class WatchList:
             self._state.set_provisional_members(members)
             self._backup_watchers.recheck_backup_origins()
         self._watch_endpoints(access.endpoints)
-        self._add_member_hosts(make_provisional_member_list(access))
+        self._add_discovered_hosts(peer for peer in access.peers if peer[1])
 
     def _record_configured_endpoints(self, host: ConfiguredHost, access: HostAccess) -> None:
         """Record where this host expects members, so that an etcd there is found even if it is not listed."""
@@ -322,14 +322,14 @@ class WatchList:
         if known_members is not None and known_members.members == member_list.members:
             return
         self._backup_watchers.recheck_backup_origins()
-        self._add_member_hosts(member_list)
+        self._add_discovered_hosts(list_member_hosts(member_list))
         self.persist_inventory()
 
-    def _add_member_hosts(self, member_list: MemberList) -> None:
+    def _add_discovered_hosts(self, hosts: Iterable[tuple[str, str]]) -> None:
         if self._config.discover:
             # Otherwise a configured host could be added as a discovered one.
             self.wait_for_host_names()
-            for name, address in list_member_hosts(member_list):
+            for name, address in hosts:
                 self._add_discovered_host(name, address)
 
     def _watch_endpoints(self, urls: Sequence[str]) -> None:

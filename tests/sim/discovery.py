@@ -41,11 +41,11 @@ class Discovery:
             endpoints=tuple(url for member in state.members for url in member.client_urls),
             peers=tuple((name, cluster.hosts[name].address) for name in sorted(names & cluster.hosts.keys())),
         )
-        known, members = self._state.get_members().value, make_provisional_member_list(access)
+        known = self._state.get_members().value
         if known is None or set(list_client_urls(known)) != set(access.endpoints):
-            self._state.set_provisional_members(members)
+            self._state.set_provisional_members(make_provisional_member_list(access))
         self._state.set_endpoints(access.endpoints)
-        self._add_hosts(name for name, _ in list_member_hosts(members))
+        self._add_hosts(name for name, _ in access.peers)
 
     def read_member(self, state):
         """A member that answers gives the member list and OpenShift's version."""

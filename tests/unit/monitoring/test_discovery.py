@@ -106,7 +106,7 @@ def test_other_hosts_are_discovered_from_etcd_env_while_no_member_answers(start_
     config = clusters.make_config_from_ssh("core@192.168.50.10").get_cluster(None)
     cluster, _ = start_cluster(config)
     peers = tuple((f"masternode{number}", f"192.168.50.{9 + number}") for number in (1, 2, 3))
-    endpoints = tuple(f"https://{address}:2379" for address in (*dict(peers).values(), "192.168.50.99"))
+    endpoints = ("https://192.168.50.10:2379", "https://192.168.50.99:2379")  # the latter is no node
     access = HostAccess("masternode1", "masternode1", endpoints, peers)
     cluster._watchers._handle_host_access(config.hosts[0], access)
     assert wait_for_hosts(cluster, 3) == {"192.168.50.10": "192.168.50.10", **dict(peers[1:])}
