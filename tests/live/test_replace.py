@@ -27,6 +27,7 @@ from tests.live.replacement_runs import (
     replace_member,
 )
 from tests.live.simulated_twin import SimulatedTwin
+from tests.live.ssh_only import monitor_over_ssh
 from tests.sim.faults import inject
 from tests.support.procedures import replacements
 from tests.support.waiting import poll_until
@@ -56,6 +57,18 @@ def test_member_with_damaged_data_is_replaced_and_its_old_data_is_kept(monitor, 
     inject(twin.cluster, "db", FAILED_NODE)
     twin.etcdtui.complete(twin.etcdtui.plan(replacements.REQUEST), replacements.make_user())
     twin.assert_same_state()
+
+
+def test_lost_machine_is_replaced_with_only_ssh(tmp_path, monkeypatch):
+    monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
+    with Lab(keys=300, pace=0.3) as lab, monitor_over_ssh(lab, tmp_path) as monitor:
+        monitor.wait_until_healthy()
+        before = read_key_revisions(monitor)
+        lab.run_action("destroy-node", FAILED_NODE)
+        run = replace_member(monitor, tmp_path)
+        assert "Approved: csr-" in run.get_done_message("csr client")
+        assert LabClient(lab).list_nodes() == ["masternode1", "masternode2", "masternode4"]
+        assert before <= read_key_revisions(monitor)
 
 
 def test_leftover_member_without_a_node_is_removed_and_not_replaced(

@@ -7,9 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.config import clusters
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.monitoring import Cluster
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState
@@ -22,6 +20,7 @@ from tests.live.replacement_runs import (
     plan_replacement,
     read_key_revisions,
 )
+from tests.live.ssh_only import monitor_over_ssh
 
 pytestmark = pytest.mark.live
 
@@ -32,18 +31,10 @@ def test_member_is_added_as_a_learner_and_promoted_without_the_operator(
     monkeypatch.setenv("XDG_DATA_HOME", str(tmp_path / "data"))
     with Lab(keys=100, pace=0.3) as lab:
         lab.run_action("api-down")  # the operator is idle while the API is down
-        lines = [
-            "host_api = false" if line.startswith("kubeconfig") else line
-            for line in lab.config.read_text().splitlines()
-        ]
-        config_without_api = tmp_path / "clusters.toml"
-        config_without_api.write_text("\n".join(lines))
-        cluster = Cluster(clusters.load_config(config_without_api).get_cluster(None), tmp_path / "state")
-        cluster.start()
-        try:
-            _replace_without_operator(LabMonitor(lab, cluster, tmp_path), tmp_path)
-        finally:
-            cluster.close()
+        for script in lab.directory.glob("nodes/*/usr/local/bin/cluster-backup.sh"):
+            script.unlink()  # it shows that this is OpenShift
+        with monitor_over_ssh(lab, tmp_path, "host_api = false") as monitor:
+            _replace_without_operator(monitor, tmp_path)
 
 
 def _replace_without_operator(monitor: LabMonitor, state: Path) -> None:

@@ -7,6 +7,7 @@ if another member becomes unhealthy.
 from __future__ import annotations
 
 import time
+from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
@@ -24,6 +25,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown
+from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import (
@@ -65,6 +67,7 @@ class MaintenanceDecision:
     host: str
     node: str
     move: LeadershipTransfer | None = None
+    host_kubeconfig: str = ""  # on the node's host; set if the user has no login that works
 
 
 @dataclass(frozen=True, slots=True)
@@ -80,11 +83,17 @@ class MaintenanceRequest:
             self.member_id,
             context.cluster.find_etcdctl,
             procedure_id=context.make_run_id(KIND),
+            layout_of=context.cluster.get_layout,
         )
 
 
 def plan_maintenance(
-    view: ClusterView, member_id: int, etcdctl: EtcdctlProvider, *, procedure_id: str
+    view: ClusterView,
+    member_id: int,
+    etcdctl: EtcdctlProvider,
+    *,
+    procedure_id: str,
+    layout_of: Callable[[str], Layout] = lambda _: Layout(),
 ) -> Procedure:
     """Plan the maintenance of one member.
 
@@ -109,6 +118,9 @@ def plan_maintenance(
     node = member_name if is_api_node else ""
     host = member_health.host.name if member_health.host else member_name
     decision = MaintenanceDecision(member_id, member_health.member.label, host, node, move)
+    if view.api_route.host and member_health.host:
+        kubeconfig = f"{layout_of(host).node_kubeconfigs}/localhost.kubeconfig"
+        decision = replace(decision, host_kubeconfig=kubeconfig)
     procedure = build(procedure_id, view.name, decision, (*_list_reasons(verdict), *transfer_obstacles))
     warning = "" if verdict.allowed else verdict.message
     return replace(procedure, summary=_build_summary(verdict, move, transfer_obstacles), warning=warning)
@@ -237,14 +249,20 @@ def _list_reboot_commands(decision: MaintenanceDecision) -> tuple[ManualCommand,
     if not node:  # without an API, there is no node to drain
         return (reboot,)
     return (
-        ManualCommand(f"oc adm cordon {node}"),
-        ManualCommand(f"oc adm drain {node} --ignore-daemonsets --delete-emptydir-data"),
+        _make_oc_command(decision, f"adm cordon {node}"),
+        _make_oc_command(decision, f"adm drain {node} --ignore-daemonsets --delete-emptydir-data"),
         reboot,
     )
 
 
 def _list_uncordon_commands(decision: MaintenanceDecision) -> tuple[ManualCommand, ...]:
-    return (ManualCommand(f"oc adm uncordon {decision.node}"),) if decision.node else ()
+    return (_make_oc_command(decision, f"adm uncordon {decision.node}"),) if decision.node else ()
+
+
+def _make_oc_command(decision: MaintenanceDecision, arguments: str) -> ManualCommand:
+    if not decision.host_kubeconfig:
+        return ManualCommand(f"oc {arguments}")
+    return ManualCommand(f"sudo oc --kubeconfig={decision.host_kubeconfig} {arguments}", decision.host)
 
 
 def _make_leadership_step(decision: MaintenanceDecision, move: LeadershipTransfer) -> Step:

@@ -10,6 +10,7 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api, shows_etcd_operator
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait
@@ -198,6 +199,9 @@ def _make_refusal(
         elif nodes_behind:
             nodes = join_with_and([sanitize(node) for node in nodes_behind])
             reason, code = f"The rollout has yet to finish on {nodes}", Refusal.ROLLOUT_RUNNING
+        elif not view.api_configured and shows_etcd_operator(view):
+            message = f"{diagnosis.headline}. The repair needs the API."
+            return NotAllowed(message, advise_on_missing_api(view), code=Refusal.NO_API)
         else:
             reason, code = "The repair needs the etcd operator and the member's host", Refusal.NO_REPAIR
         return NotAllowed(f"{diagnosis.headline}. {reason}.", code=code, next_step=next_step)

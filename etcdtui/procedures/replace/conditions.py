@@ -6,11 +6,15 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.operators.operator_presence import shows_etcd_operator
 from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
 from etcdtui.procedures.engine.conditions import StepSelector, evaluate_check
-from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.effects import Effect
-from etcdtui.procedures.engine.procedure import Check, Condition, Step, StepContext
+from etcdtui.procedures.engine.procedure import Check, Condition, HostCommand, ManualTask, Step, StepContext
 from etcdtui.procedures.obstacle_checks import (
     check_api_read,
     make_renewable_risk_condition,
@@ -48,6 +52,7 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
     """
     first, all_steps = replacement.members[0], StepSelector(steps)
     conditions = [
+        Condition("no operator", _check_no_operator(), _select_steps_for_plain_etcd(first, steps)),
         Condition("same cluster", checks.check_same_cluster(first), all_steps.select(Effect.WRITES_BACKUP)),
         *make_optional_backup_conditions(all_steps.select(_IRREVERSIBLE), has_required_backup),
     ]
@@ -68,6 +73,29 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
         replace(condition, check=checks.wait_longer_during_rollout(first, condition.check))
         for condition in conditions
         if condition.steps
+    )
+
+
+def _select_steps_for_plain_etcd(decision: ReplaceDecision, steps: Sequence[Step]) -> frozenset[str]:
+    """Select what a plan without an operator does, or tells the user to do, until the new member runs."""
+    if decision.platform.operator or decision.is_removal_only:
+        return frozenset()
+    return frozenset(
+        step.key
+        for step in steps
+        if isinstance(step.action, ManualTask | HostCommand) and Effect.WRITES_BACKUP not in step.effects
+    )
+
+
+@precheck(Refusal.MANAGED_ELSEWHERE)
+def _check_no_operator(context: StepContext) -> CheckResult:
+    """Without a kubeconfig, releases up to 0.5.0 took OpenShift for plain etcd."""
+    if not shows_etcd_operator(context.view()):
+        return CheckResult(True, "Nothing shows an etcd operator.")
+    return CheckResult(
+        False,
+        "This run was planned for plain etcd, but OpenShift's etcd operator manages this cluster. Abandon it "
+        f"({format_key(WriteKey.ABANDON)}) and take the next step that etcdtui then shows.",
     )
 
 

@@ -12,6 +12,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS, decide_size
 from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
+from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api, shows_etcd_operator
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
@@ -61,6 +62,12 @@ _API_WAIT_HINT = "Wait until the API answers. As long as quorum holds, waiting d
 
 def determine_case(view: ClusterView, target: Member) -> ReplacementCase:
     """Return the case of the official documentation that applies. Raises NotAllowed if none does."""
+    if not view.api_configured and shows_etcd_operator(view):
+        raise NotAllowed(
+            f"Replacing {target.label} requires the API, because OpenShift's etcd operator adds the members.",
+            advise_on_missing_api(view),
+            code=Refusal.NO_API,
+        )
     row = assess_cluster(view).health.find_member(target.id)
     host = row.host if row else None
     nodes = view.platform.nodes

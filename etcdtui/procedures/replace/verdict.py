@@ -17,6 +17,7 @@ from etcdtui.model.cluster.health import (
 )
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.nodes import ClusterNode, find_member_node
+from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api
 from etcdtui.model.cluster.platform_facts import EtcdOperatorFacts
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.surplus_member import is_surplus_member
@@ -163,7 +164,8 @@ def refuse_retirement(view: ClusterView, node: ClusterNode) -> RemovalJudgement 
     # The minimum is only known from the operator's resource.
     if not isinstance(view.last_platform.etcd_operator, EtcdOperatorFacts):
         reason, code = "that requires the API and OpenShift's etcd operator", Refusal.NO_API
-        hint = "Open the cluster with a kubeconfig, or run etcdctl member remove yourself."
+        hint = "Wait until the API answers." if view.api_configured else advise_on_missing_api(view)
+        hint += " Without an operator, run etcdctl member remove yourself."
     elif remaining_count < minimum:
         reason = f"the control plane needs {minimum} voters, and has {remaining_count} without it"
         hint, code = "Replace or exchange it instead.", Refusal.QUORUM_AT_RISK
@@ -223,7 +225,7 @@ def _refuse_unless_operator_can_add(
     if blocker := find_blocker(list_obstacles(view, action, node)):
         return refuse(blocker.reason, blocker.hint, blocker.code)
     if not view.api_configured:
-        return refuse("that requires the API", "Open the cluster with a kubeconfig.", Refusal.NO_API)
+        return refuse("that requires the API", advise_on_missing_api(view), Refusal.NO_API)
     has_operator = view.platform.has_etcd_operator
     if unread := list_unknown(has_operator, view.platform.nodes):
         is_forbidden = any(part.reason is UnknownReason.FORBIDDEN for part in unread)

@@ -37,6 +37,10 @@ def swap_cluster(situation):
     change_state(situation, cluster_id=0xC2)
 
 
+def install_operator(situation):
+    situation.cluster.has_operator = True
+
+
 def answer_probe(situation):
     """The member answers one host, although the view still shows it as down."""
     probe = situation.monitor.probe_member(situation.decision.members[0].target.id, None)
@@ -160,7 +164,7 @@ WITHOUT_OPERATOR = {
     "remove": (swap_cluster, answer_probe, make_read_only, break_etcdctl_host, move_data_back),
     "stop": (swap_cluster, answer_probe, make_read_only, *OTHER_MACHINE),
     "aside": CRASHING["aside"],
-    "add": (swap_cluster, fail_second_member, add_other_learner),
+    "add": (swap_cluster, fail_second_member, add_other_learner, install_operator),
     "promote": (fail_second_member,),
 }
 EXCHANGE = {
@@ -221,7 +225,7 @@ def start_new_member(user, cluster):
     user.at("start", StepState.WAITING, lambda: cluster.hosts[NODE_3].install("etcd", 7))
 
 
-PLAIN_ETCD = {"size": 5, "has_operator": False, "api": False}
+PLAIN_ETCD = {"size": 5, "has_operator": False, "api": False, "host_api": False}
 SCENARIOS = (
     Scenario(replace_lost_machine, LOST_MACHINE, tier="ci"),
     Scenario(replace_crashing_member, CRASHING),
