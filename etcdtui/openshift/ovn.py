@@ -6,7 +6,6 @@ Source: “Restoring to a previous cluster state” in OpenShift 4.14 to 4.17.
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -15,7 +14,6 @@ from etcdtui.openshift.json_values import parse_timestamp, text_at
 from etcdtui.openshift.paths import Layout
 
 NETWORK_PATH = "/apis/config.openshift.io/v1/networks/cluster"
-NETWORK_KEY = "/kubernetes.io/config.openshift.io/networks/cluster"  # the same in etcd, as JSON
 OVN_NETWORK_TYPE = "OVNKubernetes"
 NAMESPACE = "openshift-ovn-kubernetes"
 PODS_PATH = f"/api/v1/namespaces/{NAMESPACE}/pods"
@@ -44,14 +42,6 @@ class OvnPod:
 def get_network_type(resource: Any) -> str:
     """Return the network type in network.config/cluster, or "" if it is missing."""
     return text_at(resource, "status", "networkType") or text_at(resource, "spec", "networkType")
-
-
-def parse_network_type(stored_json: str) -> str:
-    """Return the network type from the JSON that etcd stores for network.config/cluster."""
-    try:
-        return get_network_type(json.loads(stored_json))
-    except ValueError:
-        return ""
 
 
 def parse_pods(items: Iterable[Mapping[str, Any]], app: str) -> tuple[OvnPod, ...]:
@@ -85,10 +75,8 @@ def format_delete_pod_command(node: str) -> str:
     return f"oc -n {NAMESPACE} delete pod -l app={NODE_APP} {selector}"
 
 
-def format_manual_cleanup_command(nodes: str) -> str:
-    """Return a shell loop that resets the databases and deletes the pod on each node in turn.
-
-    ``nodes`` is a shell expression for their names.
-    """
+def format_worker_cleanup_command() -> str:
+    """Return a shell loop that resets the databases and deletes the pod on each worker node in turn."""
     remote_command = f"sudo rm -f {DATABASE_DIRECTORY}/*.db && sudo systemctl restart {SERVICES}"
-    return f'for n in {nodes}; do ssh core@$n "{remote_command}"; {format_delete_pod_command("$n")}; done'
+    commands = f'ssh core@$n "{remote_command}"; {format_delete_pod_command("$n")}'
+    return f"for n in {WORKER_NODES_EXPRESSION}; do {commands}; done"

@@ -9,6 +9,7 @@ import re
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.errors import UnexpectedOutput
 from etcdtui.openshift.csrs import V1_PATH, V1BETA1_PATH
 
 OPERATOR_SCRIPT_MARKER = "Created by cluster-etcd-operator"
@@ -19,7 +20,7 @@ DISABLE_SCRIPT_NAME, QUORUM_RESTORE_SCRIPT_NAME = "disable-etcd.sh", "quorum-res
 OLDEST_SUPPORTED = (4, 5)  # earlier releases are not supported
 QUORUM_GUARD_SINCE = (4, 10)
 CSR_V1_SINCE = (4, 6)
-OVN_PER_NODE_SINCE = (4, 14)
+OVN_CLEANUP_SINCE, OVN_PER_NODE_SINCE, OVN_CLEANUP_BEFORE = (4, 11), (4, 14), (4, 18)
 DELAYED_CERTIFICATES_SINCE = (4, 17)
 
 
@@ -86,15 +87,24 @@ def get_release_features(version: str) -> ReleaseFeatures:
     )
 
 
-def choose_ovn_cleanup(version: str, variant: RestoreScriptVariant) -> OvnCleanup | None:
-    """Return the OVN cleanup that a restore needs, or None if it needs none.
+def get_ovn_cleanup(version: str) -> OvnCleanup | None:
+    """Return the OVN cleanup that a restore of this release needs, or None if it needs none.
 
-    The variant of cluster-restore.sh decides whether one is needed, and the release, if known, decides which.
+    Raises UnexpectedOutput if ``version`` names no release.
     """
     release = _parse_release(version)
-    if variant is not RestoreScriptVariant.ETCD_FIRST:
+    if release is None:
+        raise UnexpectedOutput("The ClusterVersion names no release.")
+    if not OVN_CLEANUP_SINCE <= release < OVN_CLEANUP_BEFORE:
         return None
-    return OvnCleanup.PER_NODE if release and release >= OVN_PER_NODE_SINCE else OvnCleanup.MANUAL
+    return OvnCleanup.PER_NODE if release >= OVN_PER_NODE_SINCE else OvnCleanup.MANUAL
+
+
+def choose_ovn_cleanup(version: str, variant: RestoreScriptVariant) -> str:
+    """Return the releases that need an OVN cleanup, or "" if this is known to be none of them."""
+    if variant is RestoreScriptVariant.ETCD_ONLY:
+        return ""
+    return "" if _parse_release(version) and not get_ovn_cleanup(version) else "4.11 to 4.17"
 
 
 def parse_restore_script(text: str) -> RestoreScriptTraits | None:

@@ -201,11 +201,14 @@ class Interruptions:
         return procedure
 
     def list_settled_steps(self, interruption: Interruption) -> Sequence[StepChanged]:
-        """List the steps that were done or skipped before the interruption. Raises JournalError."""
+        """List the steps that were done or skipped before the interruption.
+
+        Raises JournalError and NotAllowed.
+        """
         run = self._journal.read_run(interruption.id)
         history = build_history(run.entries)
         settled_steps: list[StepChanged] = []
-        for step in run.steps:
+        for step in registry.rebuild_for_resume(run).steps:
             step_history = history.get_step(step.key)
             if step_history.is_settled and step_history.state:
                 warning = str(step_history.facts.get(WARNING_FACT, ""))
@@ -277,9 +280,12 @@ class Interruptions:
         if step is None:
             return "Nothing had been run on a host yet."
         try:
-            planned = registry.rebuild_for_resume(run).get_step(step.key)
+            steps = registry.rebuild_for_resume(run).steps
         except EtcdTuiError as error:
             return error.message
+        planned = next((candidate for candidate in steps if candidate.key == step.key), None)
+        if planned is None:
+            return f"“{sanitize(step.title)}” was left to you. A resumed run does whatever is missing itself."
         step_history = build_history(run.entries).get_step(step.key)
         if step_history.state is StepState.WAITING and not step_history.announced:
             return f"It was waiting for an answer before “{sanitize(step.title)}”, which has not run."

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from importlib import import_module
 from itertools import pairwise
@@ -15,6 +15,7 @@ from etcdtui.etcd.commands import upgrade_legacy_script
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.debug_pods import prepend_debug_pod_steps
+from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.journal.migration import migrate_parameters
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunRecord
@@ -88,23 +89,36 @@ def rebuild_for_resume(run: RunRecord) -> Procedure:
     """Rebuild an interrupted run with its planned steps and any it now needs. Raises NotAllowed."""
     procedure = rebuild_procedure(run)
     recorded_keys = {step.key for step in run.steps}
-    # Of the steps that later releases added, leave out those that an older run can do without.
-    steps = tuple(step for step in procedure.steps if step.key in recorded_keys or not step.added_later)
-    # Apart from those that are added on resume, the steps must be the ones that were recorded.
-    comparable_steps = [step for step in steps if step.key in recorded_keys or not step.added_on_resume]
-    if _outline_steps(comparable_steps) != _outline_steps(run.steps):
+    history = build_history(run.entries)
+
+    def is_needed(step: Step) -> bool:
+        if step.key in recorded_keys:
+            return True
+        if step.replaces in recorded_keys:
+            return not history.get_step(step.replaces).is_settled
+        return not step.added_later
+
+    steps = tuple(filter(is_needed, procedure.steps))
+    # Apart from those that are replaced or added on resume, the steps must be the ones that were recorded.
+    exempt_keys = {step.key for step in steps if step.added_on_resume} - recorded_keys
+    for step in procedure.steps:
+        if step.replaces in recorded_keys:
+            exempt_keys |= {step.key, step.replaces}
+    if _outline_steps(steps, exempt_keys) != _outline_steps(run.steps, exempt_keys):
         message = f"“{run.title}” was planned by etcdtui {run.version}, which used different steps."
         raise NotAllowed(message, _OTHER_VERSION_HINT, code=Refusal.UNREADABLE_RECORD)
     return replace(procedure, steps=steps)
 
 
-def _outline_steps(steps: Sequence[Step | PlannedStep]) -> list[tuple[str, ...]]:
+def _outline_steps(
+    steps: Sequence[Step | PlannedStep], exempt_keys: Collection[str]
+) -> list[tuple[str, ...]]:
     """Return the key, host and command of each step, without the text of scripts.
 
     That text may be corrected between versions. A script is identified by the name that follows it (its
     ``$0``), which must change whenever its arguments or effects do.
     """
-    return [(step.key, step.host, *_strip_script(step.argv)) for step in steps]
+    return [(step.key, step.host, *_strip_script(step.argv)) for step in steps if step.key not in exempt_keys]
 
 
 def _strip_script(argv: tuple[str, ...]) -> list[str]:

@@ -16,7 +16,6 @@ from etcdtui.monitoring.watchers.api_cache_watcher import (
     read_cached_versions,
     read_stored_versions,
 )
-from etcdtui.openshift.api_ready import get_localhost_kubeconfig
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.remote.etcdctl_client import EtcdctlClient
@@ -39,7 +38,7 @@ def server(tmp_path, monkeypatch):
     (tmp_path / "oc").symlink_to(KUBERNETES / "bin/kubectl")
     monkeypatch.setenv("PATH", f"{tmp_path}:{ETCD}:{os.environ['PATH']}")
     layout = Layout(root=str(tmp_path), sudo=())
-    kubeconfig = Path(get_localhost_kubeconfig(layout))
+    kubeconfig = Path(layout.node_kubeconfigs) / "localhost.kubeconfig"
     kubeconfig.parent.mkdir(parents=True)
     with LoopbackEtcd(tmp_path) as etcd, start_api_server_on(etcd.url, tmp_path) as kubectl:
         shutil.copy(kubectl.kubeconfig, kubeconfig)

@@ -1,14 +1,11 @@
 """Certificate requests of known nodes are approved after confirmation, and no others are."""
 
-from dataclasses import replace
-
 import pytest
 
 from etcdtui.errors import NotAllowed, NothingToDo
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import CSRS, NODES
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
-from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.ui.procedure.banner import render_run_banner
 from etcdtui.ui.procedure.facts import render_facts
@@ -140,9 +137,3 @@ def test_restore_gives_advice_if_a_node_never_becomes_ready(simulate, requester,
         assert UserChoice.RETRY in question.choices
     else:
         assert "csr-only" in question.message and list_written(cluster, "put") == []
-
-
-def test_restore_without_a_kubeconfig_leaves_the_approval_to_the_user(simulate):
-    _, etcdtui = simulate(restore_until_kubelets_restarted)
-    (step,) = make_node_ready_steps(replace(etcdtui.prepared.decision, api=False))
-    assert "oc adm certificate approve NAME" in step.explanation

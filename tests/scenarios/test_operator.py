@@ -14,7 +14,7 @@ from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.operators.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND, list_open_items
+from etcdtui.model.cluster.operators.open_items import GUARD_OFF_COMMAND, list_open_items
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.all_rules import collect_findings
@@ -326,15 +326,6 @@ def test_restore_resumed_after_a_host_rebuild_keeps_the_quorum_guard_on_and_dele
     assert not cluster.is_guard_off
     (only_step,) = report_remaining_tasks(etcdtui, decision)[NEXT_STEPS_FACT]
     assert "delete the old data" in only_step
-
-
-@pytest.mark.parametrize("off", [(), (NODE_3,)])
-@pytest.mark.parametrize("make_steps", [etcd_only.make_etcd_rollout_steps, rollout.make_rollout_steps])
-def test_restore_without_a_kubeconfig_shows_the_commands_for_the_quorum_guard(restored, make_steps, off):
-    (step,) = make_steps(replace(restored(*off, is_run=False)[2], api=False, guard=True))
-    commands = [manual.command for manual in step.manual_commands]
-    assert commands[: len(off) + 1] == [*(f"oc delete node {name}" for name in off), GUARD_OFF_COMMAND]
-    assert (commands[-1] == GUARD_ON_COMMAND) == (not off)
 
 
 # -- A rollout before the hosts are stopped

@@ -30,10 +30,12 @@ DETECTIONS = {}  # by scenario, because two tests need them
 
 
 def list_checked_steps(scenario, plan):
+    is_ovn_manual = scenario.options.get("release") == "4.12"  # the run then skips the steps for each host
     return [
         step.key
         for step in plan.steps
         if scenario.list_faults(step.key) or (step.prechecks and (step.changes or step.key not in REPORTING))
+        if not (is_ovn_manual and step.key.startswith("ovn "))
     ]
 
 

@@ -41,6 +41,7 @@ from tests.sim.scheduler import Scheduler
 
 STEP_SECONDS = 4.0  # on average, between two rounds of the kubelets and controllers
 WRITES_PER_STEP = 8
+NETWORK_KEY = "/kubernetes.io/config.openshift.io/networks/cluster"
 OPENSHIFT_ID = "11111111-2222-3333-4444-555555555555"
 NODE_1, NODE_2, NODE_3 = "masternode1", "masternode2", "masternode3"
 # Further releases differ from the lab's only in the rules of their controllers.
@@ -161,7 +162,7 @@ class SimulatedCluster:
             "status": {"desired": {"version": self.release.openshift_version}},
         }
         network = {"status": {"networkType": ovn.OVN_NETWORK_TYPE}}
-        keys = {CLUSTER_VERSION_KEY.decode(): json.dumps(version), ovn.NETWORK_KEY: json.dumps(network)}
+        keys = {CLUSTER_VERSION_KEY.decode(): json.dumps(version), NETWORK_KEY: json.dumps(network)}
         log = tuple(
             (revision, key, value) for revision, (key, value) in zip(itertools.count(2), keys.items())
         )

@@ -61,6 +61,7 @@ def parse_api_pod(stdout: bytes, host: str) -> ApiServerInspection:
         setup_container=next(iter(_parse_runs(sections, "setup") or ()), None),
         local_readiness=_parse_readiness(sections, "localhost"),
         balanced_readiness=_parse_readiness(sections, "lb-ext"),
+        internal_readiness=_parse_readiness(sections, "lb-int"),
         client_certificate=_parse_certificate_check(sections, "client"),
         etcd_certificate=_parse_certificate_check(sections, "etcd"),
         serving_certificates=tuple(_parse_serving_certificates(sections)),

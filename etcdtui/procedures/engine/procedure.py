@@ -415,6 +415,8 @@ class Step:
     added_later: bool = False
     # Like ``added_later``, but such a run cannot finish without this step, so it is added on resume.
     added_on_resume: bool = False
+    # The key of a manual step of earlier releases. A run that has yet to do that step gets this one instead.
+    replaces: str = ""
 
     @property
     def argv(self) -> tuple[str, ...]:

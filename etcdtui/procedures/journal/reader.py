@@ -180,9 +180,9 @@ class RunRecord:
 
     @property
     def last_step(self) -> PlannedStep | None:
-        """The last step that was reached."""
+        """The last step that was reached. One that was added on resume is only known by its key."""
         key = next((entry.step for entry in reversed(self.entries) if entry.step), "")
-        return next((step for step in self.steps if step.key == key), None)
+        return next((step for step in self.steps if step.key == key), PlannedStep(key, key) if key else None)
 
     @property
     def updated_at(self) -> float:

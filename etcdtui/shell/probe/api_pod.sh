@@ -78,6 +78,7 @@ containers kube-apiserver 2 &
 containers setup 1 &
 ready localhost &
 ready lb-ext &
+ready lb-int &
 certificates &
 wait
 printf 'end\n'

@@ -7,13 +7,10 @@ from typing import Any, cast
 
 import pytest
 
-from etcdtui.errors import Cancelled, NotFound, Unreachable
-from etcdtui.etcd.commands import ClientAccess
+from etcdtui.errors import Cancelled, NotFound, UnexpectedOutput, Unreachable
 from etcdtui.openshift import ovn, releases
 from etcdtui.procedures.engine.procedure import LocalWork, ManualTask, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.steps import restart_ovn
-from etcdtui.procedures.restore.steps.checks import check_etcd
 from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
 from etcdtui.procedures.states import GateKind
 from tests.support.clusters.views import make_healthy_view
@@ -22,13 +19,14 @@ from tests.support.records import rebuild_from_record
 from tests.support.restore.builders import make_backup_copy, make_restore_plan, make_restore_survey
 from tests.support.restore.sandbox import FakeReporter
 
+OLD_SCRIPT = releases.RestoreScriptVariant.ALL_CHECKED  # early builds of 4.11 to 4.13 still have it
 BACKUP_TIME = 1_790_000_000.0
 BEFORE, AFTER = "2026-09-01T00:00:00Z", "2026-12-01T00:00:00Z"
 
 
 def make_ovn_decision(**changes: object) -> RestoreDecision:
     decision = make_restore_plan(make_restore_survey(make_backup_copy())).decision
-    base = replace(decision, ovn="4.14 to 4.17", api=True, backup=replace(decision.backup, taken=BACKUP_TIME))
+    base = replace(decision, ovn="4.14 to 4.17", backup=replace(decision.backup, taken=BACKUP_TIME))
     return replace(base, **changes)
 
 
@@ -90,27 +88,33 @@ def find_ovn_step(decision: RestoreDecision, key: str) -> Step:
 
 
 @pytest.mark.parametrize(
-    ("version", "variant", "expected"),
+    ("version", "expected"),
     [
-        ("4.10.67", releases.RestoreScriptVariant.ALL_CHECKED, None),
-        ("4.12.45", releases.RestoreScriptVariant.ETCD_FIRST, releases.OvnCleanup.MANUAL),
-        ("", releases.RestoreScriptVariant.ETCD_FIRST, releases.OvnCleanup.MANUAL),
-        ("4.14.1", releases.RestoreScriptVariant.ETCD_FIRST, releases.OvnCleanup.PER_NODE),
-        ("4.17.9", releases.RestoreScriptVariant.ETCD_FIRST, releases.OvnCleanup.PER_NODE),
-        ("4.18.0", releases.RestoreScriptVariant.ETCD_ONLY, None),
+        ("4.10.67", None),
+        ("4.11.0", releases.OvnCleanup.MANUAL),
+        ("4.13.9", releases.OvnCleanup.MANUAL),
+        ("4.14.1", releases.OvnCleanup.PER_NODE),
+        ("4.17.9", releases.OvnCleanup.PER_NODE),
+        ("4.18.0", None),
     ],
 )
-def test_ovn_cleanup_method_depends_on_the_release(version, variant, expected):
-    assert releases.choose_ovn_cleanup(version, variant) == expected
+def test_ovn_cleanup_method_depends_on_the_release(version, expected):
+    assert releases.get_ovn_cleanup(version) == expected
+    assert bool(releases.choose_ovn_cleanup(version, OLD_SCRIPT)) == bool(expected)
+
+
+def test_unknown_release_is_planned_with_ovn_steps_but_never_guessed():
+    assert releases.choose_ovn_cleanup("", OLD_SCRIPT)
+    with pytest.raises(UnexpectedOutput):
+        releases.get_ovn_cleanup("")
 
 
 def test_ovn_steps_run_after_etcd_starts_and_before_it_is_redeployed():
     restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
-    assert restore_plan.decision.ovn == releases.OvnCleanup.PER_NODE
     keys = [ovn_step.key for ovn_step in restore_plan.steps]
     ovn_keys = [key for key in keys if key.startswith("ovn")]
     recovery, *others = (restore_plan.decision.recovery, *restore_plan.decision.reachable_others)
-    assert ovn_keys == ["ovn", *(f"ovn {m.host}" for m in (recovery, *others)), "ovn workers"]
+    assert ovn_keys == ["ovn", *(f"ovn {m.host}" for m in (recovery, *others)), "ovn workers", "ovn by hand"]
     assert keys.index("etcd") < keys.index("ovn") and keys.index("ovn workers") < keys.index("redeploy etcd")
 
 
@@ -118,7 +122,7 @@ def test_restore_started_by_an_older_etcdtui_version_resumes_without_ovn_steps()
     restore_plan = make_restore_plan(make_restore_survey(make_backup_copy()))
     rebuilt = rebuild_from_record(restore_plan, without=("ovn",))
     assert [s.key for s in rebuilt.steps] == [
-        s.key for s in restore_plan.steps if not s.key.startswith("ovn")
+        s.key for s in restore_plan.steps if not s.key.startswith(("ovn", "network"))
     ]
 
 
@@ -187,36 +191,7 @@ def test_worker_step_is_manual_and_completes_when_all_worker_pods_are_new():
     assert workers.goal.check(make_context(FakeOvnApi())).reason == "There are no other nodes."
 
 
-def test_ovn_steps_are_skipped_for_another_network_type():
-    for ovn_step in make_ovn_restart_steps(make_ovn_decision()):
-        assert ovn_step.already_done is not None
-        verdict = ovn_step.already_done(make_context(FakeOvnApi("worker-0", network="OpenShiftSDN")))
-        assert (
-            verdict.allowed
-            and verdict.reason == "The network is OpenShiftSDN, so nothing needs to be restarted."
-        )
-        assert not ovn_step.already_done(make_context(FakeOvnApi("worker-0"))).allowed
-
-
-def test_network_type_is_read_from_the_restored_etcd_without_an_api(monkeypatch):
-    monkeypatch.setattr(check_etcd, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
-    monkeypatch.setattr(restart_ovn, "find_recovery_etcd_access", lambda decision, context: ClientAccess())
-    decision = make_ovn_decision(api=False)
-    (manual_step,) = make_ovn_restart_steps(decision)
-    assert manual_step.already_done is not None and "rm -f /var/lib/ovn-ic/etc/*.db" in manual_step.argv[-1]
-    runner = FakeRunner(decision.recovery.host)
-    runner.on("get", ovn.NETWORK_KEY, out='{"spec":{"networkType":"OpenShiftSDN"}}\n')
-    assert manual_step.already_done(make_context(None, runner)).allowed
-    for output in ("", '{"status":{"networkType":"OVNKubernetes"}}', "\x00k8s"):
-        runner.on("get", ovn.NETWORK_KEY, out=output)
-        assert not manual_step.already_done(make_context(None, runner)).allowed
-    runner.on("get", ovn.NETWORK_KEY, raises=Unreachable("masternode1: no answer."))
-    assert (
-        "is unknown: masternode1: no answer." in manual_step.already_done(make_context(None, runner)).reason
-    )
-
-
-def test_release_without_known_ovn_steps_refers_to_the_documentation():
-    (manual_step,) = make_ovn_restart_steps(make_ovn_decision(ovn="4.11 to 4.13"))
-    assert "“Restoring to a previous cluster state”" in manual_step.explanation and not manual_step.argv
-    assert manual_step.gate.kind is GateKind.CONFIRM
+def test_no_cleanup_is_chosen_for_another_network_type():
+    choice = find_ovn_step(make_ovn_decision(), "network")
+    verdict = choice.goal.check(make_context(FakeOvnApi("worker-0", network="OpenShiftSDN")))
+    assert verdict.allowed and not verdict.facts and "OpenShiftSDN" in verdict.reason

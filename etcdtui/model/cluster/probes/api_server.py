@@ -45,3 +45,4 @@ class ApiServerInspection:
     client_certificate: CertificateCheck | None = None  # with which it logs in to etcd
     etcd_certificate: CertificateCheck | None = None  # which etcd presents to it
     serving_certificates: tuple[Certificate, ...] = ()
+    internal_readiness: Readiness | None = None  # at the address that kubelets use

@@ -2,13 +2,14 @@
 
 from __future__ import annotations
 
+from etcdtui.errors import AuthFailed, ConfigError, Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift.api_objects import NODES_PATH
-from etcdtui.openshift.api_ready import build_ready_script, parse_ready
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import Goal, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, Goal, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.steps.api_address import describe_address_fault, make_check_address_step
 from etcdtui.procedures.restore.steps.checks.check_etcd import REQUEST_TIMEOUT, check_backup_restored
 from etcdtui.procedures.restore.steps.checks.check_keys import make_compare_keys_step
 from etcdtui.procedures.restore.steps.missing_manifests import list_unstarted_pods, make_start_pods_step
@@ -20,6 +21,12 @@ from etcdtui.text import sanitize
 API_START_TIMEOUT = 900.0  # seconds
 KUBELET_RESTART_TIMEOUT = 120.0
 
+# oc login needs the router and the OAuth pods, which may only work after the remaining steps.
+_LOGIN_ADVICE = (
+    "A token from after the backup no longer exists. Stop here, and resume with a kubeconfig that has a "
+    "client certificate, such as the installer's."
+)
+
 
 def make_bring_up_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     return (
@@ -27,6 +34,7 @@ def make_bring_up_steps(decision: RestoreDecision) -> tuple[Step, ...]:
         make_compare_keys_step(decision),
         make_start_pods_step(decision),
         make_wait_for_api_step(decision, "The API server takes a few minutes to start."),
+        make_check_address_step(decision),
         *(_make_kubelet_restart_step(node) for node in (decision.recovery, *decision.reachable_others)),
         *make_node_ready_steps(decision),
     )
@@ -67,7 +75,7 @@ def make_wait_for_api_step(decision: RestoreTargets, explanation: str) -> Step:
 
 @deferred
 def _check_api_is_up(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    """Check that the API responds. Without a kubeconfig, check its readiness on the recovery host."""
+    """Check that the API responds, to the user's login or to a host's own oc."""
     state = read_restore_host_state(decision, decision.recovery, context)
     host = decision.recovery.host
     if "kube-apiserver" in decision.pods_to_stop and "kube-apiserver" not in state.running_containers:
@@ -78,27 +86,13 @@ def _check_api_is_up(context: StepContext, decision: RestoreTargets) -> CheckRes
             else " yet"
         )
         return CheckResult(False, f"kube-apiserver is not running on {host}{detail}.")
-    if not decision.api:
-        return _check_api_server_ready(decision.recovery, context)
-    nodes = context.get_api_client().get_list(NODES_PATH)
+    try:
+        nodes = context.get_api_client().get_list(NODES_PATH)
+    except Unreachable as error:
+        return CheckResult(False, describe_address_fault(decision, context) or str(error))
+    except (AuthFailed, ConfigError) as error:
+        return CheckResult(False, f"{error.message} {_LOGIN_ADVICE}", {OBSTACLES_FACT: ["login"]})
     return CheckResult(True, f"The API is responding and lists {len(nodes)} nodes.")
-
-
-def _check_api_server_ready(node: ControlPlaneNode, context: StepContext) -> CheckResult:
-    """Check the API server's readiness, because a running container does not mean that it responds yet."""
-    result = context.runner(node.host).run(build_ready_script(node.layout), timeout=REQUEST_TIMEOUT)
-    ready, reason = parse_ready(result.status, result.stdout_text())
-    if ready is None:
-        return CheckResult(
-            True,
-            f"The API server on {node.host} could not be checked, because the host lacks oc or "
-            "localhost.kubeconfig. Check it there: curl -k https://localhost:6443/readyz",
-        )
-    if not ready:
-        return CheckResult(
-            False, f"The API server on {node.host} is not ready yet: {reason or 'no reason given'}."
-        )
-    return CheckResult(True, f"The API server on {node.host} is ready.")
 
 
 def _make_kubelet_restart_step(node: ControlPlaneNode) -> Step:

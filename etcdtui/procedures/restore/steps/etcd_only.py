@@ -20,7 +20,6 @@ from etcdtui.openshift.releases import DISABLE_SCRIPT_NAME
 from etcdtui.procedures.engine.api_writes import send_writes
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import (
-    Gate,
     Goal,
     HostJob,
     LocalWork,
@@ -34,6 +33,7 @@ from etcdtui.procedures.operator.wait import ROLLOUT_TIMEOUT, OperatorWait
 from etcdtui.procedures.replace.checks import do_nothing
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.script_progress import make_script_watcher
+from etcdtui.procedures.restore.steps.api_address import make_check_address_step
 from etcdtui.procedures.restore.steps.bring_up_api import make_wait_for_api_step, make_wait_for_etcd_step
 from etcdtui.procedures.restore.steps.checks.check_keys import make_compare_keys_step
 from etcdtui.procedures.restore.steps.moved_files import make_disable_etcd_reporter, make_manifest_move_change
@@ -41,14 +41,12 @@ from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
 from etcdtui.procedures.restore.steps.rollout import (
     OPERATOR_CONTINUES_NOTE,
     check_installed,
-    choose_manual_task_prompt,
     describe_operator_problem,
-    format_redeploy_command,
     list_redeployment_writes,
-    make_manual_task,
     make_members_joined_check,
     make_redeploy_change,
     make_wait_for_members_step,
+    replace_manual_rollout,
     wrap_with_guard_steps,
 )
 from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
@@ -61,7 +59,6 @@ from etcdtui.procedures.restore.steps.stop_hosts import (
     make_stop_pod_step,
 )
 from etcdtui.procedures.restore.surveying.host_state import check_pod_stopped, make_host_identity_check
-from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 ETCD_STOP_TIMEOUT = 120.0  # seconds
@@ -139,14 +136,13 @@ def make_etcd_and_api_steps(decision: RestoreDecision) -> tuple[Step, ...]:
 def make_api_and_node_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     return (
         make_wait_for_api_step(decision, "The API servers reconnect to etcd by themselves."),
+        make_check_address_step(decision),
         *make_node_ready_steps(decision),
     )
 
 
 def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the steps that wait for the etcd redeployment, for the members and for stable operators."""
-    if not decision.api:
-        return (_make_manual_wait_step(decision),)
     powered_off_hosts = join_with_and([node.host for node in decision.powered_off_others])
     explanation = "The operator starts it by itself, and is asked to if it has not within 5 minutes."
     if powered_off_hosts:
@@ -185,7 +181,7 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         estimate=600.0,
         changes=(),
     )
-    return (
+    return replace_manual_rollout(
         *wrap_with_guard_steps(decision, redeploy_step, make_wait_for_members_step(decision)),
         stable_step,
     )
@@ -256,17 +252,3 @@ def _check_stable(decision: RestoreTargets, context: StepContext, resource: Mapp
     if has_hosts_off:
         return CheckResult(True, "The control plane's operators are available.")
     return CheckResult(True, "All operators are stable.")
-
-
-def _make_manual_wait_step(decision: RestoreTargets) -> Step:
-    wait_commands = () if decision.powered_off_others else ("oc adm wait-for-stable-cluster",)
-    question = "Are all operators stable, all etcd members healthy, and is the quorum guard on?"
-    return Step(
-        key="by hand",
-        title="Wait until the cluster is stable",
-        explanation="No kubeconfig is configured. Run these in order. "
-        "If the operator does not redeploy etcd, run: "
-        f"{format_redeploy_command(decision, ETCD_PATH)}",
-        action=make_manual_task(decision, *wait_commands),
-        gate=Gate(GateKind.CONFIRM, prompt=choose_manual_task_prompt(decision, question)),
-    )

@@ -9,11 +9,10 @@ from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory
-from etcdtui.procedures.engine.procedure import Check, Gate, Goal, Step, StepContext
+from etcdtui.procedures.engine.procedure import Check, Goal, Step, StepContext
 from etcdtui.procedures.node_csrs.approval import CsrApprover, WaitCondition
 from etcdtui.procedures.node_csrs.csr_plan import make_known_node_approver
 from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 MAX_LISTED_REQUESTS = 3
@@ -35,17 +34,8 @@ def make_node_ready_steps(decision: RestoreTargets) -> tuple[Step, ...]:
 
     A node requests its client certificate first, and then its serving certificate.
     """
-    if not decision.api:
-        explanation = (
-            "No kubeconfig is configured. Run oc get nodes and oc get csr, then oc adm certificate approve "
-            f"NAME for each request from your nodes. {_NOT_READY_ADVICE}"
-        )
-        gate = Gate(GateKind.CONFIRM, prompt="Are all nodes Ready, and is no request pending?")
-        return (
-            Step(key="nodes", title="Approve the nodes' certificates", explanation=explanation, gate=gate),
-        )
     approver = make_known_node_approver()
-    return (
+    steps = (
         Step(
             key="asking",
             title="Wait for the control plane nodes",
@@ -80,6 +70,7 @@ def make_node_ready_steps(decision: RestoreTargets) -> tuple[Step, ...]:
             )
         ),
     )
+    return tuple(replace(step, replaces="nodes") for step in steps)
 
 
 def _add_approval_changes(step: Step, estimate: float = 10.0) -> Step:
@@ -93,20 +84,15 @@ def _add_approval_changes(step: Step, estimate: float = 10.0) -> Step:
     return replace(step, estimate=estimate, changes=declared, derive_changes=list_changes)
 
 
-def make_late_approval_steps(decision: RestoreTargets) -> tuple[Step, ...]:
+def make_late_approval_step() -> Step:
     """Return one more approval step.
 
     A Ready kubelet may still request its serving certificate, and a worker may do so much later.
     """
-    if not decision.api:
-        return ()
-    return (
-        _add_approval_changes(
-            make_known_node_approver().make_step(
-                "approve late", "Approve late certificate requests", _LATER_REQUESTS_NOTE
-            )
-        ),
+    step = make_known_node_approver().make_step(
+        "approve late", "Approve late certificate requests", _LATER_REQUESTS_NOTE
     )
+    return replace(_add_approval_changes(step), added_on_resume=True)
 
 
 def _list_unready_nodes(decision: RestoreTargets, context: StepContext) -> list[str]:

@@ -5,15 +5,13 @@ Its databases on the nodes are newer than the backup, and are never updated agai
 
 from __future__ import annotations
 
-import shlex
+from dataclasses import replace
 from functools import partial
 
-from etcdtui.errors import EtcdTuiError
-from etcdtui.etcd.commands import make_etcdctl_command
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift import ovn
-from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
-from etcdtui.openshift.releases import OvnCleanup
+from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, NODES_PATH, parse_nodes, parse_version
+from etcdtui.openshift.releases import OvnCleanup, get_ovn_cleanup
 from etcdtui.procedures.engine.api_writes import send_writes
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
@@ -32,33 +30,44 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.steps.checks.check_etcd import find_recovery_etcd_access
 from etcdtui.procedures.restore.steps.rollout import get_expected_node_names
 from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check
 from etcdtui.procedures.states import GateKind
-from etcdtui.remote.etcdctl_client import EtcdctlClient
 from etcdtui.remote.runner import CommandResult
 from etcdtui.text import join_with_and, sanitize
 
+CHOICE_STEP_KEY, MANUAL_STEP_KEY = "network", "ovn by hand"
+API_ANSWER_TIMEOUT = 120.0  # seconds
 NODE_RESET_TIMEOUT = 120.0  # seconds for the services of one node to restart
 POD_READY_TIMEOUT = 600.0
 POLL_INTERVAL = 2.0
 RESTARTED_MESSAGE = "OVN-Kubernetes was restarted"
 RESTART_PLANNED_MESSAGE = "OVN-Kubernetes is restarted"
 OPENSHIFT_DOC_TITLE = "“Restoring to a previous cluster state”"
+_CLEANUP_FACT = "cleanup"
 _RESTART_REASON = "Its databases are newer than the backup."
 
 
 def make_ovn_restart_steps(decision: RestoreDecision) -> tuple[Step, ...]:
-    """Return the steps in the documented order.
+    """Return the steps for every release, of which the first one chooses those that run.
 
-    That is the control plane pods, the recovery host, the other control plane hosts, then all other nodes.
-    The steps are skipped if the cluster uses another network.
+    The documented order is the control plane pods, the recovery host, the other control plane hosts, then all
+    other nodes.
     """
     if not decision.ovn:
         return ()
-    if decision.ovn != OvnCleanup.PER_NODE or not decision.api:
-        return (_make_manual_ovn_step(decision),)
+    steps = (
+        _make_choice_step(),
+        *(
+            replace(step, skip_if=_check_not_chosen(OvnCleanup.PER_NODE))
+            for step in _make_per_node_steps(decision)
+        ),
+        _make_manual_ovn_step(),
+    )
+    return tuple(replace(step, replaces=MANUAL_STEP_KEY) for step in steps)
+
+
+def _make_per_node_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     nodes = (decision.recovery, *decision.reachable_others)
     restarts: tuple[Step, ...] = (
         _make_ovn_control_plane_step(decision),
@@ -79,15 +88,50 @@ def summarize_ovn_restart(decision: RestoreTargets) -> LabelledLines:
 
 def was_ovn_restarted(decision: RestoreTargets, context: StepContext) -> bool:
     """Return whether this run restarted OVN-Kubernetes on every node."""
-    steps = make_ovn_restart_steps(decision) if isinstance(decision, RestoreDecision) else ()
-    return bool(steps) and all(context.get_fact(step.key, "restarted") is True for step in steps)
+    if not isinstance(decision, RestoreDecision):
+        return False
+    per_node = (context.get_fact(step.key, "restarted") for step in _make_per_node_steps(decision))
+    return bool(context.get_fact(MANUAL_STEP_KEY, "restarted")) or all(per_node)
+
+
+def _make_choice_step() -> Step:
+    return Step(
+        key=CHOICE_STEP_KEY,
+        title="Read the release and the network type",
+        explanation="They decide whether and how OVN-Kubernetes is restarted.",
+        goal=Goal(
+            _choose_cleanup,
+            API_ANSWER_TIMEOUT,
+            alternatives=f"If you skip this, follow {OPENSHIFT_DOC_TITLE} for OVN-Kubernetes yourself.",
+        ),
+        added_on_resume=True,
+    )
+
+
+def _choose_cleanup(context: StepContext) -> CheckResult:
+    """Ask the restored cluster, because nothing may have answered when the restore was planned."""
+    api = context.get_api_client()
+    network = ovn.get_network_type(api.get(ovn.NETWORK_PATH))
+    if network and network != ovn.OVN_NETWORK_TYPE:
+        return CheckResult(True, f"The network is {sanitize(network, 60)}, so nothing needs to be restarted.")
+    version, _ = parse_version(api.get(CLUSTER_VERSION_PATH))
+    cleanup = get_ovn_cleanup(version)
+    need = "needs a restart" if cleanup else "needs no restart"
+    message = f"OpenShift {sanitize(version, 60)} {need} of OVN-Kubernetes."
+    return CheckResult(True, message, {_CLEANUP_FACT: str(cleanup or "")})
+
+
+@deferred
+def _check_not_chosen(context: StepContext, cleanup: OvnCleanup) -> CheckResult:
+    is_chosen = context.get_fact(CHOICE_STEP_KEY, _CLEANUP_FACT) == cleanup
+    return CheckResult(not is_chosen, f"it is for OVN-Kubernetes on OpenShift {cleanup}.")
 
 
 def _make_ovn_control_plane_step(decision: RestoreDecision) -> Step:
     return Step(
         key="ovn",
         title="Restart the OVN-Kubernetes control plane",
-        explanation=f"OpenShift {decision.ovn} needs this after every restore.",
+        explanation=f"OpenShift {OvnCleanup.PER_NODE} needs this after every restore.",
         action=LocalWork(
             lambda context, report: _recreate_pods(
                 context, report, ovn.CONTROL_PLANE_APP, get_expected_node_names(decision)
@@ -100,7 +144,6 @@ def _make_ovn_control_plane_step(decision: RestoreDecision) -> Step:
             optional=True,
             action="Restart",
         ),
-        already_done=check_network_is_not_ovn(decision),
         cancel_note="The new pods start anyway.",
         estimate=60.0,
         changes=(StepChange(RESTARTED_MESSAGE, planned=RESTART_PLANNED_MESSAGE),),
@@ -122,7 +165,6 @@ def _make_ovn_node_step(decision: RestoreDecision, node: ControlPlaneNode) -> St
             action="Restart",
         ),
         prechecks=(make_host_identity_check(node),),
-        already_done=check_network_is_not_ovn(decision),
         estimate=60.0,
         changes=(StepChange(RESTARTED_MESSAGE, host=host, planned=RESTART_PLANNED_MESSAGE),),
     )
@@ -191,7 +233,7 @@ def _make_ovn_workers_step(decision: RestoreDecision) -> Step:
         title="Restart OVN-Kubernetes on worker nodes",
         explanation="etcdtui has no SSH access to these nodes. "
         "Run the command where oc and ssh can reach them.",
-        action=ManualTask(argv=("sh", "-c", ovn.format_manual_cleanup_command(ovn.WORKER_NODES_EXPRESSION))),
+        action=ManualTask(argv=("sh", "-c", ovn.format_worker_cleanup_command())),
         already_done=check_workers_restarted(decision),
         goal=Goal(check_workers_restarted(decision), POD_READY_TIMEOUT),
     )
@@ -203,9 +245,6 @@ def check_workers_restarted(context: StepContext, decision: RestoreDecision) -> 
 
     In the restored cluster, all earlier pods are older than the backup.
     """
-    network_check = check_network_is_not_ovn(decision)(context)
-    if network_check.allowed:
-        return network_check
     node_objects = context.get_api_client().get_list(NODES_PATH)
     control_plane_nodes = {node.name for node in parse_nodes(node_objects)}  # it skips worker nodes
     all_nodes = {str((item.get("metadata") or {}).get("name")) for item in node_objects}
@@ -223,60 +262,15 @@ def check_workers_restarted(context: StepContext, decision: RestoreDecision) -> 
     return CheckResult(True, message, {"restarted": True})
 
 
-@deferred
-def check_network_is_not_ovn(context: StepContext, decision: RestoreDecision) -> CheckResult:
-    """Check whether the restored cluster uses a network other than OVN-Kubernetes."""
-    try:
-        network = _read_network_type(decision, context)
-    except EtcdTuiError as exc:
-        return CheckResult(False, f"The cluster's network type is unknown: {exc.message}")
-    if network and network != ovn.OVN_NETWORK_TYPE:
-        return CheckResult(True, f"The network is {sanitize(network, 60)}, so nothing needs to be restarted.")
-    return CheckResult(False, f"The network is {network or 'unknown'}.")
-
-
-def _read_network_type(decision: RestoreDecision, context: StepContext) -> str:
-    """Return the network type from the API or, without an API, from the restored etcd.
-
-    Raises the errors of either.
-    """
-    if decision.api:
-        return ovn.get_network_type(context.get_api_client().get(ovn.NETWORK_PATH))
-    access = find_recovery_etcd_access(decision, context)
-    endpoints = (decision.recovery.client_url,)
-    argv = make_etcdctl_command(
-        access, "get", ovn.NETWORK_KEY, "--print-value-only", endpoints=endpoints, timeout="10s"
-    )
-    result = EtcdctlClient(context.runner(decision.recovery.host)).run_unchecked(argv)
-    return ovn.parse_network_type(result.stdout_text())
-
-
-def _make_manual_ovn_step(decision: RestoreDecision) -> Step:
-    """Return the manual step, used without an API or for a release that is not automated."""
-    if decision.ovn == OvnCleanup.PER_NODE:
-        node_names = " ".join(
-            shlex.quote(node.node) for node in (decision.recovery, *decision.reachable_others)
-        )
-        delete_pods_command = f"oc -n {ovn.NAMESPACE} delete pod -l app={ovn.CONTROL_PLANE_APP}"
-        explanation = (
-            f"{_RESTART_REASON} No kubeconfig is configured. "
-            "Run the command where oc and ssh can reach the nodes."
-        )
-        cleanup_command = ovn.format_manual_cleanup_command(f"{node_names} {ovn.WORKER_NODES_EXPRESSION}")
-        argv: tuple[str, ...] = ("sh", "-c", f"{delete_pods_command}; {cleanup_command}")
-    else:
-        explanation = (
-            f"{_RESTART_REASON} Before the other members join, "
-            f"follow {OPENSHIFT_DOC_TITLE} in the OpenShift {decision.ovn} "
-            "documentation, starting at “OVN-Kubernetes”."
-        )
-        argv = ()
+def _make_manual_ovn_step() -> Step:
     return Step(
-        key="ovn by hand",
-        title="Restart OVN-Kubernetes",
-        explanation=explanation,
-        action=ManualTask(argv=argv),
-        already_done=check_network_is_not_ovn(decision),
+        key=MANUAL_STEP_KEY,
+        title=f"Restart OVN-Kubernetes ({OvnCleanup.MANUAL})",
+        explanation=f"{_RESTART_REASON} Before the other members join, follow {OPENSHIFT_DOC_TITLE} in the "
+        "documentation of your release, starting at “OVN-Kubernetes”.",
+        action=ManualTask(),
+        skip_if=_check_not_chosen(OvnCleanup.MANUAL),
         gate=Gate(GateKind.CONFIRM, prompt="Has OVN-Kubernetes been restarted on every node?"),
         prechecks=(lambda context: CheckResult(True, "You confirmed it.", {"restarted": True}),),
+        added_later=True,
     )

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-import shlex
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
 from functools import partial
@@ -14,9 +13,8 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel, describe_member_state
-from etcdtui.model.cluster.operators.open_items import GUARD_OFF_COMMAND, GUARD_ON_COMMAND
 from etcdtui.model.cluster.platform import OperatorFacts
-from etcdtui.openshift import oc_command, operators
+from etcdtui.openshift import operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
@@ -25,8 +23,6 @@ from etcdtui.procedures.engine.procedure import (
     Check,
     Gate,
     Goal,
-    ManualCommand,
-    ManualTask,
     Step,
     StepContext,
     Write,
@@ -35,7 +31,6 @@ from etcdtui.procedures.operator.joining_pods import watch_joining_pods
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace.steps.operator_steps import make_disable_guard_step, make_enable_guard_step
 from etcdtui.procedures.restore.decision import RESTORED_OVERRIDES_PLACEHOLDER, RestoreTargets
-from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
 
 MEMBER_JOIN_TIMEOUT = 900.0  # seconds
@@ -50,17 +45,20 @@ def make_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
 
     The quorum guard is turned on again in between, once etcd's members have joined.
     """
-    if not decision.api:
-        return (_make_manual_redeploy_step(decision),)
     other_rollouts = (
         _make_redeploy_step(decision, name) for name in operators.OPERATOR_PATHS if name != "etcd"
     )
-    return (
+    return replace_manual_rollout(
         *wrap_with_guard_steps(
             decision, _make_redeploy_step(decision, "etcd"), make_wait_for_members_step(decision)
         ),
         *other_rollouts,
     )
+
+
+def replace_manual_rollout(*steps: Step) -> tuple[Step, ...]:
+    """Give these steps to a run whose release left the rollout to a user without a kubeconfig."""
+    return tuple(replace(step, replaces="by hand") for step in steps)
 
 
 def wrap_with_guard_steps(decision: RestoreTargets, *steps: Step) -> tuple[Step, ...]:
@@ -284,43 +282,3 @@ def make_members_joined_check(decision: RestoreTargets) -> Check:
         )
 
     return check
-
-
-def _make_manual_redeploy_step(decision: RestoreTargets) -> Step:
-    patches = [format_redeploy_command(decision, path) for path in operators.OPERATOR_PATHS.values()]
-    return Step(
-        key="by hand",
-        title="Redeploy the control plane",
-        explanation="No kubeconfig is configured. Run these in order. After each redeployment, wait until "
-        "NodeInstallerProgressing says AllNodesAtLatestRevision for a new revision.",
-        action=make_manual_task(decision, *patches),
-        gate=Gate(
-            GateKind.CONFIRM,
-            prompt=choose_manual_task_prompt(decision, "Are all four redeployed on every node?"),
-        ),
-    )
-
-
-def format_redeploy_command(decision: RestoreTargets, path: str) -> str:
-    patch = operators.build_redeployment_patch(f"recovery-{decision.stamp}")
-    return shlex.join(oc_command.build_oc_command("patch", path, patch))
-
-
-def make_manual_task(decision: RestoreTargets, *commands: str) -> ManualTask:
-    """Return a manual task with ``commands``, and the commands around them that let the operator roll out."""
-    commands_before = [f"oc delete node {shlex.quote(node.node)}" for node in decision.powered_off_others]
-    commands_after = []
-    if decision.turns_guard_off:
-        commands_before.append(GUARD_OFF_COMMAND)
-        if not decision.powered_off_others:
-            commands_after.append(GUARD_ON_COMMAND)
-    all_commands = (*commands_before, *commands, *commands_after)
-    return ManualTask(tuple(ManualCommand(command) for command in all_commands))
-
-
-def choose_manual_task_prompt(decision: RestoreTargets, question: str) -> str:
-    """Return the question to ask after a manual task.
-
-    While a host is off, the cluster cannot become stable, so only ask whether the commands were run.
-    """
-    return "Have you run these commands?" if decision.powered_off_others else question

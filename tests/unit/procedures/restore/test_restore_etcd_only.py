@@ -52,7 +52,7 @@ def test_plan_stops_only_etcd_and_uses_disable_etcd_sh() -> None:
         *("no rollout", "begin"),
         *("stop etcd masternode1", "aside masternode1", "stop etcd masternode2", "aside masternode2"),
         *("stop etcd masternode3", "resources", "safe", "raise", "label", "restore", "etcd", "keys", "api"),
-        *("asking", "approve client", "nodes", "approve serving"),
+        *("api address", "asking", "approve client", "nodes", "approve serving"),
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),
         *("take", "verify", "bring", "prove anew", "manifest", "report"),

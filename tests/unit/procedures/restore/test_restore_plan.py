@@ -506,15 +506,11 @@ def test_plan_puts_the_word_cluster_before_a_cluster_name_that_is_also_a_host_na
     assert get_plan_step(restore_plan, "begin").gate.phrase.startswith("cluster masternode1 20")
 
 
-def test_plan_lists_the_rollouts_as_manual_commands_if_there_is_no_kubeconfig() -> None:
+def test_plan_warns_that_it_will_stop_if_no_api_can_be_had() -> None:
     restore_plan = make_restore_plan(
         make_restore_survey(make_backup_copy(), view=make_view_without_quorum(api_configured=False))
     )
-    assert "redeploy etcd" not in list_step_keys(restore_plan) and "guard off" not in list_step_keys(
-        restore_plan
-    )
-    commands = " ".join(manual.command for manual in get_plan_step(restore_plan, "by hand").manual_commands)
-    assert all(f"oc patch {name}/cluster" in commands for name in ("etcd", "kubeapiserver", "kubescheduler"))
+    assert {"guard off", "redeploy etcd"} <= set(list_step_keys(restore_plan))
 
 
 def test_plan_is_rebuilt_identically_from_the_journal() -> None:

@@ -59,7 +59,7 @@ def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
             "usual pod",
             "api",
         ),
-        *("asking", "approve client", "nodes", "approve serving"),
+        *("api address", "asking", "approve client", "nodes", "approve serving"),
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),
     ]

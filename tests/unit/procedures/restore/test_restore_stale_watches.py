@@ -197,7 +197,7 @@ def test_clients_need_no_restart_after_a_lossless_quorum_restore_even_if_the_wat
 
 def test_one_silent_api_server_requires_restarts_and_is_found_without_a_kubeconfig() -> None:
     decision, context = (
-        replace(make_decision_for_first_node(), api=False),
+        make_decision_for_first_node(),
         FakeWatchApi([EXPIRED_EVENT], **BUMPED),
     )
     context.set_response("masternode1", FORBIDDEN)

@@ -11,7 +11,6 @@ from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.steps import bring_up_api
 from etcdtui.procedures.restore.steps.checks import check_etcd, final_checks
 from tests.support.clusters.views import NOW, make_down_endpoint, make_endpoint, make_healthy_view
 from tests.support.procedures.fakes import FakeContext, FakeRunner
@@ -150,33 +149,3 @@ def test_final_check_fails_while_a_member_is_down() -> None:
     )
     result = step.goal.check(cast(StepContext, context))
     assert not result.allowed and "not healthy yet" in result.reason
-
-
-# -- the API, when etcdtui has no kubeconfig
-
-
-@pytest.mark.parametrize(
-    ("status_code", "output", "allowed", "expected"),
-    [
-        (0, "ok\n", True, "is ready"),
-        (
-            1,
-            "The connection to the server localhost:6443 was refused\n",
-            False,
-            "not ready yet: The connection",
-        ),
-        (1, "", False, "no reason given"),
-        (0, "not asked\n", True, "could not be checked"),
-    ],
-)
-def test_api_readiness_is_checked_on_the_host_without_a_kubeconfig(
-    status_code: int, output: str, allowed: bool, expected: str
-) -> None:
-    decision = replace(make_decision_for_first_node(), api=False)
-    runner = FakeRunner(decision.recovery.host)
-    runner.on("etcdtui-restore-state", out="state\nrunning kube-apiserver\nend\n")
-    runner.on("etcdtui-api-ready", status=status_code, out=output)
-    step = next(s for s in bring_up_api.make_bring_up_steps(decision) if s.key == "api")
-    assert step.goal is not None
-    result = step.goal.check(cast(StepContext, FakeContext(make_healthy_view(), runner)))
-    assert result.allowed is allowed and expected in result.reason

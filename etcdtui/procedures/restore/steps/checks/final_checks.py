@@ -43,11 +43,12 @@ from etcdtui.procedures.operator.goals import (
 )
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.restore.decision import RestoreTargets
+from etcdtui.procedures.restore.steps.api_address import list_address_tasks
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     find_recovery_etcd_access,
 )
 from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_watches, make_test_watch_step
-from etcdtui.procedures.restore.steps.nodes_ready import make_late_approval_steps
+from etcdtui.procedures.restore.steps.nodes_ready import make_late_approval_step
 from etcdtui.procedures.restore.steps.restart_ovn import was_ovn_restarted
 from etcdtui.procedures.restore.steps.rollout import describe_operator_problem, get_expected_node_names
 from etcdtui.procedures.states import GateKind
@@ -70,7 +71,7 @@ def make_final_check_steps(decision: RestoreTargets, *, ends_run: bool = False) 
     """
     make_gate = _make_restart_clients_gate(decision, ends_run=ends_run)
     return (
-        *make_late_approval_steps(decision),
+        make_late_approval_step(),
         Step(
             key="whole",
             title="Verify cluster health",
@@ -133,7 +134,7 @@ def _make_cluster_health_check(decision: RestoreTargets) -> Check:
     An etcd-only restore waits for the operator in a separate step, and no operator can settle while a host is
     off.
     """
-    if decision.etcd_only or decision.powered_off_others or not decision.api:
+    if decision.etcd_only or decision.powered_off_others:
         return _check_cluster_healthy(decision)
     wait = OperatorWait(check_control_plane_settled, members=_check_members_healthy(decision), steady=True)
 
@@ -183,20 +184,17 @@ def _check_cluster_healthy(context: StepContext, decision: RestoreTargets) -> Ch
             return CheckResult(False, comparison.message)
         messages.append(comparison.message)
     operators = view.platform.operators
-    if decision.api and isinstance(operators, Unknown):
+    if isinstance(operators, Unknown):
         return check_without(operators, " ".join((*messages, "All their pods are ready.")))
-    if decision.api:
-        messages.append("All their pods are ready, and no operator is progressing.")
+    messages.append("All their pods are ready, and no operator is progressing.")
     return CheckResult(True, " ".join(messages))
 
 
 def describe_unready_pods_and_operators(decision: RestoreTargets, view: ClusterView) -> str:
     """Describe the pods that are not ready, or else the operators that are not stable.
 
-    Return "" if there are none, or if no API is configured.
+    Return "" if there are none.
     """
-    if not decision.api:
-        return ""
     facts = view.platform
     if view.api_gap is not None:
         return "The API is not responding, so pods and operators cannot be checked."
@@ -318,6 +316,7 @@ def report_remaining_tasks(decision: RestoreTargets, context: StepContext, *advi
     view = context.view()
     old_data_locations = _list_old_data_locations(decision)
     later_tasks = (
+        *list_address_tasks(decision, context),
         *_advise_client_restarts(decision, context),
         *advice,
         f"After a few days of healthy operation, delete the old data: {join_with_and(old_data_locations)}",
@@ -374,8 +373,6 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
     steps = [describe_restore_pod(node, kind).next_step for node, kind in find_restore_pods(view).items()]
     hosts = join_with_and([node.host for node in missing_hosts])
     steps.append(f"Keep {hosts} off: the old data must not start again.")
-    if not decision.api:
-        steps.append("Open the cluster with a kubeconfig, which a replacement requires.")
     steps += [
         view.hints.advise_node_command(WriteKey.REPLACE, node.node, "replace it", read_only=False)
         for node in missing_hosts
@@ -388,6 +385,7 @@ def list_remaining_tasks(decision: RestoreTargets, context: StepContext) -> list
     view = context.view()
     watch_risk = assess_stale_watches(decision, context)
     tasks = _list_rebuild_steps(decision, view) or [item.next_step for item in list_open_items(view)]
+    tasks += list_address_tasks(decision, context)
     tasks += [
         f"{watch_risk.summary}: {watch_risk.explanation}. {task}"
         for task in _advise_client_restarts(decision, context)
