@@ -10,7 +10,10 @@ from pathlib import Path
 
 import pytest
 
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
@@ -22,8 +25,10 @@ from tests.live.replacement_runs import (
     AutoAnsweredRun,
     assert_member_replaced,
     assert_settled,
+    plan_on_fresh_data,
     read_key_revisions,
 )
+from tests.live.ssh_only import monitor_over_ssh, write_ssh_only_config
 from tests.support.labs.restore_runs import PhraseTypingRun, read_wanted_keys, run_lab_etcdctl
 from tests.support.waiting import WAIT_TIMEOUT
 
@@ -31,6 +36,7 @@ pytestmark = pytest.mark.live
 
 # the released commits
 FIRST, SECOND, THIRD, FOURTH, FIFTH = "2787d0b", "52cd7cf4", "37de8766", "585636e2", "43969201"
+SIXTH = "97db1034"
 ROOT = Path(__file__).parents[2]
 
 
@@ -63,13 +69,13 @@ def monitor(state, tmp_path):
         yield monitor
 
 
-def run_released_program(released, monitor: LabMonitor, state, *args, until=("", ""), after=0.0):
+def run_released_program(released, monitor: LabMonitor, state, *args, until=("", ""), after=0.0, config=None):
     """Run a procedure with the released program, and kill it ``after`` seconds in that state of a step."""
     process = subprocess.Popen(
         [
             sys.executable,
             Path(__file__).with_name(f"released_{released.name}.py"),
-            monitor.lab.config,
+            config or monitor.lab.config,
             state,
             *args,
         ],
@@ -221,3 +227,65 @@ def test_undo_interrupted_in_an_earlier_release_is_finished(released, monitor: L
     monitor.wait_until_healthy()
     assert read_wanted_keys(monitor) == {"/wanted/after"}
     assert operations.find_restore_to_undo() is None
+
+
+def finish_restore(monitor: LabMonitor, state):
+    _, plan = resume_interrupted_run(monitor, state)
+    run = PhraseTypingRun(monitor, plan, Journal(state / "journal"))
+    finished = run.run()
+    assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.failures)
+    assert_settled(monitor)
+    monitor.wait_until_healthy()
+    return plan
+
+
+@with_release(SIXTH)
+def test_restore_begun_without_a_kubeconfig_and_undo_begun_with_one_are_finished_over_ssh(
+    released, monitor: LabMonitor, state, tmp_path
+):
+    assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
+    run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
+    config = write_ssh_only_config(monitor.lab, tmp_path)
+    run_released_program(
+        released, monitor, state, "restore", until=("ovn by hand", "waiting for you"), config=config
+    )
+    with monitor_over_ssh(monitor.lab, tmp_path) as over_ssh:
+        restore = finish_restore(over_ssh, state)
+        assert not restore.decision.api and read_wanted_keys(over_ssh) == set()
+        run_released_program(released, monitor, state, "undo", restore.id, until=("restore", "done"))
+        finish_restore(over_ssh, state)
+        assert read_wanted_keys(over_ssh) == {"/wanted/after"}
+
+
+@with_release(SIXTH)
+def test_quorum_restore_begun_without_a_kubeconfig_is_finished_with_one(released, state, tmp_path):
+    with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
+        run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
+        for node in ("masternode2", "masternode3"):
+            lab.run_action("freeze", node)
+        monitor.wait_until(lambda observed: observed.health.level is HealthLevel.NO_QUORUM)
+        options = {"until": ("by hand", "waiting for you"), "config": write_ssh_only_config(lab, tmp_path)}
+        assert (
+            run_released_program(released, monitor, state, "quorum-restore", **options)["step"] == "by hand"
+        )
+        finish_restore(monitor, state)
+        assert read_wanted_keys(monitor) == {"/wanted/before"}
+
+
+@with_release(SIXTH)
+def test_replacement_that_took_openshift_for_plain_etcd_is_stopped_and_finished_by_a_new_plan(
+    released, monitor: LabMonitor, state, tmp_path
+):
+    target = monitor.observe().member(FAILED_NODE).member.id
+    monitor.lab.run_action("damage-data", FAILED_NODE)
+    options = {"until": ("remove", "done"), "config": write_ssh_only_config(monitor.lab, tmp_path)}
+    run_released_program(released, monitor, state, "replace", FAILED_NODE, **options)
+    with monitor_over_ssh(monitor.lab, tmp_path) as over_ssh:
+        operations, plan = resume_interrupted_run(over_ssh, state)
+        finished = PhraseTypingRun(over_ssh, plan, Journal(state / "journal")).run()
+        assert finished.code is Refusal.MANAGED_ELSEWHERE, finished.message
+        operations.abandon(operations.get_interruption(plan.id), "as advised")
+        over_ssh.wait_until_read(lambda observed: len(observed.health.members) == 2)
+        plan = plan_on_fresh_data(over_ssh.cluster, operations, ReplaceRequest(node=FAILED_NODE))
+        AutoAnsweredRun(over_ssh, plan, Journal(state / "journal")).complete()
+        assert_member_replaced(over_ssh, operations, target)

@@ -11,7 +11,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.etcd import commands
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures import registry
-from etcdtui.procedures.journal.reader import SCHEMA_VERSION
+from etcdtui.procedures.journal.reader import SCHEMA_VERSION, read_record
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.member import leadership
@@ -20,6 +20,12 @@ from tests.support.procedures.released_records import RELEASED_HEADERS, read_run
 from tests.support.records import read_released_headers, record_plan
 
 ADDED_SINCE = {"recover"}
+COMMITS_OF_CURRENT_SCHEMA = ("37de8766", "585636e2", "43969201", "97db1034")
+HEADERS_WITHOUT_API = [
+    header
+    for header in read_released_headers("97db1034")
+    if any(step["key"] == "by hand" for step in header["steps"])
+]
 # Once all parameters are junk, records of one kind with the same parameter names are alike.
 DISTINCT_HEADERS = list(
     {(header["procedure"], *header["parameters"]): header for header in RELEASED_HEADERS}.values()
@@ -80,13 +86,27 @@ def test_released_run_resumes_with_its_planned_steps_and_keeps_its_parameters(he
 
 @pytest.mark.parametrize(
     "header",
-    [header for commit in ("37de8766", "585636e2", "43969201") for header in read_released_headers(commit)],
+    [header for commit in COMMITS_OF_CURRENT_SCHEMA for header in read_released_headers(commit)],
     ids=name_header,
 )
 def test_released_run_of_the_current_schema_resumes_with_its_planned_steps(header, tmp_path):
     planned = [(step["key"], step["host"]) for step in header["steps"]]
     steps = registry.rebuild_for_resume(read_run_from_header(header, tmp_path)).steps
-    assert [(step.key, step.host) for step in steps if (step.key, step.host) in planned] == planned
+    assert [(step.key, step.host) for step in steps if (step.key, step.host) in planned] == [
+        step for step in planned if step[0] != "by hand"
+    ]
+
+
+@pytest.mark.parametrize("header", HEADERS_WITHOUT_API, ids=name_header)
+def test_manual_steps_of_a_restore_without_a_kubeconfig_are_replaced_unless_they_are_done(header, tmp_path):
+    run = read_run_from_header(header, tmp_path)
+    keys = {step.key for step in registry.rebuild_for_resume(run).steps}
+    assert keys >= {"asking", "nodes", "guard off", "redeploy etcd", "guard on"} and "by hand" not in keys
+    with run.path.open("a") as record:
+        for key in ("nodes", "ovn by hand", "by hand"):
+            print(json.dumps({"at": 1.0, "kind": "state", "step": key, "state": "done"}), file=record)
+    keys = {step.key for step in registry.rebuild_for_resume(read_record(run.path)).steps}
+    assert keys.isdisjoint({"asking", "ovn", "guard off", "redeploy etcd", "guard on"})
 
 
 def change_script(step):

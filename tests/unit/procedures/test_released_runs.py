@@ -21,7 +21,7 @@ with_each_record = pytest.mark.parametrize(
 )
 
 
-@pytest.mark.parametrize("commit", ["2787d0b", "52cd7cf4", "37de8766", "585636e2", "43969201"])
+@pytest.mark.parametrize("commit", ["2787d0b", "52cd7cf4", "37de8766", "585636e2", "43969201", "97db1034"])
 def test_each_release_has_records_of_the_main_procedures(commit):
     kinds = {read_record(path).kind for path in RECORDS if path.parent.name == f"runs-{commit}"}
     kinds |= {header["procedure"] for header in read_released_headers(commit)}
