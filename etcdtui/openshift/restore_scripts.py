@@ -53,7 +53,7 @@ class HostReport:
     disks: Mapping[str, tuple[int, str]]
     data_size: int | None  # None: no data
     entries: tuple[str, ...]  # contents of the data directory
-    # state by kind (peer, serving): valid, ended, other (for another address), unchecked (no openssl)
+    # state by kind (peer, serving): valid, unchecked, other (for another address), unchecked (no openssl)
     certificates: Mapping[str, str]
     has_crictl: bool
     other_files_size: int = 0  # everything else in the data directory
@@ -208,19 +208,14 @@ def _expand_variable(variables: Mapping[str, str], name: str) -> str:
     return ""
 
 
-def list_restore_obstacles(report: HostReport, node: str) -> tuple[str, ...]:
-    """Return the reasons against a restore on this host, as clauses without a full stop.
-
-    Its script and its disks are checked elsewhere.
-    """
+def list_missing_script_inputs(report: HostReport, node: str) -> tuple[str, ...]:
+    """Name what the restore script and its pod need and the host lacks, in clauses without a full stop."""
     reasons = []
     missing = [kind for kind in ("peer", "serving") if kind not in report.certificates]
     if missing:
         reasons.append(f"it has no {join_with_and(missing)} certificate for {node}")
     for kind, state in report.certificates.items():
-        if state == "ended":
-            reasons.append(f"its {kind} certificate has expired")
-        elif state == "other":
+        if state == "other":
             reasons.append(f"its {kind} certificate is not for its own address")
     if not report.has_crictl:
         reasons.append("it has no crictl, which is needed to list its containers")

@@ -46,10 +46,16 @@ def probe_voters(cluster: ClusterAccess, view: ClusterView | None = None) -> Clu
     Only a probe shows a member that is between two crashes.
     """
     rows = assess_cluster(view or cluster.view()).health.members
+    return probe_members(cluster, [row.member.id for row in rows if row.is_voting], view)
+
+
+def probe_members(
+    cluster: ClusterAccess, member_ids: Collection[int], view: ClusterView | None = None
+) -> ClusterView:
     outcomes = call_for_each(
         "probing a member",
         lambda member_id: cluster.probe_member(member_id, lambda progress: None),
-        [row.member.id for row in rows if row.is_voting],
+        member_ids,
         PROBE_WAIT_TIMEOUT,
         cluster.runtime,
     )

@@ -109,6 +109,7 @@ def _load_formatters() -> dict[str, ScriptFormatter]:
             sudo
             + shlex.join(("cp", "-a", f"{args[0]}/member", f"{args[1]}/"))
             + "  # and moves the rest there"
+            + "".join(f"; if that fails, renames it to {name}" for name in args[4:])
         ),
         "restore/save_current_state": lambda sudo, args: (
             f"{_format_forced_backup(sudo, args)}  # or etcdctl snapshot save"

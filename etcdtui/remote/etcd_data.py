@@ -35,6 +35,10 @@ class DatabaseOnDisk:
     size: int
 
 
+class ReadFailed(UnreadableDatabase):
+    """The host answered, but could not read the file."""
+
+
 class RemotePages(PageReader):
     """The database at ``path`` on a host. Reading raises UnreadableDatabase and the Runner's errors."""
 
@@ -59,7 +63,7 @@ class RemotePages(PageReader):
         result = self._runner.run((*self._sudo, *args), timeout=READ_TIMEOUT)
         data = result.stdout[offset_in_sector : offset_in_sector + length]
         if not result.ok or len(data) < length:
-            raise UnreadableDatabase(f"{self._path} on {self._runner.host} cannot be read at byte {offset}.")
+            raise ReadFailed(f"{self._path} on {self._runner.host} cannot be read at byte {offset}.")
         return data
 
 

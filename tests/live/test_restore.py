@@ -113,7 +113,7 @@ def test_undo_of_a_restore_brings_back_the_later_keys(monitor, simulate, tmp_pat
     # While the lab is being written to, any host can turn out to have the newest data.
     choose_host, undo_host = host_choice.choose_recovery_host, undo.decision.second_restore.recovery.host
     with mock.patch.object(
-        selection, "choose_recovery_host", lambda *args: choose_host(*args[:-1], undo_host)
+        host_choice, "choose_recovery_host", lambda *args: choose_host(*args[:-1], undo_host)
     ):
         simulated_undo = plan_undo(twin.etcdtui, simulated_restore)
     twin.etcdtui.complete(simulated_undo)

@@ -185,8 +185,7 @@ def print_restore_report(shell, script, tools, data, backups, certificates, node
     shell.print(*(f"entry {name}" for name in shell.files.list_directory(data)))
     for kind in ("peer", "serving"):
         if kind in host.certificates and node == host.name:
-            has_ended = host.certificates[kind].not_after < shell.cluster.now
-            shell.print(f"certificate {kind} {'ended' if has_ended else 'valid'}")
+            shell.print(f"certificate {kind} valid")
     shell.print("crictl", *_list_containers(shell), "end")
 
 
@@ -376,17 +375,21 @@ def save_current_state(shell, script, directory, manifests, resources, *tools_an
 
 
 @imitates("restore/safety_copy")
-def make_safety_copy(shell, data, safety_copy, old_data, remaining_file):
+def make_safety_copy(shell, data, safety_copy, old_data, remaining_file, new_name=""):
     files = shell.files
     files.make_directory(safety_copy)
     if files.exists(f"{data}/member") and not files.exists(f"{safety_copy}/member"):
         shell.print(f"copying {data}/member to {safety_copy}")
-        if _is_unreadable(shell, f"{data}/member"):
+        if not _is_unreadable(shell, f"{data}/member"):
+            files.copy_tree(f"{data}/member", f"{safety_copy}/member.part")
+            shell.sleep(COPY_SECONDS)
+            files.move(f"{safety_copy}/member.part", f"{safety_copy}/member")
+            shell.record("cp", f"{data}/member", f"{safety_copy}/member")
+        elif not new_name:
             return _fail_to_read(shell, f"{data}/member")
-        files.copy_tree(f"{data}/member", f"{safety_copy}/member.part")
-        shell.sleep(COPY_SECONDS)
-        files.move(f"{safety_copy}/member.part", f"{safety_copy}/member")
-        shell.record("cp", f"{data}/member", f"{safety_copy}/member")
+        else:
+            shell.print(f"moving {data}/member to {new_name}")
+            shell.move(f"{data}/member", new_name)
     for name in files.list_directory(data):
         if name == remaining_file:
             files.copy_tree(f"{data}/{name}", f"{safety_copy}/{name}")

@@ -84,7 +84,7 @@ def drive_restore(size: Size = (80, 24), **options: object) -> AbstractAsyncCont
 
 async def open_advice(driver: AppDriver) -> None:
     await driver.press("R")
-    await driver.wait_until(lambda: "you lose" in driver.text or "No backup" in driver.text)
+    await driver.wait_until(lambda: " lose" in driver.text or "No backup" in driver.text)
 
 
 async def open_backups(driver: AppDriver) -> None:
@@ -201,7 +201,7 @@ async def test_failed_host_scan_shows_its_error_on_the_page_and_any_scan_can_be_
         assert "Look at the network." in driver.text and driver.screen_name == "RestoreAdviceScreen"
         procedures.survey_result = make_no_quorum_survey()
         await driver.press("r")
-        await driver.wait_until(lambda: "you lose" in driver.text or "No backup" in driver.text)
+        await driver.wait_until(lambda: " lose" in driver.text or "No backup" in driver.text)
         driver.time[0] += 120
         procedures.survey_result = make_healthy_survey()
         await driver.press("r")

@@ -18,6 +18,7 @@ from etcdtui.model.cluster.storage.surviving_data import (
     find_newest_survivor,
     format_backup_label,
     has_comparable_revisions,
+    is_backup_ahead,
     measure_backup_gap,
 )
 from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
@@ -32,7 +33,7 @@ class DataLoss:
     ``revisions`` are known to be missing, and ``holder`` has them; it is empty if a member only reported
     them. ``unread`` may have more. The members in ``gone`` may have had more, but have no data left.
     ``unknown_backups`` names the backups that may hold such writes. ``foreign`` is data of another etcd
-    cluster with a higher revision.
+    cluster with a higher revision. ``later_backup`` names a newer backup whose lead cannot be counted.
     """
 
     revisions: int = 0
@@ -41,6 +42,7 @@ class DataLoss:
     gone: tuple[Survivor, ...] = ()
     unknown_backups: tuple[str, ...] = ()
     foreign: tuple[Survivor, ...] = ()
+    later_backup: str = ""
 
 
 @dataclass(frozen=True, slots=True)
@@ -68,8 +70,8 @@ class DataInventory:
             f"a backup in {sanitize(gap.subject, 100)}" for location, gap in unlisted if not location.is_host
         ]
         newest = next((backup for backup in self.backups if backup.is_complete), None)
-        if newest is not None and not newest.is_verified:
-            names.insert(0, f"the unverified {format_backup_label(newest, self.view.now)}")
+        if newest is not None and newest.revision is None and not newest.is_damaged:
+            names.insert(0, f"the unread {format_backup_label(newest, self.view.now)}")
         return tuple(names)
 
     @property
@@ -127,17 +129,6 @@ class DataInventory:
         revisions = [database.revision for database in self.databases]
         return max((*revisions, *(backup.revision or 0 for backup in self.backups)), default=0)
 
-    def find_newer_backup(self, database: Survivor) -> Backup | None:
-        """Return the verified backup that is furthest ahead of the database, if any is."""
-        newer = (
-            backup
-            for backup in self.backups
-            if backup.is_verified
-            and (backup.revision or 0) > database.revision
-            and has_comparable_revisions(backup, database)
-        )
-        return max(newer, key=lambda backup: backup.revision or 0, default=None)
-
     def compare_backup(self, backup: Backup) -> BackupGap:
         """Return what restoring the backup would lose."""
         foreign = is_from_other_cluster(self.view, backup)
@@ -150,8 +141,15 @@ class DataInventory:
         holders = [(self.highest_revision, "")]
         if newest := self.newest_database:
             holders.append((newest.revision, newest.label))
-        if backup := self.find_newer_backup(kept):
-            holders.append((backup.revision or 0, f"the {format_backup_label(backup, self.view.now)}"))
+        later_backup = ""
+        for backup in self.backups:
+            label = f"the {format_backup_label(backup, self.view.now)}"
+            if backup.is_damaged or not is_backup_ahead(backup, kept):
+                continue
+            if backup.revision is not None and has_comparable_revisions(backup, kept):
+                holders.append((backup.revision, label))
+            else:
+                later_backup = later_backup or label
         revision, holder = max(holders, key=lambda entry: (entry[0], bool(entry[1])))
         foreign = (member for member in self.members if member.foreign and member.revision > kept.revision)
         lost_revisions = max(0, revision - kept.revision)
@@ -159,7 +157,13 @@ class DataInventory:
         # A backup has only what some member had.
         unknown_backups = self.unknown_backups if unread or gone else ()
         return DataLoss(
-            lost_revisions, holder if lost_revisions else "", unread, gone, unknown_backups, tuple(foreign)
+            lost_revisions,
+            holder if lost_revisions else "",
+            unread,
+            gone,
+            unknown_backups,
+            tuple(foreign),
+            later_backup,
         )
 
 

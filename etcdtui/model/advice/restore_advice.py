@@ -3,13 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final
 
 from etcdtui.guidance.hints import HintStyle
-from etcdtui.guidance.next_step import NextStepKind
-from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.advice.backup_proposal import find_proposed_backup
 from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
@@ -18,14 +18,13 @@ from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealt
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.storage.backup_inventory import (
     describe_searched_directories,
-    find_latest_verified_backup,
 )
 from etcdtui.model.cluster.storage.surviving_data import (
     BackupGap,
     Survivor,
     describe_survivor,
     find_newest_survivor,
-    has_comparable_revisions,
+    is_backup_ahead,
     rank_survivors,
 )
 from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
@@ -102,7 +101,7 @@ class SurvivorOffer:
     @property
     def alternative(self) -> Alternative:
         reason = f"You lose {self.lost}. {SURVIVOR_CAVEAT}"
-        return Alternative(f"Continue from {self.survivor.name}", reason, AlternativeKind.QUORUM)
+        return Alternative(f"Continue from {self.survivor.label}", reason, AlternativeKind.QUORUM)
 
 
 @dataclass(frozen=True, slots=True)
@@ -174,8 +173,6 @@ def advise_restore(
         alternatives = (*alternatives, offer.alternative)
     elif quorum_lost and isinstance(survivor_offer, str) and newest is not None:
         unusable_data_reason = survivor_offer
-    if quorum_lost and newest is not None and newest.is_moved:
-        unusable_data_reason = f"{unusable_data_reason} {_describe_moved_data(view, newest)}".lstrip()
     has_quorum = health.level in LEVELS_WITH_QUORUM
     return RestoreAdvice(
         need,
@@ -203,19 +200,22 @@ def advise_restore(
 
 
 def _has_better_backup(view: ClusterView, survivor: Survivor) -> bool:
-    """Return whether the backup that a restore would propose has everything that the survivor has."""
-    backup = find_latest_verified_backup(view)
-    if backup is None or not has_comparable_revisions(backup, survivor):
+    backup = find_proposed_backup(view)
+    if backup is None or (backup.dirty and backup.revision == survivor.revision):
         return False
-    return (backup.revision or 0) >= survivor.revision
+    return is_backup_ahead(backup, survivor)
 
 
-def _describe_moved_data(view: ClusterView, database: Survivor) -> str:
-    return (
-        f"The newest data was moved aside, to {database.path} on {database.host}. If a restore by etcdtui "
-        f"did that, {view.hints.format_write_key(WriteKey.UNDO_RESTORE, view.read_only)} returns to it. "
-        "Otherwise, the manual's page “backup” says how to restore a copy of it."
-    )
+def add_first_repair(advice: RestoreAdvice, reason: str, step: NextStep | None) -> RestoreAdvice:
+    """Return the advice with the fault of a host that a recommended restore has to wait for."""
+    if not advice.recommends_restore:
+        return advice
+    repair = Alternative("First repair the host", reason)
+    if step and step.member_id is not None:
+        is_key_free = all(other.kind is not AlternativeKind.START for other in advice.alternatives)
+        kind = AlternativeKind.START if is_key_free else None
+        repair = Alternative(f"First repair {step.node}", reason, kind, step.member_id)
+    return replace(advice, alternatives=(repair, *advice.alternatives))
 
 
 _Assessment = tuple[RestoreNeed, str, tuple[Alternative, ...]]

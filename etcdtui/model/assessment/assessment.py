@@ -17,7 +17,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.invariants.checks import InvariantCheck
 from etcdtui.model.cluster.member_state import MemberHealth
-from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
+from etcdtui.model.cluster.nodes import ClusterNode, find_member_node, join_nodes
 from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
@@ -96,6 +96,13 @@ class Assessment:
         diagnosis = self.get_diagnosis(member_id)
         problem = self.find_problem(member_id, diagnosis.cause) if diagnosis else self.find_problem(member_id)
         return problem.step if problem else None
+
+    def choose_cure(self, diagnosis: DiagnosisReport) -> NextStep | None:
+        """Return the step that cures this fault of a member, whatever comes before it in the cluster."""
+        from etcdtui.model.problems.remedies import choose_remedy
+
+        node = find_member_node(self.view, diagnosis.member_id)
+        return choose_remedy(self.view, self.health, node, diagnosis) if node else None
 
     def diagnose(self, member_id: int, probe: MemberProbeResult) -> DiagnosisReport:
         """Return the member's diagnosis with this probe, even if it is healthy or the probe is unfinished."""

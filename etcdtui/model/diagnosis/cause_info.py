@@ -52,6 +52,11 @@ class Trait(Flag):
     DATA_UNCERTAIN = auto()  # its data may or may not be intact
     DATA_OUT_OF_REACH = auto()  # its data cannot be moved away now
 
+    # What it means for a restore
+    HOLDS_PODS = auto()  # moving a manifest neither stops nor starts its etcd
+    FAILS_ANY_DATA = auto()  # no etcd runs on this host, whatever its data
+    MAY_FAIL_NEW_DATA = auto()  # a restored etcd may run on this host, or may not
+
     # Where its step goes among the next steps
     COMES_FIRST = auto()  # no member runs for long on this host, whether repaired, replaced or restored
     BREAKS_NEW_MEMBER = auto()  # a replacement would fail on this host too

@@ -501,7 +501,7 @@ _RULES: tuple[Callable[[Evidence], Diagnosis | None], ...] = (
     unreachable_rules.diagnose_machine_down,
     host_rules.diagnose_unusable_filesystem,
     host_rules.diagnose_runtime_of_stopped_member,
-    host_rules.diagnose_failing_kubelet,
+    host_rules.diagnose_etcd_beside_failing_kubelet,
     host_rules.diagnose_blocked_pod,
     diagnose_pending_start,
     _diagnose_logged_failure,

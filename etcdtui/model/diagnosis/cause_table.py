@@ -166,31 +166,35 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         "Start the kubelet",
         START_KUBELET_COMMAND,
         repair=Repair(RepairKind.START_KUBELET, "start the kubelet"),
-        traits=Trait.HIDDEN_RISK | Trait.PREVENTS_RESTART | Trait.COMES_FIRST | Trait.NEEDS_SSH,
+        traits=Trait.HIDDEN_RISK
+        | Trait.PREVENTS_RESTART
+        | Trait.COMES_FIRST
+        | Trait.NEEDS_SSH
+        | Trait.HOLDS_PODS,
     ),
     "KUBELET_FAILING": CauseInfo(
         RecommendedAction.REPAIR,
         "Keep the member. Find out why its kubelet cannot run",
         "systemctl status kubelet",
-        traits=Trait.HIDDEN_RISK | Trait.PREVENTS_RESTART,
+        traits=Trait.HIDDEN_RISK | Trait.PREVENTS_RESTART | Trait.HOLDS_PODS,
     ),
     "RUNTIME_DOWN": CauseInfo(
         RecommendedAction.REPAIR,
         "Keep the member. Find out why its container runtime fails",
         "systemctl status crio",
-        traits=Trait.HIDDEN_RISK | Trait.PREVENTS_RESTART,
+        traits=Trait.HIDDEN_RISK | Trait.PREVENTS_RESTART | Trait.HOLDS_PODS,
     ),
     "POD_BLOCKED": CauseInfo(
         RecommendedAction.REPAIR,
         "Fix what that container reports. Do not replace the member",
-        traits=Trait.NEEDS_EVIDENCE,
+        traits=Trait.NEEDS_EVIDENCE | Trait.MAY_FAIL_NEW_DATA,
     ),
     "NOT_MOUNTED": CauseInfo(
         RecommendedAction.REPAIR,
         "Keep the member. Find out why the disk is not mounted, and mount it",
         "systemctl status {mount}",
         when_to_replace="Replace it only if the disk is lost",
-        traits=Trait.DATA_UNCERTAIN | Trait.DATA_OUT_OF_REACH,
+        traits=Trait.DATA_UNCERTAIN | Trait.DATA_OUT_OF_REACH | Trait.MAY_FAIL_NEW_DATA,
     ),
     "WRONG_HOSTNAME": CauseInfo(
         RecommendedAction.REPAIR,
@@ -199,7 +203,9 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         traits=Trait.OTHER_HOST,
     ),
     "RESOURCE_LIMIT": CauseInfo(
-        RecommendedAction.REPAIR, "Raise the limit that its log names. Do not replace the member"
+        RecommendedAction.REPAIR,
+        "Raise the limit that its log names. Do not replace the member",
+        traits=Trait.MAY_FAIL_NEW_DATA,
     ),
     "CRASH_LOOP": CauseInfo(
         RecommendedAction.REPAIR,
@@ -244,13 +250,13 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         RecommendedAction.REPAIR,
         "Repair the disk, or power the host off and then replace the member",
         "sudo journalctl -k -p err",
-        traits=Trait.DATA_UNCERTAIN,
+        traits=Trait.DATA_UNCERTAIN | Trait.MAY_FAIL_NEW_DATA,
     ),
     "OUT_OF_MEMORY": CauseInfo(
         RecommendedAction.REPAIR,
         "Keep the member. Free up memory, or raise its limit",
         "ps -eo rss,comm --sort=-rss | head",
-        traits=Trait.ENDANGERS_VOTE | Trait.HIDDEN_RISK,
+        traits=Trait.ENDANGERS_VOTE | Trait.HIDDEN_RISK | Trait.MAY_FAIL_NEW_DATA,
     ),
     "DIVERGED": CauseInfo(
         RecommendedAction.REPLACE,
@@ -261,50 +267,71 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         RecommendedAction.REPLACE, "Replace the member: it has to be added again", traits=Trait.FATAL_DATA
     ),
     "MISCONFIGURED": CauseInfo(RecommendedAction.REPAIR, "Put the member list into ETCD_INITIAL_CLUSTER"),
-    "ADDRESS_MISSING": CauseInfo(RecommendedAction.REPAIR, "Restore the host's IP address", "ip address"),
+    "ADDRESS_MISSING": CauseInfo(
+        RecommendedAction.REPAIR, "Restore the host's IP address", "ip address", traits=Trait.FAILS_ANY_DATA
+    ),
     "PORT_TAKEN": CauseInfo(
         RecommendedAction.REPAIR,
         "Find the process that is using its ports, and stop or move it",
         "sudo ss -tanp '( sport = :2379 or sport = :2380 or sport = :9978 )'",
+        traits=Trait.FAILS_ANY_DATA,
     ),
     "STRAY_PROCESS": CauseInfo(
         RecommendedAction.REPAIR,
         "Keep the member. Find and end that process, so that the pod can start etcd",
         "sudo ss -tlnp '( sport = :2379 or sport = :2380 )'",
-        traits=Trait.ENDANGERS_VOTE | Trait.HIDDEN_RISK | Trait.STOPS_MEMBER,
+        traits=Trait.ENDANGERS_VOTE | Trait.HIDDEN_RISK | Trait.STOPS_MEMBER | Trait.HOLDS_PODS,
     ),
     "DATABASE_LOCKED": CauseInfo(
         RecommendedAction.REPAIR,
         "Stop the other process that has its database open",
         "sudo lslocks -o PID,COMMAND,PATH | grep {disk}",
+        traits=Trait.MAY_FAIL_NEW_DATA,
     ),
     "CERTIFICATE_FILES": CauseInfo(
-        RecommendedAction.REPAIR, "Put its own certificates and keys back ({certificates})"
+        RecommendedAction.REPAIR,
+        "Put its own certificates and keys back ({certificates})",
+        traits=Trait.FAILS_ANY_DATA,
     ),
     "WRITE_DENIED": CauseInfo(
-        RecommendedAction.REPAIR, "Check its data directory's owner, mode and mount", "sudo ls -ldZ {disk}"
+        RecommendedAction.REPAIR,
+        "Check its data directory's owner, mode and mount",
+        "sudo ls -ldZ {disk}",
+        traits=Trait.FAILS_ANY_DATA,
     ),
     "CERTIFICATE_EXPIRED": CauseInfo(
         RecommendedAction.REPAIR,
         "Renew it. Do not replace the member",
         repair=Repair(RepairKind.RENEW_INVALID_CERTIFICATE, "renew its certificates"),
         finding_code="certificate-expired",
-        traits=Trait.CERTIFICATE | Trait.ENDANGERS_VOTE | Trait.NEEDS_KUBELET | Trait.HAS_MANUAL_REPAIR,
+        traits=Trait.CERTIFICATE
+        | Trait.ENDANGERS_VOTE
+        | Trait.NEEDS_KUBELET
+        | Trait.HAS_MANUAL_REPAIR
+        | Trait.FAILS_ANY_DATA,
     ),
     "CERTIFICATE_NOT_YET_VALID": CauseInfo(
-        RecommendedAction.REPAIR, "Compare the hosts' clocks", "chronyc tracking"
+        RecommendedAction.REPAIR, "Compare the hosts' clocks", "chronyc tracking", traits=Trait.FAILS_ANY_DATA
     ),
     "CERTIFICATE_UNTRUSTED": CauseInfo(
         RecommendedAction.REPAIR,
         _REISSUE_CERTIFICATE_STEP,
         repair=Repair(RepairKind.RENEW_INVALID_CERTIFICATE, "renew its certificates"),
-        traits=Trait.CERTIFICATE | Trait.ENDANGERS_VOTE | Trait.NEEDS_KUBELET | Trait.HAS_MANUAL_REPAIR,
+        traits=Trait.CERTIFICATE
+        | Trait.ENDANGERS_VOTE
+        | Trait.NEEDS_KUBELET
+        | Trait.HAS_MANUAL_REPAIR
+        | Trait.FAILS_ANY_DATA,
     ),
     "CERTIFICATE_NAME_MISMATCH": CauseInfo(
         RecommendedAction.REPAIR,
         _REISSUE_CERTIFICATE_STEP,
         repair=Repair(RepairKind.RENEW_INVALID_CERTIFICATE, "renew its certificates"),
-        traits=Trait.CERTIFICATE | Trait.ENDANGERS_VOTE | Trait.NEEDS_KUBELET | Trait.HAS_MANUAL_REPAIR,
+        traits=Trait.CERTIFICATE
+        | Trait.ENDANGERS_VOTE
+        | Trait.NEEDS_KUBELET
+        | Trait.HAS_MANUAL_REPAIR
+        | Trait.FAILS_ANY_DATA,
     ),
     "TLS": CauseInfo(RecommendedAction.REPAIR, "Check each host's certificates ({certificates})"),
     "CERTIFICATE_EXPIRING": CauseInfo(
@@ -322,7 +349,11 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         "sudo chronyc makestep",
         repair=Repair(RepairKind.SYNC_CLOCK, "sync it with its time server"),
         finding_code="clock-off",
-        traits=Trait.CLOCK | Trait.COMES_FIRST | Trait.BREAKS_NEW_MEMBER | Trait.NEEDS_SSH,
+        traits=Trait.CLOCK
+        | Trait.COMES_FIRST
+        | Trait.BREAKS_NEW_MEMBER
+        | Trait.NEEDS_SSH
+        | Trait.MAY_FAIL_NEW_DATA,
     ),
     "NO_TIME_SERVER": CauseInfo(
         RecommendedAction.REPAIR,
@@ -338,7 +369,11 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         "sudo du -xhd2 {disk} | sort -h | tail",
         repair=Repair(RepairKind.FREE_DISK, "free space"),
         finding_code="disk-full",
-        traits=Trait.ENDANGERS_VOTE | Trait.COMES_FIRST | Trait.BREAKS_NEW_MEMBER | Trait.NEEDS_SSH,
+        traits=Trait.ENDANGERS_VOTE
+        | Trait.COMES_FIRST
+        | Trait.BREAKS_NEW_MEMBER
+        | Trait.NEEDS_SSH
+        | Trait.FAILS_ANY_DATA,
     ),
     "DISK_ALMOST_FULL": CauseInfo(
         RecommendedAction.REPAIR,

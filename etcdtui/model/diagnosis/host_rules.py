@@ -147,13 +147,17 @@ def diagnose_runtime_of_stopped_member(evidence: Evidence) -> Diagnosis | None:
     return None if evidence.is_responding else diagnose_runtime_down(evidence)
 
 
+def diagnose_etcd_beside_failing_kubelet(evidence: Evidence) -> Diagnosis | None:
+    """The kubelet does not explain what is wrong with a running etcd."""
+    is_other_fault = evidence.is_container_running and not evidence.row.is_healthy
+    return None if is_other_fault else diagnose_failing_kubelet(evidence)
+
+
 def diagnose_failing_kubelet(evidence: Evidence) -> Diagnosis | None:
     """Detect a kubelet that cannot run, so that starting it would not help."""
     own_host = evidence.probe.own_host
     if own_host is None or own_host.kubelet not in ("restarting", "masked"):
         return None
-    if evidence.is_container_running and not evidence.row.is_healthy:
-        return None  # the kubelet does not explain what is wrong with a running etcd
     if own_host.disk is not None and own_host.disk.is_full:
         return None  # that stops the kubelet too
     state = "keeps failing" if own_host.kubelet == "restarting" else "is masked"

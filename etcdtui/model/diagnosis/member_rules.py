@@ -32,6 +32,7 @@ from etcdtui.model.diagnosis.causes import (
 from etcdtui.model.diagnosis.check_names import describe_checks
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.host_evidence_text import list_host_observations
+from etcdtui.model.diagnosis.host_rules import diagnose_failing_kubelet, diagnose_runtime_down
 from etcdtui.model.diagnosis.layers import Layer, LayerStatus, check_layers
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import list_ruled_out_causes
@@ -68,11 +69,22 @@ def diagnose_all_members(view: ClusterView) -> Mapping[int, tuple[DiagnosisRepor
         cause = main.cause if main else Cause.HEALTHY
         covered = list_causes(Trait.CERTIFICATE) if has_trait(cause, Trait.CERTIFICATE) else (cause,)
         conditions = evidence.host_conditions
-        if main and (main.log_entries or has_trait(cause, Trait.NEEDS_KUBELET)):
+        if main and (main.log_entries or has_trait(cause, Trait.NEEDS_KUBELET | Trait.DEPENDENT)):
             conditions = [*conditions, *filter(None, [diagnose_stopped_kubelet(evidence)])]
         others = (_build_report(evidence, other) for other in conditions if other.cause not in covered)
         reports[row.member.id] = (None if cause is Cause.HEALTHY else main, *others)
     return reports
+
+
+def list_host_faults(view: ClusterView, row: MemberHealth) -> tuple[DiagnosisReport, ...]:
+    """Return the member's diagnoses, and the faults of its host's services that another cause hides."""
+    reports = {report.cause: report for report in diagnose_all_members(view)[row.member.id] if report}
+    if (probe := view.probes.get(row.member.id)) and probe.own_host is not None:
+        evidence = Evidence(view, assess_cluster_health(view), row, probe)
+        for rule in (diagnose_runtime_down, diagnose_failing_kubelet, diagnose_stopped_kubelet):
+            if not evidence.unexpected_hostname and (diagnosis := rule(evidence)):
+                reports.setdefault(diagnosis.cause, _build_report(evidence, diagnosis))
+    return tuple(reports.values())
 
 
 def get_diagnosis(view: ClusterView, member_id: int) -> DiagnosisReport | None:

@@ -7,6 +7,7 @@ from dataclasses import dataclass
 from enum import Enum, auto
 
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.sources.unknown import Unknown
 
 CONNECTION_ADVICE = "Check the connection to the hosts, then try again."
@@ -34,6 +35,8 @@ class Action(Enum):
     AWAIT_OPERATOR = auto()  # anything else that prepares a node for its member
     ADD_LEARNER = auto()  # without an operator
     ADD_VOTER = auto()
+    RESTORE = auto()  # on the recovery host
+    REJOIN = auto()  # on the other hosts of a restore
 
 
 class ObstacleKind(Enum):
@@ -65,6 +68,7 @@ class Obstacle:
     acceptance: Acceptance | None = None  # of a risk
     source: Unknown | None = None  # that was not checked
     unprobed_name: str = ""  # of the member, if that source is its probe
+    diagnosis: DiagnosisReport | None = None  # the fault, if its cure removes the obstacle
 
     @classmethod
     def from_missing_data(cls, reason: str, hint: str = "", member_ids: tuple[int, ...] = ()) -> Obstacle:

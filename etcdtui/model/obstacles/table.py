@@ -55,6 +55,12 @@ from etcdtui.model.obstacles.restart_rules import (
     accept_update_of_voting_target,
     warn_of_restarts,
 )
+from etcdtui.model.obstacles.restore_rules import (
+    accept_doubtful_start,
+    accept_failing_join,
+    require_controllable_pods,
+    require_startable_etcd,
+)
 from etcdtui.model.obstacles.situation import Rule, Situation
 from etcdtui.model.obstacles.space_rules import (
     require_room_for_copy,
@@ -155,6 +161,8 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_voting_members,
         require_etcd_to_accept_member,
     ),
+    Action.RESTORE: (require_controllable_pods, require_startable_etcd, accept_doubtful_start),
+    Action.REJOIN: (require_controllable_pods, accept_failing_join),
 }
 
 _PROBED_RULES_BY_KIND: Mapping[ObstacleKind, Collection[Rule]] = {

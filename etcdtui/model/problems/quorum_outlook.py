@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
 from etcdtui.model.cluster.nodes import find_member_node
-from etcdtui.model.cluster.probes.probe import HostInspection
+from etcdtui.model.cluster.probes.probe import ContainerInfo, MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait, list_causes
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
@@ -119,8 +119,8 @@ def _assess_voter(
     own_host = probe.own_host if probe else None
     is_unread = is_reachable and (not surveyed or (survivor is not None and survivor.unreadable))
     is_silent = by_cause is None and row.state is MemberState.UNRESPONSIVE
-    if is_silent and (intact or is_unread) and own_host and diagnosis and _is_etcd_seen_running(own_host):
-        return _assess_silent_process(own_host, diagnosis.cause)
+    if is_silent and (intact or is_unread) and probe and diagnosis and _is_etcd_seen_running(probe):
+        return _assess_silent_process(own_host.containers if own_host else (), diagnosis.cause)
     if intact and by_cause is None and own_host is None:
         return Prospect.DATA_UNCERTAIN  # only its log shows damage outside the database
     if intact or (is_reachable and not surveyed):
@@ -138,17 +138,18 @@ def _assess_voter(
     return Prospect.LOST
 
 
-def _is_etcd_seen_running(own_host: HostInspection) -> bool:
+def _is_etcd_seen_running(probe: MemberProbeResult) -> bool:
     """Silence does not show that: under load, or behind a firewall, a closed port is silent too."""
-    return own_host.latest_container is not None and own_host.latest_container.is_running
+    container = probe.own_host.latest_container if probe.own_host else None
+    return (container is not None and container.is_running) or any(
+        attempt.certificate for attempt in probe.attempts
+    )
 
 
-def _assess_silent_process(own_host: HostInspection, cause: Cause) -> Prospect:
+def _assess_silent_process(containers: Sequence[ContainerInfo], cause: Cause) -> Prospect:
     if cause is Cause.FROZEN:
         return Prospect.STOPPED
-    has_crashed = not all(
-        run.is_running or run.was_killed or run.is_cause_resolved for run in own_host.containers
-    )
+    has_crashed = not all(run.is_running or run.was_killed or run.is_cause_resolved for run in containers)
     if has_crashed and has_trait(cause, Trait.INCONCLUSIVE | Trait.UNEXAMINED):
         return Prospect.DATA_UNCERTAIN  # it may be between two crashes
     return Prospect.WAITING_FOR_PEERS

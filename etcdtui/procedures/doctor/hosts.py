@@ -16,7 +16,7 @@ from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import ACCESS_FAULTS
 from etcdtui.openshift.host.host_output import make_script_error
 from etcdtui.openshift.paths import Layout
-from etcdtui.openshift.restore_scripts import HostReport, list_restore_obstacles, recognise_restore_script
+from etcdtui.openshift.restore_scripts import HostReport, list_missing_script_inputs, recognise_restore_script
 from etcdtui.procedures.backup.checks import check_script_executable
 from etcdtui.procedures.backup.host_selection import UnsuitableHost, compute_required_bytes, find_backup_disk
 from etcdtui.procedures.doctor.results import DoctorCode, DoctorResult, Topic, assign_subject
@@ -186,7 +186,7 @@ def evaluate_scripts(host: str, node: str, report: HostReport, missing: Sequence
             "cluster-restore.sh is from an unknown release.",
             error.hint,
         )
-    if reasons := list_restore_obstacles(report, node):
+    if reasons := list_missing_script_inputs(report, node):
         return DoctorResult(
             Topic.SCRIPTS,
             DoctorCode.HOST_UNFIT,

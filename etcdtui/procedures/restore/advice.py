@@ -3,26 +3,41 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
-from etcdtui.model.advice.restore_advice import RestoreAdvice, SurvivorOffer, advise_restore
+from etcdtui.model.advice.restore_advice import RestoreAdvice, SurvivorOffer, add_first_repair, advise_restore
 from etcdtui.model.backups.locations import Backup
+from etcdtui.model.cluster.storage.surviving_data import Survivor
+from etcdtui.procedures.restore.host_obstacles import find_common_obstacle
 from etcdtui.procedures.restore.surveying.survey import Survey
-from etcdtui.procedures.restore.survivor_route import choose_survivor_route, list_survivor_routes
+from etcdtui.procedures.restore.survivor_choice import assess_survivor_loss, list_continuable_data
+from etcdtui.procedures.restore.survivor_route import choose_survivor_route
 
 
 def advise_on_survey(survey: Survey, backups: Sequence[Backup] | None = None) -> RestoreAdvice:
     """Return the advice for these ``backups``, by default for all that are known."""
-    view = survey.view
-    offer: SurvivorOffer | str
+    view, databases = survey.view, list_continuable_data(survey)
+    survivor, obstacle = next(iter(databases), None), None
     try:
-        route = choose_survivor_route(survey, None)
-        others = (other for other in list_survivor_routes(survey) if other.survivor != route.survivor)
-        offer = SurvivorOffer(
-            route.survivor, route.lost, tuple(SurvivorOffer(other.survivor, other.lost) for other in others)
-        )
+        survivor = choose_survivor_route(survey, None).survivor
     except NotAllowed as refusal:
-        offer = refusal.message
-    return advise_restore(
+        obstacle = refusal
+    offer: SurvivorOffer | str = obstacle.message if obstacle else ""
+    if survivor is not None:
+        others = tuple(_make_offer(survey, other) for other in databases if other.host != survivor.host)
+        offer = replace(_make_offer(survey, survivor), others=others)
+    advice = advise_restore(
         view, survey.data.databases, view.known_backups if backups is None else backups, offer
     )
+    if not advice.prefers_survivor:
+        obstacle = find_common_obstacle(view)
+    return advice if obstacle is None else add_first_repair(advice, obstacle.message, obstacle.next_step)
+
+
+def _make_offer(survey: Survey, survivor: Survivor) -> SurvivorOffer:
+    try:
+        return SurvivorOffer(survivor, choose_survivor_route(survey, survivor.host).lost)
+    except NotAllowed:  # the plan will name the repair of its host
+        lost, _ = assess_survivor_loss(survey, survivor)
+        return SurvivorOffer(survivor, lost)

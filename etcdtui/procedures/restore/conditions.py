@@ -28,7 +28,10 @@ from etcdtui.procedures.restore.steps.checks.check_etcd import (
     find_recovery_etcd_access,
     is_restored_member_list,
 )
-from etcdtui.procedures.restore.steps.checks.check_hosts import check_recovery_host_ready
+from etcdtui.procedures.restore.steps.checks.check_hosts import (
+    check_no_new_host_fault,
+    check_recovery_host_ready,
+)
 from etcdtui.procedures.restore.steps.checks.larger_loss import check_loss_accepted, make_larger_loss_gate
 from etcdtui.procedures.restore.steps.quorum_script import check_survivor_has_data
 from etcdtui.procedures.restore.steps.run_script import DELIVER_STEP_KEY, check_restore_directory
@@ -57,6 +60,7 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
         yield Condition("hosts off", check_hosts_are_off(decision), from_question)
     yield Condition("hosts as left", check_hosts_as_left(decision), stopping)
     yield Condition("data in place", _check_data_in_place(decision), frozenset({"begin"}))
+    yield Condition("no new host fault", check_no_new_host_fault(decision), frozenset({"begin"}))
     # Later, the run's own copies take up the disk space that this asks for.
     etcd_stops = frozenset(f"stop etcd {node.host}" for node in decision.stopped_nodes)
     yield Condition("recovery host ready", check_recovery_host_ready(decision), etcd_stops)
@@ -66,7 +70,8 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
         yield Condition("backup on host", check_restore_directory(decision), stopping & delivered)
         with_own_data = stopping - {SCRIPT_STEP_KEY}  # a failed attempt may have moved the data
     if decision.continues_from_survivor:
-        yield Condition("survivor has data", check_survivor_has_data(decision), with_own_data)
+        if not (isinstance(decision, RestoreDecision) and decision.moved_database):
+            yield Condition("survivor has data", check_survivor_has_data(decision), with_own_data)
         reconfirm = make_larger_loss_gate(decision)
         yield Condition(
             "loss", check_loss_accepted(decision), frozenset({SCRIPT_STEP_KEY}), reconfirm=reconfirm
@@ -107,7 +112,8 @@ def _check_data_in_place(context: StepContext, decision: RestoreTargets) -> Chec
         return CheckResult(True, "This run has moved the data itself.")
     for node in decision.stopped_nodes:
         # A resumed run may ask for its confirmation again after it has moved some data.
-        is_moved_by_run = context.get_step_history(f"aside {node.host}").has_started
+        moving_step = "safe" if node is decision.recovery else f"aside {node.host}"
+        is_moved_by_run = context.get_step_history(moving_step).has_started
         if is_moved_by_run or node.host not in decision.hosts_with_data:
             continue
         state = read_restore_host_state(decision, node, context)

@@ -263,6 +263,11 @@ class RestoreTargets:
         return f"{self.safety_copy}/static-pod-resources.tar.gz"
 
     @property
+    def unreadable_data(self) -> str:
+        """Where the recovery host's data is renamed to if it cannot be copied, or "" if it must stay."""
+        return ""
+
+    @property
     def revision_file(self) -> str:
         layout = self.recovery.layout
         return f"{layout.resolve(layout.data)}/revision.json"
@@ -345,6 +350,8 @@ class RestoreDecision(RestoreTargets):
     counted: bool = True  # whether the loss can be counted in revisions
     old_data: OldData | None = None  # set in an undo, which makes its backup from these files
     from_survivor: bool = False  # the backup is made from the recovery host's own database
+    moved_database: str = ""  # the path of that database, if it is not in etcd's directory
+    renames_unreadable_data: bool = False  # older runs fail if the current data cannot be copied
     identity: RunningCluster = field(default_factory=RunningCluster)  # as the survey found it
     newest_member_ids: tuple[int, ...] = ()  # of the data that the loss is counted against
 
@@ -369,6 +376,12 @@ class RestoreDecision(RestoreTargets):
     @property
     def continues_from_survivor(self) -> bool:
         return self.from_survivor
+
+    @property
+    def unreadable_data(self) -> str:
+        is_needed = self.from_survivor and not self.moved_database
+        can_rename = self.renames_unreadable_data and self.recovery.host in self.beside and not is_needed
+        return self.get_moved_data_path(self.recovery) if can_rename else ""
 
     @property
     def makes_backup(self) -> bool:

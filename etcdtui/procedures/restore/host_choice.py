@@ -8,46 +8,53 @@ from dataclasses import dataclass
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.storage.surviving_data import (
     Survivor,
     find_newest_survivor,
 )
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.obstacles.obstacle import Action, find_blocker
 from etcdtui.openshift.restore_scripts import (
     HostReport,
     InstalledRestoreScript,
-    list_restore_obstacles,
+    list_missing_script_inputs,
     recognise_restore_script,
+)
+from etcdtui.procedures.restore.host_obstacles import (
+    list_host_obstacles,
+    list_host_risks,
+    list_restore_obstacles,
+    make_refusal,
+    require_stoppable_hosts,
 )
 from etcdtui.procedures.restore.surveying.survey import Survey, find_client_url, find_node_name
 from etcdtui.text import format_size, join_with_and
 
 WAL_BYTES = 128 << 20  # what a restored member writes in addition to its database
 HOST_TIMEOUT = 20.0  # seconds for a host to respond
-# Certificates and leases may fail if the clocks of two hosts differ by more than this.
-MAX_CLOCK_SKEW_SECONDS = 2.0
 
 
 @dataclass(frozen=True, slots=True)
 class RecoveryHostCandidate:
-    """A host that can run the restore."""
+    """A host that can run the restore. ``risks`` are those of all hosts, if this one does."""
 
     host: HostView
     report: HostReport
     script: InstalledRestoreScript
     survivor: Survivor | None
+    risks: tuple[AcceptableRisk, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)
 class HostAssessment:
     """Which hosts can run the restore.
 
-    ``suitable`` lists those that can, best first. ``unsuitable`` maps each of the others to the reason,
-    without a full stop.
+    ``suitable`` lists those that can, best first. ``unsuitable`` maps each of the others to its refusal.
     """
 
     suitable: tuple[RecoveryHostCandidate, ...]
-    unsuitable: Mapping[str, str]
+    unsuitable: Mapping[str, NotAllowed]
 
     @property
     def newest_survivor(self) -> Survivor | None:
@@ -60,21 +67,21 @@ def assess_hosts(
 ) -> HostAssessment:
     """Determine which of these hosts can restore a backup whose two files have these ``sizes``."""
     suitable: list[RecoveryHostCandidate] = []
-    unsuitable: dict[str, str] = {}
+    unsuitable: dict[str, NotAllowed] = {}
     for host in hosts:
-        assessment = assess_host(survey, host, sizes)
-        if isinstance(assessment, RecoveryHostCandidate):
-            suitable.append(assessment)
-        else:
-            unsuitable[host.name] = assessment
+        try:
+            suitable.append(require_recovery_host(survey, host, sizes))
+        except NotAllowed as refusal:
+            unsuitable[host.name] = refusal
     newest_survivor = HostAssessment(tuple(suitable), unsuitable).newest_survivor
 
-    def rank_candidate(candidate: RecoveryHostCandidate) -> tuple[bool, bool, int, int, int, str]:
-        """Rank a host, lowest first: has a member, no arbiter, etcd running, newest data, has the backup."""
+    def rank_candidate(candidate: RecoveryHostCandidate) -> tuple[bool, bool, bool, int, int, int, str]:
+        """Rank a host, lowest first: has a member, no arbiter, no fault, running, newest, has the backup."""
         survivor, facts = candidate.survivor, candidate.host.facts.value
         return (
             not find_client_url(survey.view, candidate.host),
             facts is not None and facts.is_arbiter,
+            has_own_fault(survey.view, candidate),
             0 if survivor is not None and survivor.running else 1,
             0 if newest_survivor is not None and survivor is newest_survivor else 1,
             0 if candidate.host.name in hosts_with_copy else 1,
@@ -82,6 +89,12 @@ def assess_hosts(
         )
 
     return HostAssessment(tuple(sorted(suitable, key=rank_candidate)), unsuitable)
+
+
+def has_own_fault(view: ClusterView, candidate: RecoveryHostCandidate) -> bool:
+    """Return whether the restore may fail on this host, although nothing rules it out."""
+    has_read_errors = candidate.survivor is not None and candidate.survivor.has_read_errors
+    return has_read_errors or bool(list_host_obstacles(view, candidate.host, Action.RESTORE))
 
 
 def find_hosts_by_name(view: ClusterView, name: str | None) -> list[HostView]:
@@ -105,13 +118,16 @@ def choose_recovery_host(
 ) -> tuple[RecoveryHostCandidate, tuple[str, ...]]:
     """Return the recovery host and the reasons for choosing it. Raises NotAllowed."""
     view = survey.view
+    require_stoppable_hosts(view)
     assessment = assess_hosts(survey, sizes, hosts_with_copy, find_hosts_by_name(view, requested_host))
-    rejections = [f"{name}: {reason}" for name, reason in assessment.unsuitable.items()]
+    rejections = list_rejections(assessment.unsuitable)
     if not assessment.suitable:
+        curable = next((refusal for refusal in assessment.unsuitable.values() if refusal.next_step), None)
         raise NotAllowed(
             f"No host can run the restore now. {'; '.join(rejections)}.",
-            "Fix one of these, then plan again.",
+            curable.hint if curable else "Fix one of these, then plan again.",
             code=Refusal.NO_HOST,
+            next_step=curable.next_step if curable else None,
         )
     best_candidate = assessment.suitable[0]
     passed_checks = " · ".join(
@@ -125,59 +141,48 @@ def choose_recovery_host(
     )
 
 
-def assess_host(survey: Survey, host: HostView, sizes: tuple[int, int]) -> RecoveryHostCandidate | str:
-    """Return the host as a candidate, or the reason why it is unsuitable, without a full stop."""
-    report = survey.reports.get(host.name, "it was not queried")
+def list_rejections(refusals: Mapping[str, NotAllowed]) -> list[str]:
+    return [f"{host}: {refusal.message.rstrip('.')}" for host, refusal in refusals.items()]
+
+
+def require_recovery_host(survey: Survey, host: HostView, sizes: tuple[int, int]) -> RecoveryHostCandidate:
+    """Return the host as a candidate. Raises NotAllowed."""
+    view, report = survey.view, survey.reports.get(host.name, "it was not queried")
     if isinstance(report, str):
-        return f"it cannot be checked: {report.rstrip('.')}"
-    try:
-        script = require_restorable_host(survey.view, host, report, sizes)
-    except NotAllowed as exc:
-        return exc.message.rstrip(".")
+        hint = f"Make “ssh {host.name}” work, then plan again."
+        raise NotAllowed(f"it cannot be checked: {report.rstrip('.')}.", hint, code=Refusal.NO_HOST)
+    if blocker := find_blocker(list_host_obstacles(view, host, Action.RESTORE)):
+        raise make_refusal(view, blocker)
+    script = require_runnable_script(view, host, report, sizes)
     survivor = next((survivor for survivor in survey.survivors if survivor.host == host.name), None)
-    return RecoveryHostCandidate(host, report, script, survivor)
+    if survivor is not None and survivor.has_read_errors and _is_data_on_own_disk(report):
+        raise NotAllowed(
+            "its database cannot be read, so it cannot be moved off its disk.",
+            "Mount an empty disk as etcd's data directory, then plan again.",
+            code=Refusal.NO_HOST,
+        )
+    risks = list_host_risks(view, list_restore_obstacles(view, host.name))
+    return RecoveryHostCandidate(host, report, script, survivor, risks)
 
 
-def require_restorable_host(
+def _is_data_on_own_disk(report: HostReport) -> bool:
+    return len({device for name, (_, device) in report.disks.items() if name in ("data", "parent")}) > 1
+
+
+def require_runnable_script(
     view: ClusterView, host: HostView, report: HostReport, sizes: tuple[int, int]
 ) -> InstalledRestoreScript:
-    """Return the host's restore script. Raises NotAllowed if the host cannot run the restore."""
+    """Return the host's restore script. Raises NotAllowed if it is unknown, or lacks its files or space."""
     script = recognise_restore_script(host.name, report.script, report.tools)
     problems = [
-        *list_restore_obstacles(report, find_node_name(view, host)),
+        *list_missing_script_inputs(report, find_node_name(view, host)),
         *_list_disk_space_problems(report, sizes),
     ]
     if report.job_directory_fault:
         problems.append(f"{report.job_directory_fault} (layout.jobs sets another)")
-    offset = _find_clock_error(view, host)
-    if offset is not None:
-        direction = "ahead" if offset > 0 else "behind"
-        problems.append(f"its clock is {abs(offset):.0f} s {direction}")
     if problems:
-        raise NotAllowed(f"{join_with_and(problems)}.", code=Refusal.NO_HOST)
+        raise NotAllowed(f"{join_with_and(problems)}.", "Fix that, then plan again.", code=Refusal.NO_HOST)
     return script
-
-
-def _find_clock_error(view: ClusterView, host: HostView) -> float | None:
-    """Return how many seconds the host's clock is wrong by, or None if it is correct.
-
-    If most other hosts agree with it, or none reports its time, it counts as correct: the wrong clock may be
-    this machine's, which a restore does not depend on.
-    """
-    facts = host.facts.value
-    if facts is None:
-        return None
-    offset = facts.clock_offset
-    agrees_with_local_clock = offset is not None and facts.clock_agrees_with(0.0, 0.0, MAX_CLOCK_SKEW_SECONDS)
-    if offset is None or agrees_with_local_clock:
-        return None
-    all_other_facts = (other_host.facts.value for other_host in view.hosts if other_host.name != host.name)
-    other_clocks = [other for other in all_other_facts if other and other.clock_offset is not None]
-    agreeing_count = sum(
-        other.clock_agrees_with(offset, facts.clock_error, MAX_CLOCK_SKEW_SECONDS) for other in other_clocks
-    )
-    most_hosts_disagree = 2 * agreeing_count < len(other_clocks)
-    return offset if most_hosts_disagree else None
 
 
 def estimate_required_bytes(report: HostReport, sizes: tuple[int, int]) -> Mapping[str, int]:

@@ -119,7 +119,14 @@ def list_host_options(survey: Survey, backup: Backup) -> tuple[HostOption, ...]:
     ]
     survivors = {survivor.host: survivor for survivor in survey.survivors}
     unsuitable = [
-        HostOption(name, survivors.get(name), refusal=f"{reason[:1].upper()}{reason[1:]}.")
-        for name, reason in assessment.unsuitable.items()
+        HostOption(name, survivors.get(name), refusal=_describe_refusal(name, refusal))
+        for name, refusal in assessment.unsuitable.items()
     ]
     return (*suitable, *unsuitable)
+
+
+def _describe_refusal(host: str, refusal: NotAllowed) -> str:
+    message = refusal.message
+    if not message.startswith((host, "etcd")):
+        message = f"{message[:1].upper()}{message[1:]}"
+    return f"{message} {refusal.next_step.message}" if refusal.next_step else message

@@ -120,7 +120,7 @@ def plan_restore(
     decision = replace(
         decision,
         lost=selection.describe_data_loss(selected_backup, survey),
-        accept=list_restore_risks(survey.data, selected_backup, backup_files),
+        accept=(*list_restore_risks(survey.data, selected_backup, backup_files), *decision.accept),
         counted=selected_backup.revision is not None and has_comparable_revisions(selected_backup, newest),
         identity=get_cluster_identity(view),
         newest_member_ids=newest.member_ids if newest else (),
@@ -145,7 +145,7 @@ def make_restore_decision(
     earlier_revision: int,
     backup_etcd_version: str = "",
 ) -> RestoreDecision:
-    """Return the decision to restore these files, still without its loss and risks. Raises NotAllowed."""
+    """Return the decision to restore these files, still without what the data loses. Raises NotAllowed."""
     view = survey.view
     require_known_member_hosts(survey)
     version = view.openshift.version or backup_files.version
@@ -185,6 +185,8 @@ def make_restore_decision(
         ovn=releases.choose_ovn_cleanup(version, candidate.script.traits.variant) or "",
         beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
         merges_questions=True,
+        accept=candidate.risks,
+        renames_unreadable_data=True,
     )
 
 
@@ -288,7 +290,9 @@ def describe_quorum_restore(decision: QuorumDecision | RestoreDecision) -> tuple
     """Return the title of a plan that continues from a survivor, and the summary row about its data."""
     host = decision.recovery.host
     title = f"Restore the quorum of {decision.cluster_label} on {host}"
-    return title, ("Data", f"from {host}, revision {format_number(decision.revision)}")
+    moved_path = decision.moved_database if isinstance(decision, RestoreDecision) else ""
+    source = f"{moved_path} on {host}" if moved_path else host
+    return title, ("Data", f"from {source}, revision {format_number(decision.revision)}")
 
 
 def build(

@@ -112,7 +112,12 @@ def plan_quorum_restore(
             earlier_revision=earlier_revision,
         )
         restore = replace(
-            restore, from_survivor=True, fresh=FreshBackup(), lost=route.lost, accept=route.risks
+            restore,
+            from_survivor=True,
+            fresh=FreshBackup(),
+            lost=route.lost,
+            accept=route.risks,
+            moved_database=route.survivor.path if route.survivor.is_moved else "",
         )
         procedure = restore_plan.build(procedure_id, view.name, restore, (*route.reasons, restore.raising))
     require_client_url(procedure.decision.recovery)

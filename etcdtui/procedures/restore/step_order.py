@@ -48,7 +48,7 @@ from etcdtui.procedures.restore.steps.stop_hosts import (
 )
 from etcdtui.procedures.restore.steps.survivor_data import (
     make_survivor_script_steps,
-    make_verify_survivor_step,
+    make_verify_survivor_steps,
 )
 
 
@@ -67,7 +67,9 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
         bring_up_steps = make_bring_up_steps(decision)
         rollout_steps = make_rollout_steps(decision)
     if decision.from_survivor:  # its data is the current state, so there is no fresh backup
-        preparation = assign_phase(f"Verify the data of {recovery_host}", make_verify_survivor_step(decision))
+        preparation = assign_phase(
+            f"Verify the data of {recovery_host}", *make_verify_survivor_steps(decision)
+        )
         script_steps = make_survivor_script_steps(decision)
     else:
         preparation = assign_phase(

@@ -2,13 +2,17 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.current_hints import choose_wording
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.model.cluster.storage.surviving_data import (
     Survivor,
-    find_newest_survivor,
+    rank_survivors,
 )
 from etcdtui.model.cluster.view import HostView
 from etcdtui.openshift.restore_scripts import can_restore_quorum
@@ -18,36 +22,80 @@ from etcdtui.procedures.restore.decision import (
     UNREADABLE_DATA_RISK,
 )
 from etcdtui.procedures.restore.host_choice import RecoveryHostCandidate
+from etcdtui.procedures.restore.host_obstacles import require_stoppable_hosts
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.text import format_number, join_with_and
+
+
+def list_continuable_data(survey: Survey) -> list[Survivor]:
+    """List the newest database of each host that the cluster could continue with, the newest first.
+
+    One that was moved aside counts only if it is ahead of every member's own.
+    """
+    own = [survivor for survivor in survey.survivors if survivor.can_continue]
+    own_revision = max((survivor.revision for survivor in own), default=0)
+    moved = [
+        database for database in survey.moved if database.can_continue and database.revision > own_revision
+    ]
+    by_host: dict[str, Survivor] = {}
+    for database in sorted(
+        rank_survivors((*own, *moved)),
+        key=lambda database: (-database.revision, not database.running, database.needs_new_log),
+    ):
+        by_host.setdefault(database.host, database)
+    return list(by_host.values())
 
 
 def choose_survivor(
     survey: Survey, requested_host: str | None
 ) -> tuple[RecoveryHostCandidate, tuple[str, ...]]:
-    """Return the host with the newest data that can continue alone, and the reasons. Raises NotAllowed."""
-    suitable: list[RecoveryHostCandidate] = []
-    rejections: list[str] = []
-    for host in host_choice.find_hosts_by_name(survey.view, requested_host):
-        candidate = _assess_survivor_host(survey, host)
-        if isinstance(candidate, str):
-            rejections.append(f"{host.name}: {candidate}")
-        else:
-            suitable.append(candidate)
-    newest = find_newest_survivor(candidate.survivor for candidate in suitable if candidate.survivor)
-    if newest is None:
+    """Return a host with the newest data, and the reasons. Raises NotAllowed.
+
+    The data is chosen first, so a fault of its host is a refusal, and never a reason to take older data.
+    """
+    view = survey.view
+    hosts = {host.name: host for host in host_choice.find_hosts_by_name(view, requested_host)}
+    databases = [database for database in list_continuable_data(survey) if database.host in hosts]
+    rejections = [
+        f"{name}: {_explain_unusable_data(survey, name)}"
+        for name in hosts
+        if all(database.host != name for database in databases)
+    ]
+    if not databases:
         other_host = "Choose another host, start" if requested_host else "Start"
         raise NotAllowed(
             f"No host can continue with its own data now. {'; '.join(rejections)}.",
             f"{other_host} a stopped member to regain quorum, or restore a backup.",
             code=Refusal.NO_HOST,
         )
-    best_candidate = next(candidate for candidate in suitable if candidate.survivor is newest)
-    reasons = (
-        f"It runs on {newest.host}, whose data is at revision {format_number(newest.revision)}.",
+    require_stoppable_hosts(view)
+    candidates, refusals = [], {}
+    for database in databases:
+        if database.revision == databases[0].revision:
+            try:
+                candidates.append(_require_survivor_host(survey, hosts[database.host], database))
+            except NotAllowed as refusal:
+                refusals[database.host] = refusal
+    if not candidates:
+        raise _refuse_newest_data(databases[0], refusals[databases[0].host])
+    best = min(candidates, key=lambda candidate: host_choice.has_own_fault(view, candidate))
+    rejections += host_choice.list_rejections(refusals)
+    return best, (
+        f"It runs on {best.host.name}, whose data is at revision {format_number(databases[0].revision)}.",
         *(f"Not possible on {rejection}." for rejection in rejections),
     )
-    return best_candidate, reasons
+
+
+def _refuse_newest_data(database: Survivor, refusal: NotAllowed) -> NotAllowed:
+    other_data = choose_wording(
+        f"press {WriteKey.RESTORE.key}, then o or b", "use --quorum --host NAME, or --backup"
+    )
+    return NotAllowed(
+        f"The data to continue from is on {database.host}, but {refusal.message}",
+        f"{refusal.hint} To use other data instead, {other_data}.",
+        code=refusal.code,
+        next_step=refusal.next_step,
+    )
 
 
 def require_no_later_restore(survey: Survey, survivor: Survivor) -> None:
@@ -64,6 +112,8 @@ def require_no_later_restore(survey: Survey, survivor: Survivor) -> None:
 
 def explain_snapshot_route(candidate: RecoveryHostCandidate) -> str:
     """Return why its database has to serve as a snapshot, or "" if quorum-restore.sh can start its etcd."""
+    if candidate.survivor is not None and candidate.survivor.is_moved:
+        return f"has this data in {candidate.survivor.path}"
     if candidate.survivor is not None and candidate.survivor.needs_new_log:
         return "does not start on its data directory"
     if candidate.script.traits.stops_all_pods or not can_restore_quorum(candidate.report):
@@ -72,22 +122,25 @@ def explain_snapshot_route(candidate: RecoveryHostCandidate) -> str:
     return "has no raft snapshot for the new members yet" if candidate.report.lacks_raft_snapshot else ""
 
 
-def _assess_survivor_host(survey: Survey, host: HostView) -> RecoveryHostCandidate | str:
-    """Return the host as a candidate, or the reason against it."""
-    candidate = host_choice.assess_host(survey, host, sizes=(0, 0))
-    if isinstance(candidate, str):
-        return candidate
-    survivor = candidate.survivor
+def _explain_unusable_data(survey: Survey, host: str) -> str:
+    """Return why the cluster cannot continue with the host's own database, without a full stop."""
+    survivor = next((survivor for survivor in survey.survivors if survivor.host == host), None)
     if survivor is not None and survivor.cannot_start and not survivor.needs_new_log:
         return "etcd cannot start with its data"
     if survivor is None or not survivor.is_usable or survivor.is_empty:
         problem = survivor.error.rstrip(".") if survivor else ""
         return f"it has no usable data from this cluster{f': {problem}' if problem else ''}"
-    if not survivor.can_continue:
-        return "it is a learner, which cannot start without a voter"
-    if not explain_snapshot_route(candidate):
-        return candidate
-    return host_choice.assess_host(survey, host, sizes=(survivor.size, 0))
+    if survivor.has_read_errors:
+        return "its database cannot be read"
+    return "it is a learner, which cannot start without a voter"
+
+
+def _require_survivor_host(survey: Survey, host: HostView, database: Survivor) -> RecoveryHostCandidate:
+    """Return the host as a candidate that continues with this database. Raises NotAllowed."""
+    candidate = replace(host_choice.require_recovery_host(survey, host, sizes=(0, 0)), survivor=database)
+    if explain_snapshot_route(candidate):
+        host_choice.require_runnable_script(survey.view, host, candidate.report, (database.size, 0))
+    return candidate
 
 
 def assess_survivor_loss(
@@ -110,6 +163,12 @@ def assess_survivor_loss(
             message = f"{survivor.name} lacks {count} that another member had when it last responded."
         phrase = f"lose {loss.revisions} revisions"
         risks.append(AcceptableRisk(NEWER_DATA_RISK, "Accept the loss of newer data", message, phrase))
+    elif loss.later_backup:
+        losses.append(f"the later writes that {loss.later_backup} has")
+        message = f"{survivor.name} was last written before {loss.later_backup} was taken."
+        risks.append(
+            AcceptableRisk(NEWER_DATA_RISK, "Accept the loss of newer data", message, "lose newer data")
+        )
     if unread := join_with_and([database.name for database in loss.unread]):
         losses.append(f"what only {unread} may have")
         risks.append(

@@ -2,10 +2,8 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import dataclass
 
-from etcdtui.errors import NotAllowed
 from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.storage.surviving_data import Survivor
 from etcdtui.procedures.restore.host_choice import RecoveryHostCandidate
@@ -38,13 +36,4 @@ def choose_survivor_route(survey: Survey, requested_host: str | None) -> Survivo
     lost, risks = assess_survivor_loss(survey, survivor, drops_log=bool(why))
     if why:
         reasons += (f"{host} {why}, so cluster-restore.sh restores its own database.",)
-    return SurvivorRoute(candidate, survivor, not why, lost, risks, reasons)
-
-
-def list_survivor_routes(survey: Survey) -> list[SurvivorRoute]:
-    """List the route of every host that can continue with its own data, the newest data first."""
-    routes = []
-    for host in survey.view.hosts:
-        with suppress(NotAllowed):
-            routes.append(choose_survivor_route(survey, host.name))
-    return sorted(routes, key=lambda route: -route.survivor.revision)
+    return SurvivorRoute(candidate, survivor, not why, lost, (*risks, *candidate.risks), reasons)

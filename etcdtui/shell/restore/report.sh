@@ -48,7 +48,6 @@ for kind in peer serving; do
     [ -f "$file" ] || continue
     have openssl || { printf 'certificate %s unchecked\n' "$kind"; continue; }
     state=valid
-    openssl x509 -noout -checkend 0 -in "$file" >/dev/null 2>&1 || state=ended
     if [ -n "$address" ]; then
       openssl x509 -noout -checkip "$address" -in "$file" 2>/dev/null | grep -q 'does match' || state=other
     fi

@@ -2,7 +2,7 @@
 # Arguments: data directory, safety copy, directory of the script's own single copy, file that stays. Safe to
 # repeat: only complete copies get their final name. Files that are not the member's (archives) are moved
 # away, because the restore pod requires an empty directory. The copy of an earlier restore is moved away,
-# because the script would delete it.
+# because the script would delete it. Data that cannot be copied is renamed to the fifth argument, if given.
 
 set -eu
 umask 077
@@ -11,9 +11,15 @@ mkdir -p -- "$safe"
 if [ -e "$data/member" ] && [ ! -e "$safe/member" ]; then
   rm -rf -- "$safe/member.part"
   echo "copying $data/member to $safe"
-  cp -a --reflink=auto -- "$data/member" "$safe/member.part"
-  sync
-  mv -- "$safe/member.part" "$safe/member"
+  if cp -a --reflink=auto -- "$data/member" "$safe/member.part"; then
+    sync
+    mv -- "$safe/member.part" "$safe/member"
+  else
+    [ -n "${5-}" ] || exit 1
+    rm -rf -- "$safe/member.part"
+    echo "moving $data/member to $5"
+    mv -n -T -- "$data/member" "$5"
+  fi
 fi
 for one in "$data"/* "$data"/.[!.]*; do
   [ -e "$one" ] || continue

@@ -24,6 +24,7 @@ from etcdtui.text import (
     format_count,
     format_duration,
     format_large_count,
+    format_number,
     join_with_and,
     sanitize,
 )
@@ -41,7 +42,7 @@ from etcdtui.ui.rendering.styled_text import (
 )
 
 MAX_FIRST_PAGE_BACKUPS = 4  # the second page lists all of them
-LOSS_COLUMN_OFFSET = 34  # cells
+LOSS_COLUMN_OFFSET = 48  # cells
 ALTERNATIVE_KEYS = {
     AlternativeKind.RECOVER: "c",
     AlternativeKind.REPLACE: "X",
@@ -144,7 +145,10 @@ def render_advice(offer: RestoreOptions, *, has_member_data: bool, max_backups: 
         Paragraph(((f"{label:<6}", Role.MUTED), (sanitize(fact, 1000), Role.PLAIN)), 6)
         for label, fact in advice.facts
     ]
-    survivor, backups = _render_survivor_offer(advice), _render_backup_losses(offer, max_backups)
+    survivor, backups = (
+        _render_survivor_offer(advice, offer.survey.view.now),
+        _render_backup_losses(offer, max_backups),
+    )
     paragraphs += [*survivor, *backups] if advice.prefers_survivor else [*backups, *survivor]
     if has_member_data:
         paragraphs += make_heading(MEMBER_DATA_TITLE)
@@ -184,12 +188,23 @@ def _render_alternative(alternative: Alternative) -> list[Paragraph]:
     return paragraphs
 
 
-def _render_choice_heading(key: str, title: str) -> Paragraph:
-    text = fit_to_width(f"{title} ", LOSS_COLUMN_OFFSET - 2)
-    return Paragraph(((f"{key} ", Role.KEY), (text, Role.STRONG), ("you lose", Role.MUTED)))
+def _render_choice_heading(key: str, title: str, column: str = "") -> Paragraph:
+    text = fit_to_width(f"{title} ", LOSS_COLUMN_OFFSET - 2) if column else title
+    return Paragraph(((f"{key} ", Role.KEY), (text, Role.STRONG), (column, Role.MUTED)))
 
 
-def _render_survivor_offer(advice: RestoreAdvice) -> list[Paragraph]:
+def _render_data_summary(name: str, revision: int | None, age: float | None, *, is_newest: bool) -> Line:
+    """Render a survivor or a backup in one form, so that they can be compared."""
+    revision_text = f"revision {format_number(revision)}" if revision else "revision unknown"
+    age_text = f", {format_duration(max(0.0, age))} old" if age is not None else ""
+    return (
+        (f"  {name}  ", Role.PLAIN),
+        (f"{revision_text}{age_text}  ", Role.MUTED),
+        ("newest  " if is_newest else "", Role.GOOD),
+    )
+
+
+def _render_survivor_offer(advice: RestoreAdvice, now: float) -> list[Paragraph]:
     """Render the member to continue from, with what that would lose and when a backup is better."""
     offer = advice.survivor_offer
     if offer is None:
@@ -197,11 +212,14 @@ def _render_survivor_offer(advice: RestoreAdvice) -> list[Paragraph]:
     key = "⏎" if advice.prefers_survivor else ALTERNATIVE_KEYS[AlternativeKind.QUORUM]
     title = "Continue from a survivor" if advice.recommends_restore else "Use a survivor anyway"
     other_hint = " Press o for another member." if offer.others else ""
-    name = f"  {sanitize(offer.survivor.name, 100)}  ".ljust(LOSS_COLUMN_OFFSET)
+    survivor, written_at = offer.survivor, offer.survivor.last_write_time
+    age = None if written_at is None else now - written_at
+    name = sanitize(survivor.label, 100)
     return [
         Paragraph(()),
         _render_choice_heading(key, title),
-        Paragraph(((name, Role.PLAIN), (sanitize(offer.lost, 600), Role.PLAIN)), LOSS_COLUMN_OFFSET),
+        Paragraph(_render_data_summary(name, survivor.revision, age, is_newest=advice.prefers_survivor), 2),
+        Paragraph(plain_line(f"  You lose {sanitize(offer.lost, 600)}."), 2),
         Paragraph(muted_line(f"  {SURVIVOR_CAVEAT}{other_hint}"), 2),
     ]
 
@@ -214,7 +232,9 @@ def _render_backup_losses(offer: RestoreOptions, max_rows: int) -> list[Paragrap
             Paragraph(plain_line(qualify_missing_backup(offer.survey.view, "No backup was found"))),
         ]
     title = "Restore a backup" if offer.advice.recommends_restore else "Restore a backup anyway"
-    paragraphs = [Paragraph(()), _render_choice_heading("b" if offer.advice.prefers_survivor else "⏎", title)]
+    key, column = ("b", "you also lose") if offer.advice.prefers_survivor else ("⏎", "you lose")
+    paragraphs = [Paragraph(()), _render_choice_heading(key, title, column)]
+    is_ahead_of_survivor = offer.advice.survivor_offer is not None and not offer.advice.prefers_survivor
     ordered = sorted(offer.backups, key=lambda backup_offer: backup_offer.refusal is not None)
     for backup_offer in ordered[:max_rows]:
         if backup_offer.refusal:
@@ -223,8 +243,15 @@ def _render_backup_losses(offer: RestoreOptions, max_rows: int) -> list[Paragrap
         else:
             loss = backup_offer.gap.loss
             role = Role.PLAIN
-        backup_time = fit_to_width(f"  {format_distinct_time(backup_offer, offer)}", LOSS_COLUMN_OFFSET)
-        paragraphs.append(Paragraph(((backup_time, role), (sanitize(loss), role)), LOSS_COLUMN_OFFSET))
+        backup = backup_offer.backup
+        summary = _render_data_summary(
+            format_distinct_time(backup_offer, offer),
+            backup.revision,
+            backup.age(offer.survey.view.now),
+            is_newest=backup_offer.proposed and is_ahead_of_survivor,
+        )
+        padding = " " * (LOSS_COLUMN_OFFSET - sum(len(text) for text, _ in summary))
+        paragraphs.append(Paragraph((*summary, (f"{padding}{sanitize(loss)}", role)), LOSS_COLUMN_OFFSET))
     omitted_count = len(ordered) - max_rows
     if omitted_count > 0:
         paragraphs.append(Paragraph(muted_line(f"  {format_count(omitted_count, 'more backup')}")))

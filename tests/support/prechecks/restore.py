@@ -199,6 +199,10 @@ def clear_other_host_by_hand(situation):
         situation.hosts[NODE_4].files.remove(path)
 
 
+def stop_kubelet_of_other_host(situation):
+    situation.hosts[NODE_4].kubelet = "inactive"
+
+
 def start_ssh_of_off_host(situation):
     situation.hosts[NODE_3].power_on()
 
@@ -251,7 +255,7 @@ OTHER_PODS = (restart_api_server, restart_controller_manager, restart_scheduler)
 COMMON_FAULTS = {
     "check": (disconnect_other_host, fill_disk, change_script),
     "off *": OFF_HOST,
-    "begin": (regain_quorum, add_member_on_new_host, clear_other_host_by_hand),
+    "begin": (regain_quorum, add_member_on_new_host, clear_other_host_by_hand, stop_kubelet_of_other_host),
     f"stop etcd {NODE_2}": (fill_disk,),
     "stop etcd *": (swap_machine, regain_quorum, start_installer),
     "aside *": (swap_machine, restart_etcd, silence_crictl, mount_data_directory),

@@ -111,15 +111,15 @@ def make_survivors(*revisions: int, running: frozenset[int] = frozenset({1, 2, 3
 def add_survey_probes(view, survivors):
     """Like the survey, probe each failed member whose data was found.
 
-    A stopped one lacks only its kubelet, and a silent one is running.
+    A stopped one lacks only its manifest, and a silent one is running.
     """
     if assess_cluster_health(view).quorum.has_majority:
         return view  # whether they can start then decides nothing
     names = {survivor.name for survivor in survivors if survivor.is_usable or survivor.unreadable}
     for row in build_member_rows(view):
-        host = HostInspection(row.member.name, has_manifest=True, runtime_responded=True, kubelet="inactive")
+        host = HostInspection(row.member.name, has_manifest=False, runtime_responded=True, kubelet="active")
         if row.state is MemberState.UNRESPONSIVE and row.host and row.host.link.problem is None:
-            host = replace(host, kubelet="active", containers=(ContainerInfo("c1", "running"),))
+            host = replace(host, has_manifest=True, containers=(ContainerInfo("c1", "running"),))
         elif row.state is not MemberState.DOWN:
             continue
         if row.member.name in names and row.member.id not in view.probes:

@@ -17,7 +17,7 @@ from etcdtui.openshift.restore_scripts import (
     build_report_script,
     can_restore_quorum,
     find_disabled_manifest_directory,
-    list_restore_obstacles,
+    list_missing_script_inputs,
     parse_report,
     recognise_restore_script,
 )
@@ -121,7 +121,7 @@ def test_host_report_lists_scripts_data_and_disk_space(tmp_path):
     assert report.data_size is not None and report.data_size >= 300_000
     assert set(report.disks) == {"data", "parent", "folder", "kept"} and report.disks["data"][0] > 0
     assert report.certificates == {}
-    assert "it has no peer and serving certificate for masternode1" in list_restore_obstacles(
+    assert "it has no peer and serving certificate for masternode1" in list_missing_script_inputs(
         report, "masternode1"
     )
 
@@ -136,7 +136,7 @@ def test_certificates_are_not_checked_and_no_obstacle_on_a_host_without_openssl(
     argv = build_report_script(layout, "masternode1", "127.0.0.1")
     report = parse_report(subprocess.check_output(argv, text=True, env=environment))
     assert not report.are_certificates_checked
-    assert "certificate" not in " ".join(list_restore_obstacles(report, "masternode1"))
+    assert "certificate" not in " ".join(list_missing_script_inputs(report, "masternode1"))
 
 
 def test_custom_scripts_with_openshift_names_are_ignored(tmp_path):

@@ -19,6 +19,7 @@ from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.text import format_duration, format_number, join_with_and
 
 FIRST_REVISION = 1  # of an etcd without any write
+CLOCK_MARGIN_SECONDS = 300.0  # between the time of a backup and that of a write, which different clocks gave
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +59,7 @@ class Survivor:
     error: str = ""  # why the data is unknown
     has_no_data: bool = False
     unreadable: bool = False  # it may have intact data, which could not be read
+    has_read_errors: bool = False  # its disk fails, even if a running member still answers
     cannot_start: bool = False  # the diagnosis shows that etcd crashes on this data
     needs_new_log: bool = False  # etcd crashes, but maybe only on its log, which a copy of the database drops
     is_learner: bool = False
@@ -94,7 +96,7 @@ class Survivor:
         has_sound_data = (
             self.is_usable and not self.is_empty and (self.needs_new_log or not self.cannot_start)
         )
-        return has_sound_data and not self.is_learner
+        return has_sound_data and not (self.is_learner or self.has_read_errors)
 
     @property
     def is_usable(self) -> bool:
@@ -298,8 +300,19 @@ def has_comparable_revisions(backup: Backup, newest: Survivor | None) -> bool:
 
     A restore changes every member ID, and the new cluster continues from an older or a bumped revision.
     """
-    backup_member_ids = [member.id for member in backup.manifest.members] if backup.manifest else []
-    return is_same_cluster(backup_member_ids, newest.member_ids if newest else ()) is not False
+    return is_same_cluster(backup.member_ids, newest.member_ids if newest else ()) is not False
+
+
+def is_backup_ahead(backup: Backup, database: Survivor) -> bool:
+    """Return whether the backup has at least what the database has, verified or not.
+
+    Times decide only where revisions cannot.
+    """
+    if backup.revision is not None and has_comparable_revisions(backup, database):
+        return backup.revision >= database.revision
+    if backup.taken_at is None or database.last_write_time is None:
+        return False
+    return backup.taken_at > database.last_write_time + CLOCK_MARGIN_SECONDS
 
 
 def format_backup_label(backup: Backup, now: float) -> str:

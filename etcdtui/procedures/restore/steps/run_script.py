@@ -42,6 +42,7 @@ from etcdtui.procedures.restore.steps.failed_script import (
     make_failure_diagnoser,
     report_state_after_cancel,
 )
+from etcdtui.procedures.restore.steps.moved_files import make_data_move_change
 from etcdtui.procedures.restore.steps.pod_label import check_pod_label, make_pod_label_steps
 from etcdtui.procedures.restore.steps.raise_revision import (
     RAISE_STEP_KEY,
@@ -115,17 +116,19 @@ def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     """Return the steps that copy the data of the recovery host, once its etcd has stopped."""
     recovery, host = decision.recovery, decision.recovery.host
     data_directory = recovery.layout.resolve(recovery.layout.data)
-    safety_copy_path = decision.safety_copy
+    safety_copy_path, new_name = decision.safety_copy, decision.unreadable_data
     args = (
         "sh",
         "-c",
         _SAFETY_COPY_SCRIPT,
-        "etcdtui-safety-copy",
+        "etcdtui-copy-or-rename" if new_name else "etcdtui-safety-copy",
         data_directory,
         safety_copy_path,
         decision.moved_data,
         decision.file_left_in_data_dir,
+        *filter(None, [new_name]),
     )
+    rename = make_data_move_change(recovery, new_name, "etcd's data, if it cannot be copied")
     return (
         make_save_resources_step(decision),
         Step(
@@ -146,7 +149,10 @@ def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
             cancel_note=f"The copy stops; {data_directory} stays as it is.",
             skippable=False,
             estimate=5.0 + decision.data_size / COPY_BYTES_PER_SECOND,
-            changes=(StepChange(f"a copy of its data is in {safety_copy_path}", host=host),),
+            changes=(
+                StepChange(f"a copy of its data is in {safety_copy_path}", host=host),
+                *([rename] if new_name else []),
+            ),
             derive_changes=_make_safety_copy_reporter(decision),
         ),
     )
@@ -322,8 +328,13 @@ def _make_safety_copy_reporter(decision: RestoreTargets) -> ChangesFromHistory:
 
     def list_changes(history: StepHistory) -> Iterable[StepChange]:
         incomplete_note = "" if history.succeeded else ", possibly incomplete,"
-        yield StepChange(f"a copy of its data{incomplete_note} is in {decision.safety_copy}", host=host)
-        for line in history.all_output.splitlines():
+        lines = history.all_output.splitlines()
+        rename_line = f"moving {decision.recovery.member_directory} to {decision.unreadable_data}"
+        if rename_line in lines:
+            yield make_data_move_change(decision.recovery, decision.unreadable_data, "etcd's unreadable data")
+        else:
+            yield StepChange(f"a copy of its data{incomplete_note} is in {decision.safety_copy}", host=host)
+        for line in (line for line in lines if line != rename_line):
             stray_file, separator, destination = line.removeprefix("moving ").partition(" to ")
             if line.startswith("moving ") and separator:
                 yield StepChange(f"{stray_file} was moved to {destination}", host=host)
@@ -365,6 +376,9 @@ def check_safety_copy(context: StepContext, decision: RestoreTargets) -> CheckRe
                 f"There is no copy in {decision.safety_copy} on {host}. {advise_new_plan()}",
                 code=Refusal.FILE_CHANGED,
             )
+        if decision.unreadable_data and state.has_moved_data:
+            message = f"The data of {host} could not be copied, and is kept in {decision.unreadable_data}."
+            return CheckResult(True, message)
         return CheckResult(True, f"{host} has no etcd data to copy.", {"no_data": True})
     runner, sudo = context.runner(host), recovery.layout.sudo
     if not state.has_data:

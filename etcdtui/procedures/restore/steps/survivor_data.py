@@ -59,9 +59,10 @@ SOURCE_DIGEST_FACT: Final = "source_sha256"  # of the host's file from which the
 MAX_DOWNLOAD_ATTEMPTS = 3  # without quorum, a running member rarely writes
 
 
-def make_verify_survivor_step(decision: RestoreDecision) -> Step:
+def make_verify_survivor_steps(decision: RestoreDecision) -> tuple[Step, ...]:
+    """Return the steps before the stop. A database that was moved aside no longer changes."""
     host = decision.recovery.host
-    return Step(
+    verify_step = Step(
         key=VERIFY_STEP_KEY,
         title=f"Verify the data of {host}",
         explanation="Its database is downloaded. Nothing is stopped unless every page is intact.",
@@ -72,6 +73,7 @@ def make_verify_survivor_step(decision: RestoreDecision) -> Step:
         estimate=estimate_verification_seconds(decision),
         changes=(),
     )
+    return (verify_step, make_deliver_step(decision)) if decision.moved_database else (verify_step,)
 
 
 def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
@@ -87,12 +89,13 @@ def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
         estimate=estimate_verification_seconds(decision),
         changes=(),
     )
+    after_copy = () if decision.moved_database else (verify_step, make_deliver_step(decision))
     gate = _make_gate(decision, decision.lost, f"revision {format_number(decision.revision)}")
     return tuple(
         replace(step, gate=gate, make_gate=_make_current_gate(decision))
         if step.key == SCRIPT_STEP_KEY
         else step
-        for step in make_restore_script_steps(decision, verify_step, make_deliver_step(decision))
+        for step in make_restore_script_steps(decision, *after_copy)
     )
 
 
@@ -151,7 +154,8 @@ def _download_changing_database(
     context: StepContext, report: Reporter, decision: RestoreDecision, directory: Path
 ) -> tuple[SnapshotFacts, str]:
     """Download the database of a member that may be running. A copy during which it wrote may be torn."""
-    snapshot, source = directory / decision.backup.snapshot.name, decision.recovery.member_directory
+    snapshot = directory / decision.backup.snapshot.name
+    source = decision.moved_database or get_database_path(decision.recovery.member_directory)
     for _ in range(MAX_DOWNLOAD_ATTEMPTS):
         # The part from an earlier attempt may be of another state of the file.
         shutil.rmtree(database_copies.locate_download(snapshot, "current"), ignore_errors=True)
@@ -173,11 +177,11 @@ def _download_database(
     context: StepContext,
     report: Reporter,
     decision: RestoreDecision,
-    member_directory: str,
+    path: str,
     snapshot: Path,
     download_name: str,
 ) -> tuple[SnapshotFacts, str]:
-    file = OldFile(decision.recovery.host, get_database_path(member_directory))
+    file = OldFile(decision.recovery.host, path)
     convert = partial(database_copies.make_snapshot, context, report)
     return database_copies.download_and_convert(
         context, report, file, snapshot, convert, download_name=download_name
@@ -193,9 +197,7 @@ def _verify_stopped_data(context: StepContext, report: Reporter, decision: Resto
         return CheckResult(True, f"The data of {recovery.host} has not changed since it was verified.")
     snapshot = directory / first.snapshot.name
     try:
-        facts, digest = _download_database(
-            context, report, decision, decision.copied_data, snapshot, "stopped"
-        )
+        facts, digest = _download_database(context, report, decision, path, snapshot, "stopped")
     except (NotFound, DamagedDatabase) as error:
         return CheckResult(
             False,

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Iterable
 from dataclasses import replace
 
 from etcdtui.errors import CommandFailed, NotFound, Unreachable
@@ -18,7 +18,12 @@ from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
-from etcdtui.remote.etcd_data import READ_TIMEOUT, read_cluster_version_on_host, read_database_file
+from etcdtui.remote.etcd_data import (
+    READ_TIMEOUT,
+    ReadFailed,
+    read_cluster_version_on_host,
+    read_database_file,
+)
 from etcdtui.shell import load_script
 
 MAX_MOVED_DATABASES_PER_HOST = 12  # the most recently written ones; each takes about ten requests
@@ -45,7 +50,9 @@ def read_database(cluster: ClusterAccess, host: str, path: str) -> Survivor:
     except DamagedDatabase as error:
         return replace(entry, error=error.message)
     except (UnreadableDatabase, CommandFailed) as error:
-        return replace(entry, error=error.message, unreadable=True)
+        return replace(
+            entry, error=error.message, unreadable=True, has_read_errors=isinstance(error, ReadFailed)
+        )
     position = database.position
     return replace(entry, position=position, last_write_time=position.last_write_time, size=database.size)
 
@@ -99,22 +106,6 @@ def find_own_member_ids(view: ClusterView, databases: Iterable[Survivor]) -> Col
     """Return the members of this cluster. If none of them answers, the data on the hosts tells."""
     current = None if is_member_list_current(view) else find_current_database(databases, view.openshift)
     return current.member_ids if current else list_member_ids(view)
-
-
-def accept_unseen_restore(own: Sequence[Survivor], moved: Iterable[Survivor]) -> tuple[Survivor, ...]:
-    """Count the data of a restore as this cluster's, although the member list is still from before it.
-
-    That is so if no host that was read has the listed cluster's data in place, and a restored host has moved
-    it aside. The other hosts stay unread in the list, so every loss names them.
-    """
-    read = [entry for entry in own if entry.position is not None]
-    former_hosts = {entry.host for entry in moved if entry.is_usable}
-    if any(entry.running or not entry.foreign for entry in read):
-        return tuple(own)
-    restored = [entry for entry in read if entry.host in former_hosts]
-    if not restored or not all(is_same_cluster(e.member_ids, restored[0].member_ids) for e in read):
-        return tuple(own)
-    return tuple(replace(entry, foreign=False) for entry in own)
 
 
 def list_member_ids(view: ClusterView) -> set[int]:

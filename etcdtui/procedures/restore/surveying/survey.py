@@ -32,7 +32,6 @@ from etcdtui.openshift.restore_scripts import (
 from etcdtui.parallel import BackgroundCall, Failure, Finished, Outcome, Timeout
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.restore.surveying.backup_contents import start_backup_reading
-from etcdtui.procedures.restore.surveying.databases import accept_unseen_restore
 from etcdtui.procedures.restore.surveying.survey_data import (
     SurveyProgress,
     SurveyProgressCallback,
@@ -126,7 +125,6 @@ def survey_hosts(cluster: ClusterAccess, on_progress: SurveyProgressCallback = i
         for host, call in zip(view.hosts, calls, strict=True)
     }
     moved = collect_moved_data()
-    survivors = accept_unseen_restore(survivors, moved)
     stored_ids = {member_id for entry in survivors if entry.is_usable for member_id in entry.member_ids}
     view = replace(
         view,

@@ -82,8 +82,9 @@ def find_survivors(
         )
         for host in hosts
     ]
-    # Probe the members too, because a readable database does not mean that etcd can start.
-    probes = diagnose_members(cluster, timeout).probes
+    # A readable database does not show that etcd can start, and a vote does not show that it can be stopped.
+    member_ids = [row.member.id for row in assess_cluster(cluster.view()).health.members]
+    probes = diagnose_members(cluster, timeout, member_ids).probes
     all_data = [_make_host_data(host, call.wait()) for host, call in zip(hosts, calls, strict=True)]
     view = replace(cluster.view(), probes=probes)
     view = _add_stored_identity(view, all_data)
@@ -231,6 +232,7 @@ def _make_survivor(
         # A member that has a leader writes faster than its file can be read.
         last_write_time=disk.last_write_time or (endpoint.status.read_at if status.leader_id else None),
         openshift=disk.openshift,
+        has_read_errors=disk.has_read_errors,
         size=disk.size or status.db_size,
         current_term=status.raft_term,
         foreign=survivor.foreign or has_other_id,

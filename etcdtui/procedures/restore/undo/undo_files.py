@@ -85,7 +85,8 @@ class MovedFiles:
     def list_data_sources(self, node: ControlPlaneNode) -> tuple[str, ...]:
         """List from where a host's data is moved back, in the order in which they are tried."""
         if self.undo.failed_before_etcd and node == self.restore.recovery:  # the script left it in place
-            return self.targets.get_moved_data_path(node), self.restore.copied_data
+            renamed = filter(None, [self.restore.unreadable_data])
+            return (*renamed, self.targets.get_moved_data_path(node), self.restore.copied_data)
         # Data that the restore never moved, or that is back already, has just been moved away by the undo.
         # Where etcd may have started, as in runs of earlier versions, their commands are kept as they were.
         if not self.undo.may_have_started_etcd or node == self.restore.recovery:

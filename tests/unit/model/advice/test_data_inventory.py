@@ -82,7 +82,7 @@ def test_data_of_another_cluster_is_named_but_not_counted():
 
 
 @pytest.mark.parametrize("has_other_data", [False, True])
-def test_unverified_backup_may_hold_the_writes_of_members_whose_data_is_gone(has_other_data):
+def test_unread_backup_may_hold_the_writes_of_members_whose_data_is_gone(has_other_data):
     view = replace(
         make_restore_survey(make_backup_copy(verified=False, manifest=False, ago=1)).view, endpoints=()
     )
@@ -90,9 +90,7 @@ def test_unverified_backup_may_hold_the_writes_of_members_whose_data_is_gone(has
     other = make_survivor(2) if has_other_data else make_survivor(2, position=None, has_no_data=True)
     loss = DataInventory(view, (own, other)).measure_loss(own)
     assert loss.gone == (() if has_other_data else (other,))
-    assert [name.startswith("the unverified backup") for name in loss.unknown_backups] == [True] * len(
-        loss.gone
-    )
+    assert [name.startswith("the unread backup") for name in loss.unknown_backups] == [True] * len(loss.gone)
 
 
 def test_backup_that_is_ahead_of_the_survivor_counts_as_lost():
@@ -101,7 +99,7 @@ def test_backup_that_is_ahead_of_the_survivor_counts_as_lost():
     behind, ahead = make_survivor(1, backup.revision - 7), make_survivor(1, backup.revision)
     loss = DataInventory(view, (behind,)).measure_loss(behind)
     assert loss.revisions == 7 and loss.holder.startswith("the backup ")
-    assert DataInventory(view, (ahead,)).find_newer_backup(ahead) is None
+    assert DataInventory(view, (ahead,)).measure_loss(ahead).revisions == 0
 
 
 @pytest.mark.parametrize("seed", range(20))

@@ -91,4 +91,6 @@ def test_undo_ignores_the_scripts_directories_if_the_script_never_ran():
     after = collect_undo_moves(decision)
     for path in (decision.recovery.member_directory, decision.recovery.get_manifest_path("kube-apiserver")):
         key = (decision.recovery.host, path)
-        assert len(before[key]) == 1 and set(before[key]) < set(after[key])
+        script_directories = (decision.moved_data, decision.moved_manifests)
+        assert not any(source.startswith(script_directories) for source in before[key])
+        assert set(before[key]) < set(after[key])

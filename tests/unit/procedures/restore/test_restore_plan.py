@@ -201,7 +201,6 @@ def test_arbiter_is_the_last_choice_even_with_the_newest_data() -> None:
     ("changes", "expected"),
     [
         ({"script": "#!/bin/sh\n"}, "does not recognise the cluster-restore.sh"),
-        ({"certificates": {"peer": "valid", "serving": "ended"}}, "serving certificate has expired"),
         ({"certificates": {"peer": "other", "serving": "valid"}}, "not for its own address"),
         ({"certificates": {}}, "no peer and serving certificate for masternode1"),
         ({"has_crictl": False}, "it has no crictl"),
@@ -265,15 +264,16 @@ def test_files_moved_out_of_the_data_directory_need_space_only_on_another_disk()
         )
 
 
-def test_host_with_a_skewed_clock_is_refused() -> None:
+def test_host_with_a_skewed_clock_is_not_proposed_and_needs_a_phrase() -> None:
     late = make_host_view(1)
     assert late.facts.value is not None
     late = replace(late, facts=Reading(replace(late.facts.value, clock_offset=-30.0), NOW))
     survey = make_restore_survey(
         make_backup_copy(), view=make_view_without_quorum(hosts=(late, make_host_view(2), make_host_view(3)))
     )
-    with pytest.raises(NotAllowed, match="clock is 30 s behind"):
-        make_restore_plan(survey, host="masternode1")
+    assert make_restore_decision(survey).recovery.host != "masternode1"
+    risks = make_restore_decision(survey, host="masternode1").accept
+    assert [risk.phrase for risk in risks if "30 s behind" in risk.sentence] == ["masternode1 may fail"]
 
 
 def test_skewed_local_clock_does_not_rule_out_any_host() -> None:

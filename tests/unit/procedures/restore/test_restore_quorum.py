@@ -9,7 +9,6 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.model.advice.restore_advice import advise_restore
 from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
@@ -215,7 +214,7 @@ def test_quorum_restore_plan_is_rebuilt_identically_from_the_journal() -> None:
         ({"revision": 950}, False),
         ({"revision": 950, "dirty": True}, True),
         ({"revision": 951}, False),
-        ({"revision": 951, "dirty": True}, True),
+        ({"revision": 951, "dirty": True}, False),
     ],
 )
 def test_survivor_comes_first_unless_a_backup_keeps_as_much(backup: dict, prefers_survivor: bool) -> None:
@@ -233,11 +232,17 @@ def test_advice_says_why_surviving_data_cannot_be_used() -> None:
     assert advice.survivor_offer is None and "masternode1: it is a learner" in advice.unusable_data_reason
 
 
-def test_advice_says_where_newer_data_was_moved() -> None:
-    members = make_survivors(900, 900, 900)
-    moved = replace(make_survivors(950, 1, 1)[0], is_moved=True, path="/var/lib/etcd-backup/member/snap/db")
-    advice = advise_restore(make_view_without_quorum(), (*members, moved), ())
-    assert f"{moved.path} on masternode1" in advice.unusable_data_reason
+@pytest.mark.parametrize(("revision", "is_offered"), [(950, True), (900, False)])
+def test_data_that_was_moved_aside_is_the_survivor_only_if_it_is_newer(
+    revision: int, is_offered: bool
+) -> None:
+    moved = replace(
+        make_survivors(revision, 1, 1, running=frozenset())[0], is_moved=True, path="/old/snap/db"
+    )
+    advice = advise_on_survey(
+        replace(make_quorum_survey(surviving=make_survivors(900, 900, 900)), moved=(moved,))
+    )
+    assert (advice.survivor_offer.survivor == moved) is is_offered
 
 
 # -- checks

@@ -5,6 +5,7 @@ from __future__ import annotations
 import hashlib
 import os
 import shutil
+import subprocess
 import tempfile
 from dataclasses import replace
 from pathlib import Path
@@ -29,6 +30,7 @@ from etcdtui.procedures.restore.off_hosts import check_hosts_are_off
 from etcdtui.procedures.restore.steps import run_script
 from etcdtui.procedures.restore.steps.run_script import (
     check_restore_directory,
+    make_safety_copy_steps,
 )
 from etcdtui.procedures.restore.surveying import host_state
 from tests.support.backups.local_backups import make_reproducible_resources_archive
@@ -403,3 +405,22 @@ def test_dropped_connection_while_comparing_the_copy_raises_an_error(
     monkeypatch.setattr(run_script, "read_database_position", dropped)
     with pytest.raises(ConnectionDropped):
         sandbox.check_goal("safe")
+
+
+def test_data_that_cannot_be_copied_is_renamed_and_no_partial_copy_stays(
+    sandbox: RestoreSandbox, tmp_path
+) -> None:
+    sandbox.set_running()
+    sandbox.run_command("stop etcd masternode1")
+    failing_cp = tmp_path / "bin/cp"
+    failing_cp.write_text('#!/bin/sh\nfor target; do :; done\nmkdir "$target"\nexit 1\n')
+    failing_cp.chmod(0o755)
+    decision = replace(
+        sandbox.decision, renames_unreadable_data=True, beside=(sandbox.decision.recovery.host,)
+    )
+    _, step = make_safety_copy_steps(decision)
+    subprocess.run(step.argv, check=True, capture_output=True)
+    assert Path(decision.unreadable_data, "snap/db").read_bytes() == REAL_SNAPSHOTS["3.5.1"][:-32]
+    assert not list(Path(decision.safety_copy).iterdir())
+    result = step.goal.check(sandbox.context)
+    assert result.allowed and decision.unreadable_data in result.reason

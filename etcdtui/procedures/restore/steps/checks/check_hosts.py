@@ -7,12 +7,17 @@ from dataclasses import replace
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.risks import list_risks
+from etcdtui.model.obstacles.obstacle import find_blocker
 from etcdtui.openshift.restore_scripts import HostReport, can_restore_quorum
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Step, StepContext
+from etcdtui.procedures.obstacle_checks import probe_members
 from etcdtui.procedures.restore import host_choice, revision_bump
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.host_obstacles import list_restore_obstacles
 from etcdtui.procedures.restore.surveying.survey import fetch_host_report, find_host_view
+from etcdtui.procedures.restore.surveying.survey_data import find_member_on_host
 from etcdtui.text import join_with_and
 
 
@@ -49,7 +54,7 @@ def _check_hosts_reachable(context: StepContext, decision: RestoreTargets) -> Ch
 
 @precheck(Refusal.STATE_CHANGED)
 def check_recovery_host_ready(context: StepContext, decision: RestoreTargets) -> CheckResult:
-    """Check that the recovery host has the planned scripts, valid certificates and enough disk space."""
+    """Check that the recovery host has the planned scripts, its certificates and enough disk space."""
     host = find_host_view(context.view(), decision.recovery.host)
     host_report = fetch_host_report(context, host)
     if isinstance(decision, RestoreDecision):
@@ -62,7 +67,7 @@ def check_recovery_host_ready(context: StepContext, decision: RestoreTargets) ->
     else:
         sizes, has_script = (0, 0), can_restore_quorum(host_report)
     try:
-        script = host_choice.require_restorable_host(context.view(), host, host_report, sizes)
+        script = host_choice.require_runnable_script(context.view(), host, host_report, sizes)
     except NotAllowed as exc:
         return CheckResult(False, f"{host.name}: {exc.message} Fix that, or plan again with another host.")
     current_settings = (
@@ -75,6 +80,28 @@ def check_recovery_host_ready(context: StepContext, decision: RestoreTargets) ->
         return CheckResult(False, f"The scripts on {host.name} have changed since planning. Plan again.")
     unchecked = "" if host_report.are_certificates_checked else " Without openssl, their validity is unknown."
     return CheckResult(True, f"{host.name} has the script, enough disk space and certificates.{unchecked}")
+
+
+@precheck(Refusal.NO_HOST)
+def check_no_new_host_fault(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check with new probes that no host has a fault that the user has not accepted."""
+    if any(context.get_step_history(f"stop etcd {node.host}").has_started for node in decision.stopped_nodes):
+        return CheckResult(True, "The restore has begun, and its steps report what they meet.")
+    view = context.view()
+    stopped_hosts = [
+        host for host in view.hosts if host.name in {node.host for node in decision.stopped_nodes}
+    ]
+    member_ids = [member.id for host in stopped_hosts if (member := find_member_on_host(view, host))]
+    view = probe_members(context, member_ids)
+    obstacles = list_restore_obstacles(view, decision.recovery.host)
+    if blocker := find_blocker(obstacles):
+        return CheckResult(False, f"{blocker.sentence} Nothing was stopped. Fix that, then try again.")
+    accepted_phrases = {risk.phrase for risk in decision.accept}
+    for risk in list_risks(obstacles):
+        if risk.phrase not in accepted_phrases:
+            advice = "Fix that and try again, or abandon this run and accept it in a new plan."
+            return CheckResult(False, f"{risk.sentence} Nothing was stopped. {advice}")
+    return CheckResult(True, "No host has a new fault.")
 
 
 def _add_free_space(report: HostReport, backup_bytes: int) -> HostReport:

@@ -1,0 +1,67 @@
+"""Asks for the obstacles of a restore on each host, and names the repair for each. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Iterable
+from dataclasses import replace
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.next_step import NextStep
+from etcdtui.model.advice.risks import AcceptableRisk, list_risks
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.nodes import ClusterNode, find_member_node
+from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.obstacles.obstacle import Action, Obstacle, find_blocker
+from etcdtui.model.obstacles.table import list_obstacles
+from etcdtui.procedures.restore.surveying.survey_data import find_member_on_host, is_host_reachable
+
+
+def list_host_obstacles(view: ClusterView, host: HostView, action: Action) -> list[Obstacle]:
+    member = find_member_on_host(view, host)
+    node = find_member_node(view, member.id) if member else None
+    return list_obstacles(view, action, node or ClusterNode(host.name, host=host))
+
+
+def list_restore_obstacles(view: ClusterView, recovery_host: str) -> list[Obstacle]:
+    """Return the obstacles on every host that responds. The others are confirmed to be off."""
+    return [
+        obstacle
+        for host in view.hosts
+        if is_host_reachable(host)
+        for obstacle in list_host_obstacles(
+            view, host, Action.RESTORE if host.name == recovery_host else Action.REJOIN
+        )
+    ]
+
+
+def find_common_obstacle(view: ClusterView) -> NotAllowed | None:
+    """Return the refusal for a fault that stands in the way of a restore, whichever host runs it."""
+    blocker = find_blocker(list_restore_obstacles(view, recovery_host=""))
+    return make_refusal(view, blocker) if blocker else None
+
+
+def require_stoppable_hosts(view: ClusterView) -> None:
+    if refusal := find_common_obstacle(view):
+        raise refusal
+
+
+def make_refusal(view: ClusterView, obstacle: Obstacle) -> NotAllowed:
+    cure = _find_cure(view, obstacle)
+    hint = f"{cure.message.removesuffix('.')}. Then plan again." if cure else obstacle.hint
+    if len(view.hosts) > 1:
+        hint += " If it cannot be repaired, power the host off."
+    return NotAllowed(obstacle.sentence, hint, code=obstacle.code, next_step=cure)
+
+
+def list_host_risks(view: ClusterView, obstacles: Iterable[Obstacle]) -> tuple[AcceptableRisk, ...]:
+    """Return the risks among the obstacles, each with the repair that would avoid it."""
+    risks = []
+    for obstacle in obstacles:
+        cure = _find_cure(view, obstacle)
+        advice = f" To avoid that, repair it first. {cure.message}" if cure else ""
+        risks += [replace(risk, sentence=f"{risk.sentence}{advice}") for risk in list_risks([obstacle])]
+    return tuple(risks)
+
+
+def _find_cure(view: ClusterView, obstacle: Obstacle) -> NextStep | None:
+    return assess_cluster(view).choose_cure(obstacle.diagnosis) if obstacle.diagnosis else None
