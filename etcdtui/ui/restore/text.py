@@ -241,7 +241,7 @@ def _render_backup_losses(offer: RestoreOptions, max_rows: int) -> list[Paragrap
             loss, _ = format_restorability_cell(backup_offer)
             role = Role.MUTED
         else:
-            loss = backup_offer.gap.loss
+            loss = backup_offer.gap.short_loss
             role = Role.PLAIN
         backup = backup_offer.backup
         summary = _render_data_summary(

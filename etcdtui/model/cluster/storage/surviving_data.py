@@ -231,13 +231,24 @@ class BackupGap:
     @property
     def loss(self) -> str:
         """Data that restoring this backup would lose, in a few words."""
+        age = self.describe_age()
+        return (
+            f"{self.short_loss} ({age})" if age and self.is_behind and self._is_counted else self.short_loss
+        )
+
+    @property
+    def short_loss(self) -> str:
+        """The same, without the backup's age if the revisions can be counted."""
         if not self.is_behind:
             return "nothing"
+        if self._is_counted:
+            return f"{'at least ' if self.is_lower_bound else ''}{format_revision_count(self.revisions or 0)}"
         age = self.describe_age()
-        if self.revisions is None or includes_revision_bump(self.revisions):
-            return f"all writes of the last {age}" if age else "an unknown number of writes"
-        revisions = f"{'at least ' if self.is_lower_bound else ''}{format_revision_count(self.revisions)}"
-        return f"{revisions} ({age})" if age else revisions
+        return f"all writes of the last {age}" if age else "an unknown number of writes"
+
+    @property
+    def _is_counted(self) -> bool:
+        return self.revisions is not None and not includes_revision_bump(self.revisions)
 
     def describe_age(self) -> str:
         """Return the backup's age if data is known to have been written after it, otherwise ""."""
