@@ -42,7 +42,7 @@ from etcdtui.procedures.restore.chosen_backup import (
     locate_local_backup,
 )
 from etcdtui.procedures.restore.decision import IDENTITY_RISK, RELEASE_RISK, ChosenBackup, RestoreDecision
-from etcdtui.procedures.states import StepState
+from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, download_from_host
 from etcdtui.stores.base import DigestMismatch
 from etcdtui.text import format_number
@@ -80,17 +80,20 @@ def make_verify_backup_steps(decision: RestoreDecision, estimate: float) -> tupl
         return (verification,)
     return (
         verification,
-        _make_question_step(IDENTITY_RISK, "Confirm the backup's cluster"),
-        _make_question_step(RELEASE_RISK, "Confirm the backup's release"),
+        _make_question_step(decision, IDENTITY_RISK, "Confirm the backup's cluster"),
+        _make_question_step(decision, RELEASE_RISK, "Confirm the backup's release"),
     )
 
 
-def _make_question_step(risk_key: str, title: str) -> Step:
+def _make_question_step(decision: RestoreDecision, risk_key: str, title: str) -> Step:
+    expected = (make_accept_risk_step(risk).gate for risk in decision.accept if risk.key == risk_key)
     return Step(
         key=f"accept {risk_key}",
         title=title,
         explanation="You are asked unless the verified backup is known to match this cluster.",
+        gate=next(expected, Gate(GateKind.CONFIRM, prompt=f"{title}.")),
         make_gate=_ask_about_risk(risk_key),
+        may_need_no_input=True,
         skippable=False,
     )
 
