@@ -41,7 +41,6 @@ _READ_ONLY_SCRIPTS = (
     "repair/disk_usage",
     "repair/host_state",
     "replace/etcd_state",
-    "restore/api_ready",
     "restore/data",
     "restore/host_state",
     "restore/leftovers",

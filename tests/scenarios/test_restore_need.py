@@ -8,6 +8,7 @@ from etcdtui.model.advice.restore_advice import RestoreNeed
 from etcdtui.procedures.restore.advice import advise_on_survey
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import MEMBER_FAULTS, inject
+from tests.support.restore.simulated import back_up, leave_after
 
 CI = pytest.mark.tier("ci")
 DAMAGE = [name for name, fault in MEMBER_FAULTS.items() if fault.recoverable is False]
@@ -56,3 +57,15 @@ def test_silent_member_counts_as_waiting_for_its_peers_only_if_its_process_was_s
     etcdtui.wait(120)
     assert advise(etcdtui, has_diagnosis=True).need is RestoreNeed.NO
     assert advise(etcdtui, has_diagnosis=False).need is RestoreNeed.UNKNOWN
+
+
+@CI
+def test_restore_pod_that_was_restarted_needs_another_restore_from_its_own_data(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19", size=1)
+    plan = etcdtui.plan_restore()
+    etcdtui.run(plan, leave_after("etcd"))
+    cluster.hosts[NODE_1].end_etcd(137)
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "its etcd has died")
+    etcdtui.wait(180)
+    advice = advise(etcdtui, has_diagnosis=True)
+    assert advice.need is RestoreNeed.YES and advice.prefers_survivor

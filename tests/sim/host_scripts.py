@@ -173,6 +173,7 @@ def print_restore_report(shell, script, tools, data, backups, certificates, node
     for name in ("data", "parent", "folder", "kept"):
         device = "/dev/sdb1" if name == "data" and host.data_is_mount_point else "/dev/sda4"
         shell.print(f"disk {name} {host.disk.free >> 10} {device}")
+    shell.print(f"job-directory {'usable' if host.disk.free >= 1 << 20 else 'full'} {jobs}")
     for keyword, directory in (("size", data), ("kept-size", OLD_DATA_DIRECTORY)):
         if member := shell.files.get(f"{directory}/member"):
             shell.print(f"{keyword} {member.file_bytes >> 10}")
@@ -408,13 +409,6 @@ def copy_missing_manifests(shell, source, target, *names):
         if shell.files.exists(f"{source}/{name}") and not shell.files.exists(f"{target}/{name}"):
             shell.print(f"copying {name} to {target}")
             copy_manifest(shell, f"{source}/{name}", f"{target}/{name}")
-
-
-@imitates("restore/api_ready")
-def check_api_server(shell, kubeconfig):
-    is_ready = shell.cluster.api.is_up and "kube-apiserver" in shell.host.pods
-    shell.print("ok" if is_ready else "The connection to the server localhost:6443 was refused")
-    return int(not is_ready)
 
 
 @imitates(move_back._PATH_STATE_SCRIPT)

@@ -298,7 +298,7 @@ def _assess_need_without_quorum(view: ClusterView, outlook: QuorumOutlook) -> _A
     """Decide whether a restore is needed from the prospect of the last member that a quorum needs."""
     no_restore_needed = "Quorum can be regained without a restore or data loss."
     if outlook.prospect is Prospect.LOST:
-        return RestoreNeed.YES, "Too few members still have their data to form a quorum.", ()
+        return RestoreNeed.YES, "Too few members can come back to form a quorum.", ()
     if outlook.prospect <= Prospect.WAITING_FOR_PEERS:
         return RestoreNeed.NO, no_restore_needed, (_make_find_cause_alternative(outlook),)
     # Start no more members than the quorum needs.

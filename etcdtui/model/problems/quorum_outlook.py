@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, MemberState
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.probes.probe import ContainerInfo, MemberProbeResult
+from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait, list_causes
 from etcdtui.model.diagnosis.member_rules import get_diagnosis
@@ -103,6 +104,14 @@ def _assess_voter(
     by_cause = _PROSPECT_BY_CAUSE.get(diagnosis.cause) if diagnosis else None
     if diagnosis is not None and diagnosis.advice is RecommendedAction.REMOVE:
         return Prospect.LOST
+    facts = row.host.facts.value if row.host else None
+    if (
+        diagnosis
+        and diagnosis.cause is Cause.MISCONFIGURED
+        and facts
+        and facts.restore_pod is RestorePod.BACKUP
+    ):
+        return Prospect.LOST  # that pod never starts on existing data, and the usual one must not
     node = find_member_node(view, row.member.id)
     if not row.member.started and not (node and (node.host or node.api_node or node.machine)):
         return Prospect.LOST  # it has no data and no known host; the API that could name one needs quorum

@@ -46,6 +46,10 @@ from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
 from etcdtui.text import format_number, join_with_and
 
 KIND = "restore"
+NO_API_WARNING = (
+    "Neither a kubeconfig nor a host's oc can be used, so the run will stop when it waits for the API. "
+    "You can then resume it with a kubeconfig."
+)
 LayoutLookup = Callable[[str], Layout]
 
 
@@ -192,7 +196,9 @@ def make_restore_decision(
 
 def format_restore_warning(survey: Survey, decision: RestoreTargets, advice: RestoreAdvice) -> str:
     """Return the reasons against a restore. Unrelated pods come first, because only the plan shows them."""
-    return f"{warn_about_foreign_pods(survey, decision)} {explain_why_not_recommended(advice)}".strip()
+    api_warning = "" if survey.view.api_configured else NO_API_WARNING
+    warnings = (warn_about_foreign_pods(survey, decision), api_warning, explain_why_not_recommended(advice))
+    return " ".join(filter(None, warnings))
 
 
 def explain_why_not_recommended(advice: RestoreAdvice) -> str:

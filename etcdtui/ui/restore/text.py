@@ -195,11 +195,11 @@ def _render_choice_heading(key: str, title: str, column: str = "") -> Paragraph:
 
 def _render_data_summary(name: str, revision: int | None, age: float | None, *, is_newest: bool) -> Line:
     """Render a survivor or a backup in one form, so that they can be compared."""
-    revision_text = f"revision {format_number(revision)}" if revision else "revision unknown"
-    age_text = f", {format_duration(max(0.0, age))} old" if age is not None else ""
+    facts = [f"revision {format_number(revision)}"] if revision else []
+    facts += [f"{format_duration(max(0.0, age))} old"] if age is not None else []
     return (
         (f"  {name}  ", Role.PLAIN),
-        (f"{revision_text}{age_text}  ", Role.MUTED),
+        (f"{', '.join(facts)}  ", Role.MUTED),
         ("newest  " if is_newest else "", Role.GOOD),
     )
 
