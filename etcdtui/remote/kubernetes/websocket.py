@@ -18,6 +18,7 @@ from collections.abc import Sequence
 from typing import Any
 from urllib.parse import urlencode
 
+import kubernetes  # noqa: F401 - before its submodule, or threads that import them at once lock each other
 from kubernetes.client.rest import RESTClientObject
 from urllib3 import HTTPHeaderDict, Timeout
 from wsproto.frame_protocol import FrameProtocol, Opcode, ParseFailed
