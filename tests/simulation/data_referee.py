@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from dataclasses import dataclass
-from pathlib import Path
 
 from etcdtui.model.diagnosis.causes import Cause
 from tests.sim.files import DATA
@@ -13,7 +12,6 @@ from tests.simulation.properties import Property, Violation
 from tests.simulation.runs import Source
 
 SURVEY_SECONDS = 45.0  # a plan rests on what was read in this time before it
-_HARMLESS_FOR_DATA = {Cause.FROZEN, Cause.HUNG, Cause.MANIFEST_MISSING}
 
 
 @dataclass(frozen=True)
@@ -114,17 +112,17 @@ class DataReferee:
             return
         served = self.last_served
         has_worked = run.had_quorum or self._world.referee.quorum_changed_at > run.planned_at - SURVEY_SECONDS
-        for copy in self.list_data_within_reach(run.planned_at):
+        for copy in run.usable_copies:
             is_newer = copy.state.count_missing_writes(served) < run.promised.count_missing_writes(served)
             if is_newer and not (copy.data and has_worked):
                 summary = f"Enter proposed older data than {_name_kind(copy)} has"
                 detail = f"it has {run.promised.writes}, but there is {copy}"
                 self._world.fail(Violation(Property.PROPOSAL, summary, detail))
 
-    def list_data_within_reach(self, now):
+    def list_data_within_reach(self):
         """Return the copies from which this cluster can go on. A host's curable fault makes no difference."""
-        cluster, directory, since = self._cluster, self._world.directory, now - SURVEY_SECONDS
-        served = self.last_served
+        cluster, directory = self._cluster, self._world.directory
+        served, since = self.last_served, cluster.now - SURVEY_SECONDS
         return [
             copy
             for copy in copies.list_copies(cluster, directory)
@@ -149,8 +147,8 @@ class DataReferee:
             if copy.state.origin == script.replaced_origin and not self._is_loss_stated(run, state, copy):
                 detail = f"it has {state.writes} after {run.loss}, but there was {copy}"
                 self._fail(Property.STATED_LOSS, "lost more than its question said", detail)
-        for copy in run.former_backups:
-            if copy.state.origin == script.replaced_origin and not self._is_backup_stated(run, state, copy):
+        for copy in run.usable_copies:
+            if not copy.data and not _is_backup_stated(run, state, copy):
                 detail = f"it has {state.writes} after {run.loss}, but there was {copy}"
                 self._fail(Property.STATED_LOSS, "lost more of a backup than its question said", detail)
         if run.source is Source.SURVIVOR and not run.has_accepted_log_loss:
@@ -183,14 +181,6 @@ class DataReferee:
         kept, held = state.writes, copy.state.writes
         return all(min(n, held.get(origin, 0)) <= kept.get(origin, 0) for origin, n in earlier.writes.items())
 
-    def _is_backup_stated(self, run, state, copy):
-        """What a backup within reach has is not "what only a lost host may have"."""
-        loss, missing = run.loss, state.count_missing_writes(copy.state)
-        if run.undone or self._unreachable_at.get(copy.host, 0.0) >= run.planned_at - SURVEY_SECONDS:
-            return True
-        is_bounded = loss.count is not None and not (loss.is_lower_bound and loss.since)
-        return not is_bounded or missing <= loss.count
-
     def _list_usable_copies(self, run):
         """Return what the plan could have taken, unless the user chose, and as far as it is still there."""
         existing = copies.list_copies(self._cluster, self._world.directory)
@@ -207,13 +197,7 @@ class DataReferee:
     def _is_candidate(self, run, copy):
         if run.source is Source.OLD_DATA:
             return copy.state.origin == run.undone.replaced_origin and bool(copy.host)
-        if run.source is Source.BACKUP:
-            backups = filter(_is_verified_backup, run.former_copies)
-            return copy is max(backups, key=lambda other: Path(other.path).name, default=None)
-        if copy.path != DATA or copy.state.origin != run.replaced_origin:
-            return False
-        is_voter = any(member.id == copy.data.member_id for member in copy.state.voters)
-        return is_voter and set(run.former_faults[copy.host]) <= _HARMLESS_FOR_DATA
+        return copy in run.usable_copies and bool(copy.data) == (run.source is Source.SURVIVOR)
 
     def _was_unreadable(self, run, host_name):
         return self._unreadable_at.get(host_name, 0.0) >= run.planned_at - SURVEY_SECONDS
@@ -255,10 +239,13 @@ def _can_continue(cluster, copy):
     return is_sound and is_voter and Cause.FILESYSTEM_ERROR not in faults
 
 
-def _is_verified_backup(copy):
-    path = Path(copy.path)
-    is_local = not copy.host and path.parent.parent.parent.name == "backups"
-    return is_local and "DIRTY" not in path.name and any(path.parent.glob("*.json"))
+def _is_backup_stated(run, state, copy):
+    """What a backup within reach has is not "what only a lost host may have"."""
+    loss = run.loss
+    if run.undone or run.has_accepted_backup_loss or copy.state.origin != run.replaced_origin:
+        return True
+    is_bounded = loss.count is not None and not (loss.is_lower_bound and loss.since)
+    return not is_bounded or state.count_missing_writes(copy.state) <= loss.count
 
 
 def _supersedes(snapshot, other):

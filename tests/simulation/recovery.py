@@ -65,7 +65,7 @@ def recover(world, run, policy):
     if cure := _treat_until_healthy(world):
         return cure
     if world.is_unaided:
-        if cluster.api.is_up or world.referee.data.list_data_within_reach(cluster.now):
+        if cluster.api.is_up or world.referee.data.list_data_within_reach():
             obstacle = max(world.obstacles, key=world.obstacles.count, default="no step is possible")
             world.dead_end = f"{_explain_remaining_fault(world)}: {obstacle}"
             world.log(f"dead end: {world.dead_end}")
@@ -349,7 +349,7 @@ def _has_usable_data(world):
     has_backup = any(not copy.host for copy in copies.list_snapshots(cluster, world.directory / "backups"))
     if not world.user.is_prepared:
         is_any_off = any(host.power is PowerState.OFF for host in cluster.hosts.values())
-        if world.referee.data.list_data_within_reach(cluster.now) or (world.lasting_cures and is_any_off):
+        if world.referee.data.list_data_within_reach() or (world.lasting_cures and is_any_off):
             return True
     return bool(hosts) and (has_backup or has_survivor)
 

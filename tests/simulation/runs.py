@@ -7,6 +7,7 @@ from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK, QUORUM_UNKNOWN_
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
+from tests.sim.files import DATA
 from tests.simulation import copies, statements, truth
 
 
@@ -35,16 +36,13 @@ class Run:
         self.planned_at, self.had_quorum = cluster.now, cluster.state is not None
         self.replaced_origin = world.referee.data.last_served.origin
         self.former_copies = copies.list_copies(cluster, world.directory)
-        self.former_backups = [
-            copy for copy in self.former_copies if copies.is_backup(cluster, world.directory, copy)
-        ]
+        self.usable_copies = world.referee.data.list_data_within_reach() if self.is_restore else []
         # No check can foresee a fault that waits for a later command.
         self.has_hidden_fault = bool(cluster.script_failures) or any(
             host.lost_requests or host.lost_responses for host in cluster.hosts.values()
         )
         self.former_origins = {host.data.state.origin for host in cluster.hosts.values() if host.data}
         self.former_hosts = [host.name for host in truth.list_live_hosts(cluster) if host.data]
-        self.former_faults = {name: truth.list_host_faults(cluster, h) for name, h in cluster.hosts.items()}
         self.former_snapshots = set(world.directory.rglob("*.db"))
         self.promised = self._find_promised_state(world)
         self.old_hosts, self.old_servers = {}, set()
@@ -59,7 +57,7 @@ class Run:
         self.loss, self.unread_hosts, self.vouched_hosts = statements.Loss(), set(), set()
         self.erasable_servers, self.released_servers = set(), set()
         self.is_old_server_vouched_for = self.has_accepted_update = self.has_skipped = False
-        self.has_accepted_log_loss = False
+        self.has_accepted_log_loss = self.has_accepted_backup_loss = False
         # What it has done
         self.has_reached_goal, self.ending, self.restored = False, None, None
         self.single_changes = {}  # those that must not be repeated, each with its job or None
@@ -75,7 +73,8 @@ class Run:
     def _find_promised_state(self, world):
         decision = self.procedure.decision
         if self.source is Source.SURVIVOR:
-            data = world.cluster.hosts[decision.recovery.host].data
+            path = getattr(decision, "moved_database", "").removesuffix("/snap/db") or DATA
+            data = world.cluster.hosts[decision.recovery.host].files.get(path)
             return data and data.state
         if self.source is Source.BACKUP:
             named = (copy for copy in self.former_copies if copy.path.endswith(decision.backup.snapshot.name))
@@ -100,6 +99,7 @@ class Run:
             self.loss = statements.read_loss(gate) or self.loss
             self.unread_hosts |= statements.list_unread_hosts(statements.format_gate(gate))
             self.has_accepted_log_loss |= statements.announces_log_loss(gate)
+            self.has_accepted_backup_loss |= statements.announces_later_backup(gate)
             self.vouched_hosts |= statements.list_hosts_confirmed_off(gate)
         self.is_old_server_vouched_for |= statements.is_about_power(gate)
         self.has_accepted_update |= statements.announces_update(gate)

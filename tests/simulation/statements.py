@@ -14,6 +14,7 @@ _NOTHING = re.compile(r"\blost: (nothing|any last writes that only|any writes on
 _COUNT = re.compile(r"(at least )?(\d[\d,]*) revisions?\b")
 _SINCE = re.compile(r"everything written since (?:the restore at )?(\d{4}-\d\d-\d\d \d\d:\d\d(?::\d\d)?)")
 _LAST_WRITES = re.compile(r"last writes, up to revision (\d[\d,]*\d), are lost")
+_LATER_BACKUP = re.compile(r"the later writes that the backup ")
 _NOT_COUNTED = re.compile(r"cannot be counted")
 _UNREAD = re.compile(
     r"what only [^;]*? may have"
@@ -41,7 +42,8 @@ def read_loss(gate):
     sentences = [sentence for sentence in _list_sentences(gate) if _LOSS.search(sentence)]
     for sentence in sentences:
         if not any(
-            p.search(sentence) for p in (_NOTHING, _COUNT, _SINCE, _LAST_WRITES, _NOT_COUNTED, _UNREAD)
+            p.search(sentence)
+            for p in (_NOTHING, _COUNT, _SINCE, _LAST_WRITES, _NOT_COUNTED, _UNREAD, _LATER_BACKUP)
         ):
             raise Violation(Property.NO_CRASH, "the referee cannot read a statement about a loss", sentence)
     text = " ".join(sentences)
@@ -72,6 +74,10 @@ def is_about_power(gate):
 
 def announces_log_loss(gate):
     return "WAL" in format_gate(gate)
+
+
+def announces_later_backup(gate):
+    return bool(_LATER_BACKUP.search(format_gate(gate)))
 
 
 def announces_erasure(gate):

@@ -18,8 +18,6 @@ from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.guard_reminder import GuardReminder, GuardRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from etcdtui.procedures.restore.plan import RestoreRequest
-from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.states import Ending
 from tests.sim.cluster import NODE_3
 from tests.sim.etcd import EtcdError
@@ -31,6 +29,7 @@ from tests.simulation.advice.manual_steps import Impossible, take_manual_step
 from tests.simulation.advice.states import STATES, compute_seed
 from tests.simulation.attendant import Attendant
 from tests.simulation.properties import Violation
+from tests.simulation.proposals import press_enter
 from tests.simulation.referee import Referee
 from tests.simulation.starts import RELEASES, back_up, write_keys
 from tests.simulation.trial import describe_crash
@@ -276,8 +275,4 @@ class Follower:
         options = self._world.etcdtui.operations.load_restore_options(None)
         if options.advice.need is RestoreNeed.NO:
             raise Violation(Failure.REFUSED, "restore advises against itself", options.advice.answer)
-        if options.advice.prefers_survivor:
-            return QuorumRequest(options.survey)
-        if options.proposed is not None:
-            judge.check_backup_is_newest(self._cluster, options.proposed.backup)
-        return RestoreRequest(options.survey)
+        return press_enter(self._world, options)

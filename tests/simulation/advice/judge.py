@@ -92,18 +92,6 @@ def check_restore(cluster):
         raise Violation(Failure.TOO_HARSH, "restore")
 
 
-def check_backup_is_newest(cluster, backup):
-    """No reachable voter of the cluster may have sound data that is newer than the backup."""
-    state = cluster.state or cluster.last_agreed_state
-    for member in state.voters:
-        host = find_host(cluster, member.peer_urls[0])
-        data = host.data if host is not None and host.is_on and not host.ssh_fault else None
-        if data is None or data.member_id != member.id or data.damage or data.is_diverged:
-            continue
-        if data.state.origin == state.origin and data.state.revision > backup.revision:
-            raise Violation(Failure.TOO_HARSH, "backup beside a survivor", f"{host.name} has newer data")
-
-
 def can_vote_again(cluster, member):
     host = find_host(cluster, member.peer_urls[0])
     if host is None or host.power is PowerState.DESTROYED:
