@@ -37,7 +37,9 @@ FRESH = (FindingCode.BACKUP_GOOD, None, True, True)
 OUTDATED = (FindingCode.BACKUP_OLD, Refusal.NO_BACKUP, False, False)
 
 
-@pytest.mark.parametrize("release", ["4.19", pytest.param("4.16", marks=CI)])
+@pytest.mark.parametrize(
+    "release", [pytest.param("4.19", marks=CI), pytest.param("4.16", marks=pytest.mark.tier("all"))]
+)
 def test_backup_from_before_a_survivor_restore_is_not_fresh_and_a_replacement_takes_one(simulate, release):
     cluster, etcdtui = simulate(back_up, release=release, delays=SHORT_DELAYS)
     assert judge_backups(etcdtui) == FRESH

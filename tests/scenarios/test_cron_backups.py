@@ -307,3 +307,17 @@ def test_fetched_cron_backup_counts_as_verified_but_is_never_pruned_or_uploaded(
     view = etcdtui.monitor.refresh_backup_listings()
     assert list_removable_backups(view, etcdtui.monitor.backup_locations, cluster.now) == ()
     assert len(view.known_backups[1].copies) == 2
+
+
+@CI
+def test_damaged_backup_stays_excluded_while_this_machine_cannot_be_listed(start):
+    cluster, etcdtui, take = start()
+    older, newer = take("host"), take("host")
+    overwrite_on_host(cluster, newer, 10 * 4096, 16)
+    lose_all_data(cluster, etcdtui)
+    fail_and_abandon(etcdtui, etcdtui.plan_restore())
+    (etcdtui.directory / "backups").rmdir()
+    (etcdtui.directory / "backups").touch()
+    etcdtui.kill()
+    etcdtui.start()
+    assert find_proposed_backup(survey(etcdtui).view).stamp == older

@@ -99,6 +99,8 @@ class LocalBackupsWatcher(LocationWatcher):
         try:
             listings = self._list_backups(self._directory, cached, now)
         except OSError as exc:
+            # The records of hosts and stores still hold.
+            self.state.record_copy_readings(tuple(_select_records(self.read_view(), self._cache)))
             raise EtcdTuiError(
                 f"Cannot list the local backups in {exc.filename or self._directory}: {exc.strerror or exc}.",
                 "Fix the directory, or set another one in clusters.toml.",

@@ -55,13 +55,13 @@ FULL = {name: (GIB >> 4, "/dev/sda4") for name in ("data", "parent", "folder")}
 @pytest.mark.parametrize(
     ("backup", "reason"),
     [
-        (make_backup_copy(manifest=False), "never verified"),
+        (make_backup_copy(manifest=False, damage="It is torn."), "It is torn"),
         (make_backup_copy(file_count=1), "is incomplete"),
         (FOREIGN, "from another cluster"),
     ],
-    ids=["unverified", "incomplete", "foreign"],
+    ids=["damaged", "incomplete", "foreign"],
 )
-def test_backup_that_is_unverified_incomplete_or_from_another_cluster_is_refused(
+def test_backup_that_is_damaged_incomplete_or_from_another_cluster_is_refused(
     backup: BackupCopy, reason: str
 ) -> None:
     with pytest.raises(NotAllowed, match=reason):
