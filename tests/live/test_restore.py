@@ -11,7 +11,7 @@ import pytest
 from etcdtui.model.advice.restore_advice import RestoreNeed, advise_restore
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.restore import host_choice, selection
+from etcdtui.procedures.restore import host_choice
 from etcdtui.procedures.restore.surveying.survey import survey_hosts
 from etcdtui.procedures.restore.undo import undo_plan
 from etcdtui.procedures.service import Operations
