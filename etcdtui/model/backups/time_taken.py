@@ -70,11 +70,10 @@ def resolve_backup_time(stamp: str, written_at: float, clock: HostClock) -> Back
     if host_offset is not None:
         # Daylight saving time may have started or ended since the backup.
         offsets = (host_offset, host_offset - SECONDS_PER_HOUR, host_offset + SECONDS_PER_HOUR)
-    if any(
-        -MTIME_TOLERANCE_SECONDS <= written_at - (stamp_as_utc - offset) <= MAX_BACKUP_DURATION_SECONDS
-        for offset in offsets
-    ):
-        return BackupTime(written_at, certain=True)
+    for started_at in (stamp_as_utc - offset for offset in offsets):
+        if -MTIME_TOLERANCE_SECONDS <= written_at - started_at <= MAX_BACKUP_DURATION_SECONDS:
+            # A snapshot lacks what was written while it was being saved.
+            return BackupTime(min(started_at, written_at), certain=True)
     stamp_time = stamp_as_utc - (host_offset or 0)
     # A copied file is newer than the backup. Of two uncertain times the earlier one is safer,
     # unless the file time was lost (1970).

@@ -109,7 +109,7 @@ def test_backup_taken_in_daylight_saving_time_is_dated_correctly_in_winter():
     summer = datetime(2026, 7, 1, 2, 0, tzinfo=NEW_YORK).timestamp()
     clock = HostClock(-5 * HOUR)
     moment = resolve_backup_time("2026-07-01_020000", summer + 4, clock)
-    assert moment is not None and moment.certain and moment.timestamp == summer + 4
+    assert moment is not None and moment.certain and moment.timestamp == summer
 
 
 def test_backup_lag_behind_the_newest_data_is_correct_for_a_host_in_another_time_zone():
