@@ -136,7 +136,9 @@ def start_moved_data_search(
             else:
                 moved.append(make_unlisted_entry(host.name, _describe_failure(host, outcome)))
         named = (replace(database, name=names.get(database.host, database.name)) for database in moved)
-        own_ids = find_own_member_ids(view, survivors)
+        # An interrupted restore may have moved every member's data aside.
+        has_own_data = any(survivor.member_ids and not survivor.is_empty for survivor in survivors)
+        own_ids = find_own_member_ids(view, survivors if has_own_data else moved)
         return mark_foreign(named, own_ids or {id_ for survivor in survivors for id_ in survivor.member_ids})
 
     return collect
