@@ -243,9 +243,12 @@ def _treat_cluster(world):
 
 
 def _try_undo(world):
-    return any(
-        _try_request(world, UndoRequest(id_)) for id_, run in list(world.runs.items()) if run.is_restore
-    )
+    run_ids = [id_ for id_, run in world.runs.items() if run.is_restore]
+    if not world.user.is_prepared:  # :undo takes no argument
+        with suppress(EtcdTuiError):
+            record = world.etcdtui.operations.find_restore_to_undo()
+            run_ids = [id_ for id_ in run_ids if record and id_ == record.id]
+    return any(_try_request(world, UndoRequest(id_)) for id_ in run_ids)
 
 
 def _try_proposed_restore(world):

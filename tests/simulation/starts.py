@@ -375,6 +375,7 @@ def _lose_host_during_restore(world):
     operations = world.etcdtui.operations
     operations.abandon(operations.get_interruption(run.procedure.id), "Its host is gone.")
     run.ending = None  # nothing of it is left to resume
+    world.cluster.advance(10)  # until its locks are released
 
 
 def _lose_only_database(world):

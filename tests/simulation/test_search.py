@@ -81,6 +81,12 @@ FOUND_BUGS = {
     "defragmentation of two voters": "nospace,4.19,3,api,resume,1000642,"
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
+FOUND_WITH_USERS = {
+    "moved database beside an outdated member list": "enter-moved,4.19,3,ssh,resume,501,login=none,"
+    "backups=on-host,saved=outdated",
+    "cron backup that ends in the next minute": "enter-stale,4.19,3,ssh,resume,542,login=none,"
+    "backups=on-host,saved=outdated,faults=lasting,power-cut,two-backups",
+}
 SLOW_FOUND_BUGS = {
     "old member that returns beside a stopped restore": "undo-half-done,4.16,3,ssh,resume,1231202714,"
     "restored-before,no-backup,command-reply-lost:0:109:command:paused:200,"
@@ -171,6 +177,13 @@ def test_procedure_with_seeded_events_has_every_property(trials, seed):
 def test_case_that_found_a_bug_has_every_property(trials, case):
     result = trials.run(parse_case(case))
     assert not result.signature, format_failure(result)
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("bug", FOUND_WITH_USERS)
+def test_case_of_an_unprepared_user_that_found_a_bug_is_safe_and_no_dead_end(trials, bug):
+    result = trials.run(parse_case(FOUND_WITH_USERS[bug]))
+    assert not result.signature and not result.dead_end, format_failure(result)
 
 
 @pytest.mark.tier("ci")

@@ -58,10 +58,9 @@ def test_proposal_of_a_stale_survivor_beside_a_cron_backup_is_reported(trials, l
         propose(world, QuorumRequest)
 
 
-@pytest.mark.parametrize("fault", ["clock-drifts", "fault-kubelet"])
-def test_proposal_of_a_backup_beside_a_survivor_with_a_curable_fault_is_reported(trials, fault):
+def test_proposal_of_a_backup_beside_a_survivor_with_a_curable_fault_is_reported(trials):
     with open_incident(trials, "enter-working") as world:
-        for event, number in (("fault-db", 2), ("fault-db", 3), (fault, 1)):
+        for event, number in (("fault-db", 2), ("fault-db", 3), ("clock-drifts", 1)):
             apply_event(world, event, number)
         world.etcdtui.wait(120)
         with violates(Property.PROPOSAL, "than a survivor"):

@@ -41,6 +41,7 @@ def arrive(world, user, *, keeps_journal):
         _save_outdated_inventory(world)
     if user.saved is not SavedState.CURRENT and not keeps_journal:
         shutil.rmtree(world.directory / "journal", ignore_errors=True)
+        world.runs_of_absent_colleagues.update(world.runs)
         world.runs.clear()
     world.restart_etcdtui()
     world.etcdtui.wait(world.random.choice(WATCHING_SECONDS))
