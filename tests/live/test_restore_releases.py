@@ -132,7 +132,8 @@ def test_survivors_database_is_restored_after_a_kill_and_the_undo_saves_the_pres
         assert verify_snapshot(snapshot).is_good and b"/wanted/since" in snapshot.read_bytes()
 
 
-def test_quorum_restore_from_a_surviving_member_loses_no_keys(tmp_path: Path) -> None:
+def test_quorum_restore_from_a_surviving_member_loses_no_keys(tmp_path: Path, monkeypatch) -> None:
+    monkeypatch.setenv("ETCD_SNAPSHOT_COUNT", "20")  # or the survivor would be restored as a snapshot
     with Lab(keys=300, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path) as monitor:
         restore_from_survivor(monitor, tmp_path)
 

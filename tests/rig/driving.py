@@ -5,6 +5,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from dataclasses import replace
 
 from etcdtui.config import clusters
 from etcdtui.monitoring import Cluster
@@ -43,8 +44,8 @@ def run_etcdtui(transport, *args, code=0):
 
 
 @contextmanager
-def monitor_rig(transport, state) -> Iterator[LabMonitor]:
-    cluster = Cluster(clusters.load_config(CONFIG).get_cluster(transport), state)
+def monitor_rig(transport, state, **changes) -> Iterator[LabMonitor]:
+    cluster = Cluster(replace(clusters.load_config(CONFIG).get_cluster(transport), **changes), state)
     cluster.start()
     try:
         monitor = LabMonitor(None, cluster, state)

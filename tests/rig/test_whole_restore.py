@@ -1,6 +1,7 @@
 """A restore, its undo and a second restore, as the clients of real API servers see them.
 
-Each takes six minutes, so the test ends when the undo's API is up, unless ETCDTUI_TEST_LONG is set.
+The user has only SSH, and a backup that was made by hand. Each restore takes six minutes, so the test
+ends when the undo's API is up, unless ETCDTUI_TEST_LONG is set.
 """
 
 import http.client
@@ -89,11 +90,11 @@ def complete(monitor, plan, journal):
 def test_caches_and_an_informer_follow_a_restore_and_its_undo(tmp_path):
     with (
         Reflector(BALANCER, CONFIGMAPS, BalancerConnection) as informer,
-        monitor_rig("ssh", tmp_path) as monitor,
+        monitor_rig("ssh", tmp_path, kubeconfig=None) as monitor,
     ):
         operations, journal = Operations(monitor.cluster, tmp_path), Journal(tmp_path / "journal")
         write("a")
-        run_etcdtui("api", "backup")
+        run_as_root(NODES[1], "/usr/local/bin/cluster-backup.sh /home/core/assets/backup")
         write("b")
         restore = operations.plan(RestoreRequest(operations.survey_for_restore()))
         complete(monitor, restore, journal)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 from typing import Any
 
 from etcdtui.lab import paths
@@ -142,6 +143,9 @@ def get_shared_variables(layout: LabLayout, node: LabNode, prefix: str = "") -> 
         "ETCD_IMAGE": f"localhost/etcd:v{layout.etcd_version}",
         "ETCD_QUOTA_BACKEND_BYTES": _read_quota(node),
     }
+    # A lab is too young for a raft snapshot, which an installed cluster has, unless this is lowered.
+    if snapshot_count := os.environ.get("ETCD_SNAPSHOT_COUNT"):
+        variables["ETCD_SNAPSHOT_COUNT"] = snapshot_count
     for other in layout.nodes:
         variables[f"NODE_{other.shell_name}_ETCD_NAME"] = other.name
         variables[f"NODE_{other.shell_name}_ETCD_URL_HOST"] = other.address
