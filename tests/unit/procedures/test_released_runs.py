@@ -32,9 +32,10 @@ def test_each_release_has_records_of_the_main_procedures(commit):
 def test_killed_run_is_rebuilt_with_its_steps_and_shows_whether_the_restored_etcd_started(path):
     run = read_record(path)
     assert run.is_resumable and not run.unreadable_lines
-    procedure, recorded_keys = registry.rebuild_for_resume(run), [step.key for step in run.steps]
+    procedure = registry.rebuild_for_resume(run)
+    recorded_keys = [step.key for step in run.steps if step.key != "by hand"]  # etcdtui now does that itself
     assert [step.key for step in procedure.steps if step.key in recorded_keys] == recorded_keys
-    if run.kind == "restore":
+    if run.kind != "restore-undone":
         assert has_changes_to_undo(run)
         has_run_script = any(entry.step == SCRIPT_STEP_KEY for entry in run.entries)
         assert may_have_started_etcd(build_history(run.entries).get_step(SCRIPT_STEP_KEY)) == has_run_script
