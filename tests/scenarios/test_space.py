@@ -255,6 +255,7 @@ def test_defrag_on_an_etcd_version_with_a_known_bug_needs_a_fresh_backup_and_a_t
     fragmented, version
 ):
     cluster, etcdtui = fragmented("defragment", has_operator=False)  # two hours pass faster without it
+    cluster.has_backup_script = True
     cluster.etcd.version = version
     with pytest.raises(NotAllowed) as refusal:
         etcdtui.plan(DefragmentRequest())

@@ -82,6 +82,7 @@ class SimulatedCluster:
         self.scheduler = Scheduler(seed)
         self.process = self.scheduler.start_process()
         self.release, self.has_operator = RELEASES[release], has_operator
+        self.has_backup_script = has_operator  # the hosts keep it if a test stops the operator
         self.naming, self.installed_size = Naming(names, ipv6, size), installed_size or size
         self.hosts, self.step_seconds = {}, STEP_SECONDS
         self.etcd = Etcd(self.scheduler, self.hosts, self.release)

@@ -134,7 +134,7 @@ def read_host_facts(cluster, host, *, has_host_access):
         backup_directory=LAYOUT.backups,
         searched_directories=BACKUP_DIRECTORIES,
         backups=tuple(_list_backup_files(host)),
-        has_backup_script=cluster.has_operator and host.etcd is not None,  # it comes with the first etcd pod
+        has_backup_script=cluster.has_backup_script and host.etcd is not None,  # installed with its first pod
         running_jobs=tuple(job_id for job_id, job in host.jobs.items() if job.state == "running"),
         lock=parse_lock(format_lock(host, cluster.now)),
         time_source=host.time_source,

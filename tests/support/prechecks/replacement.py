@@ -38,7 +38,7 @@ def swap_cluster(situation):
 
 
 def install_operator(situation):
-    situation.cluster.has_operator = True
+    situation.cluster.has_backup_script = True
 
 
 def answer_probe(situation):
