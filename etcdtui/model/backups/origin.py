@@ -167,8 +167,7 @@ def _compare_members(
             )
         return make_own_verdict(f"{same_addresses}; the current member IDs are unknown")
     if not current:
-        reason = "the current member IDs are unknown, and no address matches"
-        return OriginVerdict(Origin.UNKNOWN, f"It may be from another cluster: {reason}.")
+        return OriginVerdict(Origin.UNKNOWN, "The current member IDs are unknown, and no address matches.")
     stored_names = {member.name for member in stored.values() if member.name}
     shared_names = sorted(stored_names & {member.name for member in current.values()})
     if shared_names:
@@ -182,4 +181,11 @@ def _compare_members(
 
 
 def _collect_urls(members: Iterable[Member]) -> set[str]:
-    return {url for member in members for url in (*member.peer_urls, *member.client_urls)}
+    return {url for member in members for url in (*_list_peer_urls(member), *member.client_urls)}
+
+
+def _list_peer_urls(member: Member) -> tuple[str, ...]:
+    """A snapshot may have only peer URLs, and a host's etcd.env only client URLs, on the standard ports."""
+    if member.listed:
+        return member.peer_urls
+    return tuple(f"{url.removesuffix(':2379')}:2380" for url in member.client_urls if url.endswith(":2379"))

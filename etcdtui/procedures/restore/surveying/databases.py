@@ -58,8 +58,8 @@ def read_database(cluster: ClusterAccess, host: str, path: str) -> Survivor:
 
 
 def add_openshift_identity(cluster: ClusterAccess, database: Survivor) -> Survivor:
-    """Return the entry with the OpenShift cluster and release that it holds, if those can be read."""
-    if database.position is None:
+    """Return the entry with the OpenShift cluster and release that it holds, even if it is damaged."""
+    if database.has_no_data or database.unreadable:
         return database
     runner, sudo = cluster.runner(database.host), cluster.get_layout(database.host).sudo
     try:

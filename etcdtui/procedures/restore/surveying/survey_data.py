@@ -107,9 +107,12 @@ def find_survivors(
 def _add_stored_identity(view: ClusterView, databases: Sequence[Survivor]) -> ClusterView:
     """Return the view with the OpenShift cluster and release of the hosts' data, if it lacks them."""
     current = find_current_database(databases, view.openshift)
-    if view.openshift.version or current is None or not (current.openshift and current.openshift.cluster_id):
+    # Damaged databases count only if no other exists, and if they agree.
+    identities = {database.openshift for database in ([current] if current else databases)}
+    stored = [identity for identity in identities if identity and identity.cluster_id]
+    if view.openshift.version or len(stored) != 1 or stored[0].is_different_cluster(view.openshift):
         return view
-    return replace(view, stored_openshift=current.openshift)
+    return replace(view, stored_openshift=stored[0])
 
 
 def start_moved_data_search(

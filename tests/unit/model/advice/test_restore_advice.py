@@ -10,6 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from etcdtui.errors import NotFound, Unreachable
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.model.advice import restore_advice
 from etcdtui.model.advice.restore_advice import (
     Alternative,
@@ -23,6 +24,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.probes.probe import HostInspection, MemberProbeResult
 from etcdtui.model.cluster.storage.surviving_data import DataPosition, find_newest_survivor
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
+from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
@@ -556,3 +558,20 @@ def test_advice_under_nospace_is_to_free_space_and_replace_only_a_failed_member(
         "Repair or replace masternode3",
         "Free space in the database",
     ]
+
+
+@pytest.mark.parametrize(
+    ("third_id", "expected"), [("a", ClusterVersion("a", "4.19.1")), ("b", ClusterVersion())]
+)
+def test_damaged_databases_identify_the_cluster_if_they_agree(monkeypatch, third_id, expected):
+    def read_position(runner, sudo, path):
+        raise DamagedDatabase("Meta page 0 is damaged.")
+
+    def read_version(runner, sudo, path):
+        return ClusterVersion(third_id if runner.host == "masternode3" else "a", "4.19.1")
+
+    monkeypatch.setattr(databases, "read_database_file", read_position)
+    monkeypatch.setattr(databases, "read_cluster_version_on_host", read_version)
+    view = make_healthy_view(endpoints=tuple(make_down_endpoint(n) for n in (1, 2, 3)), api=Reading())
+    surveyed, _ = find_survivors(FakeContext(view, *(FakeRunner(f"masternode{n}") for n in (1, 2, 3))))
+    assert surveyed.openshift == expected

@@ -110,3 +110,9 @@ def test_member_with_the_same_name_and_a_new_id_is_called_replaced():
 def test_member_without_a_name_in_a_snapshot_is_described_by_its_address():
     assert ORIGINAL.stored_label == "m1"
     assert replace(ORIGINAL, name="").stored_label == "the member at https://10.0.0.1:2380"
+
+
+def test_snapshot_without_client_urls_matches_a_list_that_has_only_those():
+    stored = replace(FACTS, members=(Member(9, "m1", ("https://10.0.0.9:2380",)),))
+    assert identify_origin(stored, RunningCluster(members=(INFERRED_ELSEWHERE,))).is_foreign is False
+    assert identify_origin(stored, RunningCluster(members=(INFERRED,))).is_foreign is None
