@@ -21,6 +21,7 @@ class _CachedPages(PageReader):
 
 
 def read_snapshot_contents(pages: PageReader) -> SnapshotContents:
-    """Return its revision and members. Raises DamagedDatabase and the errors of ``pages``."""
+    """Return its revision, members and age. Raises DamagedDatabase and the errors of ``pages``."""
     cached = _CachedPages(pages)
-    return SnapshotContents(read_position(cached).revision, read_members(cached))
+    position = read_position(cached)
+    return SnapshotContents(position.revision, read_members(cached), last_write_time=position.last_write_time)

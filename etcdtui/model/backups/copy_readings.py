@@ -21,6 +21,7 @@ class SnapshotContents:
     revision: int
     members: tuple[Member, ...] = ()
     openshift: ClusterVersion = field(default_factory=ClusterVersion)
+    last_write_time: float | None = None  # of its newest Lease
 
 
 @dataclass(frozen=True, slots=True)

@@ -27,6 +27,8 @@ _AGE_CHUNK_BYTES = 64 * 1024
 _AGE_TAG_BYTES = 16  # added to each chunk
 _AGE_HEADER_BYTES_RANGE = range(100, 64 * 1024)  # from one recipient to hundreds
 
+MAX_LEASE_AGE_SECONDS = 20.0  # each kubelet renews one every 10 s
+
 
 class LocationKind(StrEnum):
     """The kinds of backup location, in display order."""
@@ -188,9 +190,14 @@ class Backup:
         if self.manifest is not None and not self.manifest.is_external:
             return BackupTime(self.manifest.taken_at.timestamp(), certain=True)
         times = [copy.file_set.backup_time for copy in self.copies if copy.file_set.backup_time]
-        return min(
+        of_files = min(
             times, key=lambda backup_time: (not backup_time.certain, backup_time.timestamp), default=None
         )
+        # The host's clock may have been changed since, and then its files look newer than their data.
+        written_at = next((copy.contents.last_write_time for copy in self.copies if copy.contents), None)
+        if of_files and written_at and of_files.timestamp > written_at + MAX_LEASE_AGE_SECONDS:
+            return BackupTime(written_at, certain=True)
+        return of_files
 
     @property
     def taken_at(self) -> float | None:
