@@ -260,6 +260,7 @@ class WatchList:
             self._backup_watchers.recheck_backup_origins()
         self._watch_endpoints(access.endpoints)
         self._add_discovered_hosts(peer for peer in access.peers if peer[1])
+        self.persist_inventory()  # a run that is resumed needs its hosts, even if none answers then
 
     def _record_configured_endpoints(self, host: ConfiguredHost, access: HostAccess) -> None:
         """Record where this host expects members, so that an etcd there is found even if it is not listed."""

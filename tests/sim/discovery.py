@@ -46,6 +46,7 @@ class Discovery:
             self._state.set_provisional_members(make_provisional_member_list(access))
         self._state.set_endpoints(access.endpoints)
         self._add_hosts(name for name, _ in access.peers)
+        self._save_inventory()
 
     def read_member(self, state):
         """A member that answers gives the member list and OpenShift's version."""
@@ -55,6 +56,9 @@ class Discovery:
         if cluster.has_operator:
             self._state.set_stored_openshift(ClusterVersion(OPENSHIFT_ID, cluster.release.openshift_version))
         self._add_hosts(name for name, _ in list_member_hosts(self._state.get_members().value))
+        self._save_inventory()
+
+    def _save_inventory(self):
         view = self._state.view()
         self._saved_state.save_if_changed(view, view.hosts)
 
