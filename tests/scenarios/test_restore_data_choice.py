@@ -67,6 +67,20 @@ def test_member_that_was_off_for_days_is_older_than_a_cron_jobs_backup(simulate,
     assert not advice.prefers_survivor and "the backup" in advice.survivor_offer.lost
 
 
+@CI
+def test_undo_names_a_backup_that_is_newer_than_the_old_data(simulate):
+    cluster, etcdtui = simulate(release="4.19")
+    inject(cluster, "off", NODE_1)
+    take_cron_backup(cluster, NODE_2, copy_to=etcdtui.directory / "backups")
+    inject(cluster, "machine gone", NODE_2, NODE_3)
+    cluster.hosts[NODE_1].power_on()
+    etcdtui.wait(120)
+    restore = etcdtui.plan_restore()
+    etcdtui.run(restore, leave_after("etcd"))
+    undo = plan_undo(etcdtui, restore)
+    assert any("the later writes that the backup" in step.gate.prompt for step in undo.steps)
+
+
 def start_after_power_cut(cluster, etcdtui):
     """Only masternode1 starts, and every member has had a new ID since the list was saved."""
     saved = change_all_member_ids(cluster.state)

@@ -196,7 +196,9 @@ class DataReferee:
 
     def _is_candidate(self, run, copy):
         if run.source is Source.OLD_DATA:
-            return copy.state.origin == run.undone.replaced_origin and bool(copy.host)
+            # Whoever undoes a restore does not want its backup, but must be told if that is newer.
+            is_declined = run.has_accepted_backup_loss and not copy.data and "DIRTY" not in copy.path
+            return copy.state.origin == run.undone.replaced_origin and bool(copy.host) and not is_declined
         return copy in run.usable_copies and bool(copy.data) == (run.source is Source.SURVIVOR)
 
     def _was_unreadable(self, run, host_name):
@@ -241,8 +243,8 @@ def _can_continue(cluster, copy):
 
 def _is_backup_stated(run, state, copy):
     """What a backup within reach has is not "what only a lost host may have"."""
-    loss = run.loss
-    if run.undone or run.has_accepted_backup_loss or copy.state.origin != run.replaced_origin:
+    loss = statements.Loss() if run.undone else run.loss
+    if run.has_accepted_backup_loss or copy.state.origin != (run.undone or run).replaced_origin:
         return True
     is_bounded = loss.count is not None and not (loss.is_lower_bound and loss.since)
     return not is_bounded or state.count_missing_writes(copy.state) <= loss.count

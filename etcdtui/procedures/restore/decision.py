@@ -147,6 +147,7 @@ class OldData:
     last_revision: int
     had_quorum: bool
     unread_hosts: tuple[str, ...] = ()  # they may have newer data
+    later_backup: str = ""  # the label of a backup of that cluster that has newer data
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -14,7 +14,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.data_inventory import list_hosts
 from etcdtui.model.backups.manifest import ManifestFile
-from etcdtui.model.cluster.storage.surviving_data import Survivor, is_same_cluster
+from etcdtui.model.cluster.storage.surviving_data import Survivor, format_backup_label, is_same_cluster
 from etcdtui.procedures.backup.verify_on_host import list_backup_directory
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.history import RunHistory
@@ -105,7 +105,20 @@ def find_old_data(
         last_revision=max(restore.highest_revision, copied_revision, *(file.revision for file in files)),
         had_quorum=restore.had_quorum,
         unread_hosts=_list_unread_hosts(restore, (*kept, *strays), databases),
+        later_backup=_find_later_backup(survey, old_ids, files[0].revision),
     )
+
+
+def _find_later_backup(survey: Survey, old_ids: Sequence[int], revision: int) -> str:
+    """Name a backup that is ahead of the old data, as when the only host that is left was off for days."""
+    labels = (
+        format_backup_label(backup, survey.view.now)
+        for backup in survey.data.backups
+        if backup.is_usable
+        and (backup.revision or 0) > revision
+        and is_same_cluster(backup.member_ids, old_ids)
+    )
+    return next(labels, "")
 
 
 def _identify_old_cluster(

@@ -61,6 +61,8 @@ def describe_undo_by_restore(decision: RestoreDecision, source: OldFile | None =
         )
     if unread := join_with_and(decision.old_data.unread_hosts):
         warning = f"{warning} The old data on {unread} cannot be read, and may be newer.".strip()
+    if backup := decision.old_data.later_backup:
+        warning = f"{warning} The old data lacks the later writes that the {backup} has.".strip()
     result = f"new members with {origin} {source.host}, revision {format_number(source.revision)}"
     if off_hosts := join_with_and([node.host for node in decision.powered_off_others]):
         result += f"; they have quorum without {off_hosts}, which must stay off"
