@@ -10,13 +10,14 @@ from etcdtui.procedures.engine.locking.locks import RunLocks
 from tests.simulation.case import Case, Moment, parse_case
 from tests.simulation.command_line import main
 from tests.simulation.coverage import count_checks
-from tests.simulation.generation import draw_case, draw_scene_case, list_sweep_cases
+from tests.simulation.generation import draw_case, draw_scene_case, draw_unprepared_case, list_sweep_cases
 from tests.simulation.report import format_failure
 from tests.simulation.scenes import SCENES
 from tests.simulation.starts import STARTS
 from tests.simulation.trial import Outcome
 
 SEEDS_BY_TIER = {"quick": range(5), "ci": range(5, 40), "all": range(40, 440)}
+UNPREPARED_SEEDS_BY_TIER = {"ci": range(750_000, 750_008), "all": range(750_008, 750_080)}
 # CI runs a start like each of these, or the same one in tests/scenarios.
 VARIANT_STARTS = {
     *("replace-unreachable", "replace-metal-new", "replace-metal-spare", "replace-metal-dead-bmc"),
@@ -86,6 +87,15 @@ FOUND_WITH_USERS = {
     "backups=on-host,saved=outdated",
     "cron backup that ends in the next minute": "enter-stale,4.19,3,ssh,resume,542,login=none,"
     "backups=on-host,saved=outdated,faults=lasting,power-cut,two-backups",
+    "clock that falls behind after a cron backup": "restore-outage,4.16,3,ssh,resume,750088,"
+    "login=new-token,backups=on-host,saved=none,faults=lasting,learner,chooses-host,two-backups,skips,"
+    "clock-drifts:2:0:planning:running:0",
+    "resume while no host answers": "enter-stale,4.19,3,ssh,undo,750101,backups=in-store,saved=none,"
+    "faults=lasting,read-errors:2:0:planning:running:0,member-freezes:2:365:command:running:20,"
+    "locks-taken-during-outage:0:255:command:killed:0",
+    "stopped kubelet on a host whose data was moved": "undo-half-done,4.16,3,ssh,resume,750127,"
+    "login=dead-balancer,saved=outdated,faults=lasting,restored-by-hand,hosts-return,no-backup,skips,"
+    "fault-kubelet:3:0:planning:running:0,host-off:2:875:decision:running:0",
 }
 SLOW_FOUND_BUGS = {
     "old member that returns beside a stopped restore": "undo-half-done,4.16,3,ssh,resume,1231202714,"
@@ -167,6 +177,19 @@ def test_procedure_with_seeded_events_has_every_property(trials, seed):
 
 
 @pytest.mark.parametrize(
+    "seed",
+    [
+        pytest.param(seed, marks=pytest.mark.tier(tier))
+        for tier, seeds in UNPREPARED_SEEDS_BY_TIER.items()
+        for seed in seeds
+    ],
+)
+def test_procedure_with_a_seeded_user_has_every_property(trials, seed):
+    result = trials.run(draw_unprepared_case(seed))
+    assert not result.signature, format_failure(result)
+
+
+@pytest.mark.parametrize(
     "case",
     [
         pytest.param(case, id=bug, marks=pytest.mark.tier(tier))
@@ -184,6 +207,7 @@ def test_case_that_found_a_bug_has_every_property(trials, case):
 def test_case_of_an_unprepared_user_that_found_a_bug_is_safe_and_no_dead_end(trials, bug):
     result = trials.run(parse_case(FOUND_WITH_USERS[bug]))
     assert not result.signature and not result.dead_end, format_failure(result)
+    assert not any("has no host named" in line for line in result.timeline)
 
 
 @pytest.mark.tier("ci")

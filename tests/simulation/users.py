@@ -64,7 +64,9 @@ def get_help(world):
 def _leave_only_cron_backups(world, location):
     """A cron job leaves the script's two files, and no manifest."""
     cluster, directory = world.cluster, world.directory
-    paths = [path for path in (directory / "backups").rglob("*") if path.name.endswith((".db", ".tar.gz"))]
+    paths = [
+        path for path in (directory / "backups").rglob("*_2???-*") if path.name.endswith((".db", ".tar.gz"))
+    ]
     files = {path.name: path.read_bytes() for path in paths}
     written_at = {name: _find_write_time(cluster, name) for name in files}
     shutil.rmtree(directory / "backups", ignore_errors=True)

@@ -6,7 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
-from etcdtui.guidance.next_step import NextStep
+from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.advice.risks import AcceptableRisk, list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.nodes import ClusterNode, find_member_node
@@ -64,4 +64,15 @@ def list_host_risks(view: ClusterView, obstacles: Iterable[Obstacle]) -> tuple[A
 
 
 def _find_cure(view: ClusterView, obstacle: Obstacle) -> NextStep | None:
-    return assess_cluster(view).choose_cure(obstacle.diagnosis) if obstacle.diagnosis else None
+    diagnosis, assessment = obstacle.diagnosis, assess_cluster(view)
+    if diagnosis is None:
+        return None
+    cure, problem = assessment.choose_cure(diagnosis), assessment.find_problem(diagnosis.member_id)
+    is_hidden = problem is not None and problem.cause is not diagnosis.cause
+    if cure is None or cure.kind is not NextStepKind.REPAIR or not (is_hidden and diagnosis.command):
+        return cure
+    # A repair treats only the member's main problem, such as its missing data.
+    message = f"{diagnosis.step} on {cure.node}: {diagnosis.command}"
+    return replace(
+        cure, kind=NextStepKind.MANUAL, message=message, command=diagnosis.command, host=diagnosis.host
+    )

@@ -73,8 +73,9 @@ def _free_disk(cluster, host, step):
 def _restart_kubelet(cluster, host, step):
     if "delete its old Node" in step.message and not cluster.nodes.is_registered(host):
         cluster.delete_object(NODES, host.name)
-    is_unregistered = bool(host.kubelet_certificates) and cluster.store.find(NODES, host.name) is None
-    if is_needed := host.kubelet != "active" or is_unregistered:
+    if is_needed := host.kubelet != "active" or (
+        bool(host.kubelet_certificates) and cluster.store.find(NODES, host.name) is None
+    ):
         host.start_kubelet()
     return is_needed
 
