@@ -68,7 +68,7 @@ PROBE_TIMEOUT = 25.0
 # Seconds for a port to respond: at first, and on a retry if it accepted the connection.
 PORT_TIMEOUT, CONNECTED_PORT_TIMEOUT = 3, 15
 HOST_COMMAND_TIMEOUT = 10  # seconds for each command on the member's own host
-EVIDENCE_QUERY_TIMEOUT = 5  # seconds for each query for general evidence; at most two follow each other
+EVIDENCE_QUERY_TIMEOUT = 5  # seconds for each query for general evidence, and four times that for all
 API_SERVER_QUERY_TIMEOUT = 4  # the same for the API server, which must fit into the time that status waits
 
 MACHINES_API_PATH = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"

@@ -87,14 +87,17 @@ containers() {
       own = named != "" ? named : recognized
       for (i = 1; i <= count; i++) if (pods[i] == own && !seen[names[i]]++) print ids[i], names[i]
     }' | head -n 12 | {
+    # One at a time, the newest first, because the host may be overloaded. What is not read in time is unknown.
+    deadline=$(($(date +%s) + 2 * limit))
     while read -r id name; do
       echo "container $name"
-      timeout -k 1 "$limit" crictl inspect "$id" 2>/dev/null </dev/null |
-        grep -E '^ {2,8}"(attempt|createdAt|exitCode|state|reason|message)": ' | head -n 12 |
-        say "inspect:$name" &
-      query "output:$name" crictl logs --tail 5 "$id" </dev/null &
+      [ "$(date +%s)" -lt "$deadline" ] || continue
+      fields=$(timeout -k 1 "$limit" crictl inspect "$id" 2>/dev/null </dev/null |
+        grep -E '^ {2,8}"(attempt|createdAt|exitCode|state|reason|message)": ' | head -n 12)
+      printf '%s\n' "$fields" | say "inspect:$name"
+      case $name:$fields in etcd:*) ;; *'"reason": "Completed"'*) continue;; esac
+      [ "$(date +%s)" -ge "$deadline" ] || query "output:$name" crictl logs --tail 5 "$id" </dev/null
     done
-    wait
   }
 }
 mounts() {

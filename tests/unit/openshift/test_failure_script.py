@@ -77,6 +77,21 @@ def test_newest_containers_of_the_etcd_pod_are_read_and_other_pods_are_ignored(
 
 
 @needs_linux
+def test_containers_are_read_one_at_a_time_and_completed_ones_without_their_logs(tmp_path):
+    labels = {"io.kubernetes.pod.name": "etcd-m"}
+    listed = [
+        {"id": f"a{n}", "labels": {"io.kubernetes.container.name": f"c{n}", **labels}} for n in range(8)
+    ]
+    write_file(tmp_path / "ps", json.dumps({"containers": listed}, indent=2))
+    status = {"state": "CONTAINER_EXITED", "exitCode": 0, "reason": "Completed"}
+    write_file(tmp_path / "inspect", json.dumps({"status": status}, indent=2))
+    crictl = f"cd {tmp_path}; echo begin $1 >>calls; cat $1; echo end >>calls"
+    containers = collect_evidence(tmp_path, crictl=crictl, uname="echo m").containers
+    assert [container.exit_code for container in containers] == [0] * 8
+    assert (tmp_path / "calls").read_text() == "begin ps\nend\n" + "begin inspect\nend\n" * 8
+
+
+@needs_linux
 def test_only_recent_errors_are_taken_from_the_journal(tmp_path):
     now = int(time.time())
     lines = [
