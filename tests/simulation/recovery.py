@@ -352,7 +352,7 @@ def _has_usable_data(world):
     has_backup = any(not copy.host for copy in copies.list_snapshots(cluster, world.directory / "backups"))
     if not world.user.is_prepared:
         is_any_off = any(host.power is PowerState.OFF for host in cluster.hosts.values())
-        if world.referee.data.list_data_within_reach() or (world.lasting_cures and is_any_off):
+        if (hosts and world.referee.data.list_data_within_reach()) or (world.lasting_cures and is_any_off):
             return True
     return bool(hosts) and (has_backup or has_survivor)
 

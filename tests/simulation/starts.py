@@ -125,7 +125,8 @@ def apply_traits(world, traits):
     if Trait.SCRIPT_LEFTOVERS in traits:
         for host in cluster.hosts.values():
             member = replace(cluster.state.members[0], id=0xE0 + host.number)
-            state = replace(cluster.state, origin=f"former {host.name}", members=(member,))
+            renewal = (cluster.state.renewal[0], cluster.now - 90 * 86400)  # it ended before any backup
+            state = replace(cluster.state, origin=f"former {host.name}", members=(member,), renewal=renewal)
             host.files.setdefault(f"{OLD_DATA_DIRECTORY}/member", MemberData(member.id, state))
     if Trait.BAD_LAST_BACKUP in traits:
         truncate_newest_backup(world)
