@@ -39,6 +39,7 @@ from etcdtui.remote.lock import LockClaim, LockReply, LockResult
 from etcdtui.text import join_with_and, sanitize
 
 RELEASE_TIMEOUT = 5.0  # seconds to release the lock on one host
+FULL_DISK_HINT = "If its disk is full, free a little space first: sudo journalctl --vacuum-size=200M"
 
 
 def release_leftover_locks(run: RunRecord, cluster: ClusterAccess) -> dict[str, str]:
@@ -73,7 +74,9 @@ def _judge_attempt(attempt: _LockAttempt, step: Step) -> CheckResult:
         return CheckResult(True, "")
     if not attempt.is_confirmed:
         reasons = " ".join(attempt.failures.values()) or "No hosts are known."
-        message = f"No host could be locked against other runs. {reasons} {attempt.hint}".strip()
+        has_write_failed = attempt.failures.keys() - attempt.unreachable_hosts
+        hint = attempt.hint or (FULL_DISK_HINT if has_write_failed else "")
+        message = f"No host could be locked against other runs. {reasons} {hint}".strip()
         if attempt.unreachable_hosts:
             return refuse_as_unknown(message, Refusal.LOCKED)
         return CheckResult(False, message, code=Refusal.LOCKED)
