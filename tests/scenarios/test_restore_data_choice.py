@@ -81,6 +81,18 @@ def test_undo_names_a_backup_that_is_newer_than_the_old_data(simulate):
     assert any("the later writes that the backup" in step.gate.prompt for step in undo.steps)
 
 
+@CI
+def test_restore_of_a_backup_names_the_newer_copy_that_an_abandoned_restore_saved(simulate):
+    cluster, etcdtui = simulate(release="4.16")
+    keep_only_first_member(cluster, etcdtui)
+    restore = etcdtui.plan_quorum_restore()
+    etcdtui.run(restore, leave_after("prove"))
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(restore.id), "Its data is gone.")
+    inject(cluster, "wiped", NODE_1)
+    risk = next(risk for risk in etcdtui.plan_restore().decision.accept if risk.key == "saved-copy")
+    assert f"--backup {next(etcdtui.directory.glob('backups/*-survivor-*'))}" in risk.sentence
+
+
 def start_after_power_cut(cluster, etcdtui):
     """Only masternode1 starts, and every member has had a new ID since the list was saved."""
     saved = change_all_member_ids(cluster.state)
