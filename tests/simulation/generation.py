@@ -47,7 +47,7 @@ _BACKUPS = {Backups.OWN: 2, Backups.ON_HOST: 3, Backups.LOCAL: 2, Backups.IN_STO
 _SAVED_STATES = {SavedState.CURRENT: 1, SavedState.NONE: 2, SavedState.OUTDATED: 1}
 _FAULTS = {Faults.PASSING: 1, Faults.LASTING: 3}
 _LASTING_EVENTS = ("clock-drifts", "fault-kubelet", "read-errors", "fault-disk-full")
-_NEED_OWN_BACKUPS = ("backup-", "prune", "restore-again")
+_NEED_OWN_BACKUPS = ("backup-", "prune", "restore-again", "undo-half-done")
 
 
 def _draw(chance, weights):
