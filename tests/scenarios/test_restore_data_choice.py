@@ -1,5 +1,6 @@
 """A restore chooses the data by its contents first, and then checks every host before it stops any."""
 
+import time
 from dataclasses import replace
 
 import pytest
@@ -7,14 +8,15 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.advice.restore_advice import AlternativeKind
+from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.states import Ending, StepState
-from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3, OPENSHIFT_ID
 from tests.sim.cron_backups import take_cron_backup
 from tests.sim.faults import inject
-from tests.sim.files import DATA, MANIFESTS
+from tests.sim.files import DATA, MANIFESTS, OLD_DATA_DIRECTORY
 from tests.sim.fixtures import SHORT_DELAYS
 from tests.sim.operators import DAY
 from tests.sim.user import User
@@ -116,13 +118,48 @@ def test_outdated_member_list_does_not_disown_the_only_survivor(simulate):
 
 
 @CI
-def test_database_with_the_id_of_another_openshift_cluster_is_no_survivor(simulate):
-    cluster, etcdtui = simulate(release="4.19")
+@pytest.mark.parametrize("is_id_saved", [False, True])
+def test_database_of_another_openshift_cluster_is_no_survivor_unless_only_a_saved_id_says_so(
+    simulate, is_id_saved
+):
+    cluster, etcdtui = simulate(back_up, release="4.19")
     start_after_power_cut(cluster, etcdtui)
     data = cluster.hosts[NODE_1].data
-    log = tuple((revision, key, value.replace("1111", "9999")) for revision, key, value in data.state.log)
+    log = tuple(
+        (revision, key, value and value.replace("1111", "9999")) for revision, key, value in data.state.log
+    )
     data.state = replace(data.state, log=log, index=data.state.index + 1)
-    assert advise(etcdtui).survivor_offer is None
+    if is_id_saved:  # the cluster was reinstalled, so the backup is the foreign one
+        etcdtui.monitor._state.set_stored_openshift(ClusterVersion(OPENSHIFT_ID))
+    advice = advise(etcdtui)
+    assert (advice.prefers_survivor, advice.gaps[0].comparable) == (is_id_saved, not is_id_saved)
+
+
+@CI
+def test_old_data_that_is_all_that_is_left_states_everything_since_its_last_write_as_lost(simulate):
+    cluster, etcdtui = simulate(release="4.19")
+    old_data = replace(cluster.hosts[NODE_1].data)
+    last_write = time.strftime("%Y-%m-%d %H:%M", time.localtime(int(old_data.state.renewal[1])))
+    cluster.scheduler.skip(30 * DAY)
+    inject(cluster, "wiped", NODE_1, NODE_2, NODE_3)
+    cluster.hosts[NODE_1].files[f"{OLD_DATA_DIRECTORY}/member"] = old_data
+    etcdtui.wait(60)
+    assert f"everything written since {last_write}" in etcdtui.plan_quorum_restore().decision.lost
+
+
+@CI
+def test_plan_for_a_stale_survivor_names_the_newer_copy_of_an_abandoned_restore(simulate):
+    cluster, etcdtui = simulate(release="4.16")
+    inject(cluster, "off", NODE_3)
+    inject(cluster, "wiped", NODE_2)
+    etcdtui.wait(60)
+    plan = etcdtui.plan_quorum_restore()
+    etcdtui.run(plan, leave_after("prove"))
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "its disk has failed")
+    inject(cluster, "wiped", NODE_1)
+    cluster.hosts[NODE_3].power_on()
+    etcdtui.wait(120)
+    assert "saved-copy" in [risk.key for risk in etcdtui.plan_quorum_restore().decision.accept]
 
 
 @CI

@@ -47,6 +47,7 @@ from etcdtui.procedures.restore.plan import (
     require_known_member_hosts,
     require_restore_possible,
 )
+from etcdtui.procedures.restore.saved_copies import SavedCopy, find_saved_copy, list_saved_copy_risks
 from etcdtui.procedures.restore.step_order import make_quorum_restore_steps, make_restore_procedure
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.survivor_choice import require_no_later_restore
@@ -75,6 +76,7 @@ class QuorumRequest:
             host=self.host,
             stores=[store.name for store in context.cluster.backup_locations.stores],
             earlier_revision=find_highest_recorded_revision(context.list_runs()),
+            saved_copy=find_saved_copy(context.list_runs(), context.cluster.backup_locations),
         )
 
 
@@ -87,6 +89,7 @@ def plan_quorum_restore(
     host: str | None = None,
     stores: Sequence[str] = (),
     earlier_revision: int = 0,
+    saved_copy: SavedCopy | None = None,
 ) -> Procedure:
     """Plan the quorum restore on ``host``, by default on the one with the newest data.
 
@@ -96,6 +99,7 @@ def plan_quorum_restore(
     require_restore_possible(view, survey.has_pacemaker)
     _require_lost_quorum(view)
     route = choose_survivor_route(survey, host)
+    route = replace(route, risks=(*route.risks, *list_saved_copy_risks(saved_copy, route.survivor)))
     if host is None:  # the advice still offers the survivor, so that no older backup becomes the default
         require_no_later_restore(survey, route.survivor)
     if route.uses_quorum_script:

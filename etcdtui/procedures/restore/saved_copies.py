@@ -10,6 +10,7 @@ from pathlib import Path
 
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.cluster.storage.surviving_data import Survivor
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.registry import read_decision
@@ -50,12 +51,16 @@ def find_saved_copy(runs: Iterable[RunRecord], locations: BackupLocations) -> Sa
     return max(copies, key=lambda copy: copy.revision, default=None)
 
 
-def list_saved_copy_risks(copy: SavedCopy | None, backup: ChosenBackup) -> tuple[AcceptableRisk, ...]:
-    if copy is None or copy.revision <= backup.revision:
+def list_saved_copy_risks(
+    copy: SavedCopy | None, chosen: ChosenBackup | Survivor
+) -> tuple[AcceptableRisk, ...]:
+    if copy is None or copy.revision <= chosen.revision:
         return ()
     command = format_cli_command("restore --dry-run --backup", str(copy.directory))
+    comparison = "is" if chosen.revision else "may be"
     message = (
         f"An abandoned restore saved the data of {copy.host} on this machine, at revision "
-        f"{format_number(copy.revision)}. The backup is older. To restore that data instead: {command}"
+        f"{format_number(copy.revision)}. What you chose {comparison} older. "
+        f"To restore that data instead: {command}"
     )
     return (AcceptableRisk("saved-copy", "Accept passing over newer data", message, "lose newer data"),)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
@@ -169,6 +170,8 @@ def assess_survivor_loss(
         risks.append(
             AcceptableRisk(NEWER_DATA_RISK, "Accept the loss of newer data", message, "lose newer data")
         )
+    if survivor.is_moved:  # it may be from an earlier restore, and the newer data may be gone without a trace
+        losses.append(_describe_writes_after(survivor))
     if unread := join_with_and([database.name for database in loss.unread]):
         losses.append(f"what only {unread} may have")
         risks.append(
@@ -188,3 +191,10 @@ def assess_survivor_loss(
     if drops_log:
         losses.append("any writes only in the survivor's WAL")
     return ", and ".join(losses) or f"nothing: {survivor.name} has the newest data", tuple(risks)
+
+
+def _describe_writes_after(database: Survivor) -> str:
+    if database.last_write_time is None:
+        return "the writes after it was moved aside, which cannot be counted"
+    written_at = time.strftime("%Y-%m-%d %H:%M", time.localtime(database.last_write_time))
+    return f"everything written since {written_at}"

@@ -204,7 +204,9 @@ def describe_survivor(
         return description
     lost = newest.position.revision - position.revision
     if (survivor.host, survivor.path) == (newest.host, newest.path):
-        return f"{description} Newest known data." if is_any_unread else f"{description} Newest data."
+        return (
+            f"{description} Newest known data." if is_any_unread else f"{description} Newest of the members."
+        )
     if lost > 0:
         return f"{description} {format_revision_count(lost)} behind {newest.label}."
     return f"{description} Equally new."

@@ -21,6 +21,7 @@ from etcdtui.model.cluster.storage.surviving_data import (
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.diagnosis.report import DiagnosisReport
+from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import EndpointStatus, Member, MemberList
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.monitoring.readiness import are_logins_finished, is_awaiting_login
@@ -107,10 +108,14 @@ def find_survivors(
 def _add_stored_identity(view: ClusterView, databases: Sequence[Survivor]) -> ClusterView:
     """Return the view with the OpenShift cluster and release of the hosts' data, if it lacks them."""
     current = find_current_database(databases, view.openshift)
+    if current is None and view.is_cluster_id_cached:  # the cluster may have been reinstalled since
+        current = find_current_database(databases, ClusterVersion())
     # Damaged databases count only if no other exists, and if they agree.
     identities = {database.openshift for database in ([current] if current else databases)}
     stored = [identity for identity in identities if identity and identity.cluster_id]
-    if view.openshift.version or len(stored) != 1 or stored[0].is_different_cluster(view.openshift):
+    if view.openshift.version or len(stored) != 1:
+        return view
+    if current is None and stored[0].is_different_cluster(view.openshift):
         return view
     return replace(view, stored_openshift=stored[0])
 

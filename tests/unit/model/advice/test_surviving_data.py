@@ -59,7 +59,7 @@ def test_unreadable_data_or_data_of_another_cluster_is_never_chosen_as_the_newes
 
 def test_member_description_shows_how_far_its_data_is_behind_the_newest():
     newest, older = make_survivor(1, 900), make_survivor(2, 850)
-    assert describe_survivor(newest, newest, NOW).endswith("Newest data.")
+    assert describe_survivor(newest, newest, NOW).endswith("Newest of the members.")
     assert "50 revisions behind masternode1." in describe_survivor(older, newest, NOW)
     assert "Equally new." in describe_survivor(make_survivor(3, 900), newest, NOW)
     assert "written 1 min ago" in describe_survivor(newest, newest, NOW)
