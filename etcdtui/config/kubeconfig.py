@@ -74,13 +74,24 @@ def read_kubeconfig(files: Sequence[str]) -> Kubeconfig:
 
 def is_impersonating(kubeconfig: str | None, context: str | None) -> bool:
     """Return whether the context's user acts as somebody else. A kubeconfig that cannot be read does not."""
+    return any(key.partition("-")[0] == "as" for key in _list_user_keys(kubeconfig, context))
+
+
+def uses_token(kubeconfig: str | None, context: str | None) -> bool:
+    """Return whether the context's user has a token, or a plugin that may give one, and no certificate."""
+    keys = _list_user_keys(kubeconfig, context)
+    has_certificate = bool(keys & {"client-certificate", "client-certificate-data"})
+    return bool(keys & {"token", "tokenFile", "exec"}) and not has_certificate
+
+
+def _list_user_keys(kubeconfig: str | None, context: str | None) -> set[str]:
     try:
         merged = read_kubeconfig(list_kubeconfig_files(kubeconfig))
     except ConfigError:
-        return False
+        return set()
     chosen = merged.contexts.get(context or merged.current_context)
     user = merged.users.get(str(chosen.values.get("user", ""))) if chosen else None
-    return user is not None and any(str(key).partition("-")[0] == "as" for key in user.values)
+    return set(map(str, user.values)) if user else set()
 
 
 def _read_document(file: str) -> Any:

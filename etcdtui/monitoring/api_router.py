@@ -15,6 +15,7 @@ from etcdtui.errors import (
     EtcdTuiError,
     Forbidden,
     NotFound,
+    RequestTimedOut,
     TlsFailed,
     Unreachable,
     WriteUnconfirmed,
@@ -27,7 +28,13 @@ from etcdtui.monitoring.readiness import has_lost_quorum
 from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, INFRASTRUCTURE_PATH, NODES_PATH
 from etcdtui.openshift.json_values import text_at
 from etcdtui.remote.host_api_client import HostApiClient
-from etcdtui.remote.kubernetes.api_errors import AnonymousForbidden, ApiBusy
+from etcdtui.remote.kubernetes.api_errors import (
+    AnonymousForbidden,
+    ApiBusy,
+    ListExpired,
+    ServerError,
+    StateForbidden,
+)
 from etcdtui.remote.kubernetes.base_client import READ_TIMEOUTS, BaseApiClient, Query
 from etcdtui.text import sanitize
 
@@ -50,6 +57,7 @@ class Login:
     get_client: Callable[[], BaseApiClient]
     server_name: str = ""
     is_impersonating: bool = False
+    uses_token: bool = False
 
 
 class WritePostponed(Unreachable):
@@ -82,6 +90,7 @@ class ApiRouter:
         self._lock = threading.Lock()
         self._login_error: EtcdTuiError | None = None
         self._refusals: dict[Request, str] = {}  # the login's requests whose last answer was 403
+        self._has_login_lost_write = False  # while a host stood in, and since the login's last answer
         self._host = ""
         self._ready_until: dict[str, float] = {}  # monotonic, by host
         self._cluster_ids: dict[str, str] = {}  # by host
@@ -110,11 +119,15 @@ class ApiRouter:
         self, path: str, body: Mapping[str, Any], *, dry_run: bool = False, strict: bool = False
     ) -> dict[str, Any]:
         return self._write(
-            ("create", path), lambda api: api.create(path, body, dry_run=dry_run, strict=strict)
+            ("create", path),
+            lambda api: api.create(path, body, dry_run=dry_run, strict=strict),
+            dry_run=dry_run,
         )
 
     def patch(self, path: str, body: Mapping[str, Any], *, dry_run: bool = False) -> dict[str, Any]:
-        return self._write(("patch", path), lambda api: api.patch(path, body, dry_run=dry_run))
+        return self._write(
+            ("patch", path), lambda api: api.patch(path, body, dry_run=dry_run), dry_run=dry_run
+        )
 
     def put(self, path: str, body: Mapping[str, Any]) -> dict[str, Any]:
         return self._write(("update", path), lambda api: api.put(path, body))
@@ -122,20 +135,25 @@ class ApiRouter:
     def delete(
         self, path: str, body: Mapping[str, Any] | None = None, *, dry_run: bool = False
     ) -> dict[str, Any]:
-        return self._write(("delete", path), lambda api: api.delete(path, body, dry_run=dry_run))
+        return self._write(
+            ("delete", path), lambda api: api.delete(path, body, dry_run=dry_run), dry_run=dry_run
+        )
 
-    def _write(self, request: Request, send: Callable[[BaseApiClient], T]) -> T:
+    def _write(self, request: Request, send: Callable[[BaseApiClient], T], *, dry_run: bool = False) -> T:
         deadline = self._monotonic() + MAX_WRITE_DELAY_SECONDS
 
         def send_in_time(api: BaseApiClient) -> T:
-            if isinstance(api, HostApiClient) and self._monotonic() > deadline:
+            if not dry_run and isinstance(api, HostApiClient) and self._monotonic() > deadline:
                 raise WritePostponed(f"It took a while to reach the API {api.server}. Nothing was written.")
             return send(api)
 
-        return self._call(request, send_in_time)
+        # A login whose read failed behind the load balancer may still work, and be refused this write.
+        # If it loses a write too, the load balancer may accept connections that lead nowhere.
+        has_connected = isinstance(self._login_error, RequestTimedOut | ServerError | ListExpired)
+        return self._call(request, send_in_time, retry_login=has_connected and not self._has_login_lost_write)
 
-    def _call(self, request: Request, send: Callable[[BaseApiClient], T]) -> T:
-        if self._login is not None and not self.is_using_hosts:
+    def _call(self, request: Request, send: Callable[[BaseApiClient], T], *, retry_login: bool = False) -> T:
+        if self._login is not None and (retry_login or not self.is_using_hosts):
             try:
                 return self._call_login(self._login, request, send)
             except EtcdTuiError as error:
@@ -168,7 +186,7 @@ class ApiRouter:
         try:
             result = send()
         except Forbidden as error:
-            if not isinstance(error, AnonymousForbidden):
+            if not isinstance(error, AnonymousForbidden | StateForbidden):
                 self._set_refusal(request, error.permission or " ".join(request))
             raise
         except NotFound:
@@ -190,8 +208,10 @@ class ApiRouter:
         with self._lock:
             if error is not None and is_route_failure(error):
                 self._login_error = error
-            elif not isinstance(error, WriteUnconfirmed):
-                self._login_error, self._host = None, ""
+            elif isinstance(error, WriteUnconfirmed):
+                self._has_login_lost_write = self.is_using_hosts
+            else:
+                self._login_error, self._host, self._has_login_lost_write = None, "", False
         self._publish()
 
     def can_stand_in(self, login_error: EtcdTuiError) -> bool:
@@ -220,6 +240,7 @@ class ApiRouter:
                 host=self._host,
                 login_problem=make_problem(error) if error else None,
                 restriction=restriction,
+                uses_token=self._login is not None and self._login.uses_token,
             )
             self._state.set_api_route(route)
 
@@ -229,6 +250,15 @@ class ApiRouter:
         """Return the hosts to try, beginning with the one in use."""
         hosts = [host for host in self._state.list_hosts() if host.can_serve_api and self._may_use_hosts()]
         return sorted(hosts, key=lambda host: (host.name != self._host, host.name not in self._ready_until))
+
+    def _list_candidates(self, view: ClusterView) -> list[HostView]:
+        """Without a cluster ID to compare, a host that has no member may belong to another cluster."""
+        hosts = self._list_hosts()
+        if self._find_cluster_id(view):
+            return hosts
+        members = view.members.value.members if view.members.value else ()
+        names = {host.name for member in members if (host := view.find_member_host(member))}
+        return [host for host in hosts if host.name in names] or hosts
 
     def find_working_host(self) -> str:
         """Return a host whose oc may read the cluster. Raises the errors of a request."""
@@ -245,7 +275,8 @@ class ApiRouter:
         view, login_error = self._get_view(), self._login_error
         if self._is_paused_without_quorum(view):
             errors.append(Unreachable("The API cannot answer while etcd has no quorum."))
-        for host in () if errors else self._list_hosts():
+        answering_host = ""
+        for host in () if errors else self._list_candidates(view):
             try:
                 api = self._open_checked_host(host.name, view)
             except EtcdTuiError as error:
@@ -259,11 +290,13 @@ class ApiRouter:
                 if not is_route_failure(error):
                     self._use_host(host.name)
                     raise
+                if isinstance(error, ServerError):  # it may concern only this path
+                    answering_host = answering_host or host.name
                 errors.append(error)
             else:
                 self._use_host(host.name)
                 return result
-        self._use_host("")
+        self._use_host(answering_host)
         # An outage is described best by the login. A rejected login must not hide one, which may pass.
         if isinstance(login_error, Unreachable | TlsFailed):
             raise login_error.with_traceback(None)
@@ -294,31 +327,43 @@ class ApiRouter:
         if self._monotonic() >= self._ready_until.get(name, float("-inf")):
             self._ready_until.pop(name, None)
             api.require_ready()
-            self._require_same_cluster(name, api, view)
+            self._require_same_server_name(name, api, view)
             self._ready_until[name] = self._monotonic() + READY_VALID_SECONDS
-        return api
-
-    def _require_same_cluster(self, name: str, api: HostApiClient, view: ClusterView) -> None:
-        """Compare with the cluster ID that the API last gave, or else with the name of the login's server."""
-        version = get_seen(view.last_platform.version, None)
-        if version is not None and version.cluster_id:
-            expected = version.cluster_id
+        if expected := self._find_cluster_id(view):
             if self._cluster_ids.get(name) != expected:
                 self._cluster_ids[name] = _read_text(api, CLUSTER_VERSION_PATH, "spec", "clusterID")
-            actual = self._cluster_ids[name]
-        elif self._login is not None and self._login.server_name.startswith("api."):
-            # Any other name may be a tunnel or an alias.
-            expected = self._login.server_name
-            url = _read_text(api, INFRASTRUCTURE_PATH, "status", "apiServerURL")
-            actual = (urlsplit(url).hostname or "") if url else expected
-        else:
+            _require_same_cluster(name, self._cluster_ids[name], expected)
+        return api
+
+    def _find_cluster_id(self, view: ClusterView) -> str:
+        """Return the ID that a host's API must have, or "". One that an earlier run saved may be outdated."""
+        stored = view.stored_openshift
+        from_etcd, from_api = stored.cluster_id if stored.version else "", _get_api_cluster_id(view)
+        # Without a login, the API's ID is only what some host has said.
+        return (from_api or from_etcd) if self.has_login else (from_etcd or from_api)
+
+    def _require_same_server_name(self, name: str, api: HostApiClient, view: ClusterView) -> None:
+        """Until the API has given its ID, only the name of its server ties the login to the hosts."""
+        expected = self._login.server_name if self._login else ""
+        # Any other name may be a tunnel or an alias.
+        if not expected.startswith("api.") or _get_api_cluster_id(view):
             return
-        if actual != expected:
-            raise ConfigError(
-                f"The oc of {name} is not used, because it serves the cluster "
-                f"{sanitize(actual) or 'without an ID'} and not {expected}.",
-                "Check that the kubeconfig and the hosts belong to the same cluster.",
-            )
+        if url := _read_text(api, INFRASTRUCTURE_PATH, "status", "apiServerURL"):
+            _require_same_cluster(name, urlsplit(url).hostname or "", expected)
+
+
+def _get_api_cluster_id(view: ClusterView) -> str:
+    version = get_seen(view.last_platform.version, None)
+    return version.cluster_id if version else ""
+
+
+def _require_same_cluster(host: str, actual: str, expected: str) -> None:
+    if actual != expected:
+        raise ConfigError(
+            f"The oc of {host} is not used, because it serves the cluster "
+            f"{sanitize(actual) or 'without an ID'} and not {expected}.",
+            "Check that all hosts, and the kubeconfig if there is one, belong to the same cluster.",
+        )
 
 
 def _read_text(api: HostApiClient, path: str, *keys: str) -> str:

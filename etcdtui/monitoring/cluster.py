@@ -343,7 +343,7 @@ class Cluster:
     def get_api_router(self) -> ApiRouter:
         """Return the router, whether or not it has a route. It is made late to speed up startup."""
         from etcdtui.config.kube_contexts import find_server
-        from etcdtui.config.kubeconfig import is_impersonating
+        from etcdtui.config.kubeconfig import is_impersonating, uses_token
         from etcdtui.monitoring.api_router import ApiRouter, Login
 
         with self._router_lock:
@@ -351,7 +351,12 @@ class Cluster:
                 kubeconfig, context, login = self.config.kubeconfig, self.config.context, None
                 if kubeconfig is not None:
                     _, server = find_server(kubeconfig, context)
-                    login = Login(self._api_client.get, server.host, is_impersonating(kubeconfig, context))
+                    login = Login(
+                        self._api_client.get,
+                        server.host,
+                        is_impersonating(kubeconfig, context),
+                        uses_token(kubeconfig, context),
+                    )
                 self._router = ApiRouter(
                     self._state, login, self._open_host_api, self._state.get_shared_view, time.monotonic
                 )

@@ -20,8 +20,6 @@ PODS_PATH = f"/api/v1/namespaces/{NAMESPACE}/pods"
 CONTROL_PLANE_APP, NODE_APP = "ovnkube-control-plane", "ovnkube-node"
 DATABASE_DIRECTORY = "/var/lib/ovn-ic/etc"
 SERVICES = "ovs-vswitchd ovsdb-server"
-WORKER_NODES_EXPRESSION = "$(oc get nodes -l !node-role.kubernetes.io/master -o name | cut -d/ -f2)"
-"""Shell expression for the names of all nodes outside the control plane."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -69,14 +67,14 @@ def build_reset_command(layout: Layout) -> tuple[str, ...]:
     return (*layout.sudo, "sh", "-c", command)
 
 
-def format_delete_pod_command(node: str) -> str:
-    """Return the command that deletes the pod of one node, so that a new one starts."""
-    selector = f"--field-selector=spec.nodeName=={node}"
-    return f"oc -n {NAMESPACE} delete pod -l app={NODE_APP} {selector}"
+def format_worker_cleanup_command(recovery_node: str, layout: Layout) -> str:
+    """Return a shell loop that resets the databases and deletes the pod on each worker node in turn.
 
-
-def format_worker_cleanup_command() -> str:
-    """Return a shell loop that resets the databases and deletes the pod on each worker node in turn."""
-    remote_command = f"sudo rm -f {DATABASE_DIRECTORY}/*.db && sudo systemctl restart {SERVICES}"
-    commands = f'ssh core@$n "{remote_command}"; {format_delete_pod_command("$n")}'
-    return f"for n in {WORKER_NODES_EXPRESSION}; do {commands}; done"
+    It uses the recovery host's oc, because the local one may have no login, or that of another cluster.
+    """
+    kubeconfig = f"{layout.node_kubeconfigs}/localhost-recovery.kubeconfig"
+    oc = f"ssh core@{recovery_node} sudo oc --kubeconfig={kubeconfig}"
+    workers = f"$({oc} get nodes -l '!node-role.kubernetes.io/master' -o name | cut -d/ -f2)"
+    reset = f"sudo rm -f {DATABASE_DIRECTORY}/*.db && sudo systemctl restart {SERVICES}"
+    delete_pod = f"{oc} -n {NAMESPACE} delete pod -l app={NODE_APP} --field-selector=spec.nodeName==$n"
+    return f'for n in {workers}; do ssh core@$n "{reset}"; {delete_pod}; done'

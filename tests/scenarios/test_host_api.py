@@ -10,6 +10,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.api_router import NO_QUORUM_RETRY_INTERVAL, WritePostponed
 from etcdtui.openshift.api_objects import ETCD_PATH, NODES_PATH
+from etcdtui.procedures.member.maintenance import MaintenanceRequest
 from etcdtui.procedures.plan_lines import format_plan_lines
 from etcdtui.ui.dashboard.header import render_identity
 from tests.sim import api_scripts
@@ -184,6 +185,16 @@ def test_plan_and_header_name_the_identity(simulate, options, is_expired, identi
     view = etcdtui.monitor.view()
     state = SimpleNamespace(view=view, health=assess_cluster(view).health, read_only=False, paused_badge=())
     assert render_identity(state)[-1][0] == header
+
+
+def test_node_is_drained_with_the_oc_of_a_host_that_stays_up(simulate):
+    _, etcdtui = simulate(api=False)
+    assert etcdtui.wait(1).api_route.host == NODE_1
+    plan = etcdtui.plan(MaintenanceRequest(0xA1))
+    *drain, reboot = plan.get_step("down").manual_commands
+    assert reboot.host == NODE_1
+    for command in (*drain, *plan.get_step("back").manual_commands):
+        assert command.host == NODE_2 and "/localhost-recovery.kubeconfig adm " in command.command
 
 
 def test_plan_does_not_rest_on_an_old_reading_through_a_host(simulate):

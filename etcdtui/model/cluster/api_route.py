@@ -19,6 +19,7 @@ class ApiRoute:
     login_problem: Problem | None = None  # why the login is not in use, while a host is
     # Why the hosts must not stand in for this login, as a clause.
     restriction: str = ""
+    uses_token: bool = False  # the login has no client certificate, so a restore may end it
 
     @property
     def user(self) -> str:

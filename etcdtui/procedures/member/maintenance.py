@@ -67,7 +67,8 @@ class MaintenanceDecision:
     host: str
     node: str
     move: LeadershipTransfer | None = None
-    host_kubeconfig: str = ""  # on the node's host; set if the user has no login that works
+    host_kubeconfig: str = ""  # set if the user has no login that works
+    oc_host: str = ""  # where that kubeconfig is; empty for the node's own host
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,11 +120,20 @@ def plan_maintenance(
     host = member_health.host.name if member_health.host else member_name
     decision = MaintenanceDecision(member_id, member_health.member.label, host, node, move)
     if view.api_route.host and member_health.host:
-        kubeconfig = f"{layout_of(host).node_kubeconfigs}/localhost.kubeconfig"
-        decision = replace(decision, host_kubeconfig=kubeconfig)
+        oc_host = _choose_oc_host(view, host)
+        kubeconfig = f"{layout_of(oc_host).node_kubeconfigs}/localhost-recovery.kubeconfig"
+        decision = replace(decision, host_kubeconfig=kubeconfig, oc_host=oc_host)
     procedure = build(procedure_id, view.name, decision, (*_list_reasons(verdict), *transfer_obstacles))
     warning = "" if verdict.allowed else verdict.message
     return replace(procedure, summary=_build_summary(verdict, move, transfer_obstacles), warning=warning)
+
+
+def _choose_oc_host(view: ClusterView, rebooting_host: str) -> str:
+    """Return a member's host that stays up, if there is one. The API of the one in use is known to work."""
+    members = view.members.value.members if view.members.value else ()
+    hosts = filter(None, map(view.find_member_host, members))
+    others = [host.name for host in hosts if host.can_serve_api and host.name != rebooting_host]
+    return view.api_route.host if view.api_route.host in others else next(iter(others), rebooting_host)
 
 
 def _prepare_leadership_transfer(
@@ -262,7 +272,9 @@ def _list_uncordon_commands(decision: MaintenanceDecision) -> tuple[ManualComman
 def _make_oc_command(decision: MaintenanceDecision, arguments: str) -> ManualCommand:
     if not decision.host_kubeconfig:
         return ManualCommand(f"oc {arguments}")
-    return ManualCommand(f"sudo oc --kubeconfig={decision.host_kubeconfig} {arguments}", decision.host)
+    return ManualCommand(
+        f"sudo oc --kubeconfig={decision.host_kubeconfig} {arguments}", decision.oc_host or decision.host
+    )
 
 
 def _make_leadership_step(decision: MaintenanceDecision, move: LeadershipTransfer) -> Step:

@@ -28,7 +28,7 @@ from etcdtui.errors import (
 )
 from etcdtui.guidance.current_hints import format_help_command
 from etcdtui.openshift import oc_command
-from etcdtui.openshift.json_values import dict_at
+from etcdtui.openshift.json_values import dict_at, text_at
 from etcdtui.remote.kubernetes.redaction import redact_object_contents
 
 _OWNERSHIP_FIELDS = {"managedFields", "ownerReferences"}
@@ -37,6 +37,10 @@ _ADMISSION_PATTERN = re.compile(
 )
 _FAILED_WEBHOOK_PATTERN = re.compile(r'failed calling webhook "(?P<name>[a-z0-9.-]{1,253})"')
 _ANONYMOUS_PATTERN = re.compile(r'forbidden: User "system:anonymous" cannot ')
+# The quota's admission plugin sets no field that tells its refusals from others.
+_QUOTA_PATTERN = re.compile(
+    r'\S+(?: "[^"]*")? is forbidden: (?:exceeded|failed|insufficient|status unknown for) quota'
+)
 _MISSING_PERMISSION_PATTERN = re.compile(
     r'User "(?P<user>[^"]+)" cannot (?P<verb>\S+) resource "(?P<resource>[^"]+)"'
     r' in API group "(?P<group>[^"]*)"(?: in the namespace "(?P<namespace>[^"]+)")?'
@@ -76,6 +80,14 @@ class ListExpired(Unreachable):
 
 class ApiBusy(Unreachable):
     """The API limits the requests of this login."""
+
+
+class ServerError(Unreachable):
+    """The API answered a read with a 5xx status."""
+
+
+class StateForbidden(Forbidden):
+    """A quota or a terminating namespace refuses the request, whoever sends it."""
 
 
 class AnonymousForbidden(Forbidden):
@@ -118,7 +130,7 @@ def make_status_error(
             "Log in again: oc login",
         )
     if status == 403:
-        return _make_forbidden_error(server, request, reason)
+        return _make_forbidden_error(server, request, reason, body)
     if status == 404:
         target = oc_command.format_object_name(path, request.body) if request.is_write else path
         return NotFound(f"The API {server} has no {target}: {reason}.")
@@ -165,7 +177,7 @@ def _make_read_error(server: str, path: str, status: int, reason: str) -> EtcdTu
     if status == 410:
         return ListExpired(f"The list {path} expired on the API {server} before it was fully read.")
     if status >= 500 or status == 429:
-        error_type = ApiBusy if status == 429 else Unreachable
+        error_type = ApiBusy if status == 429 else ServerError
         return error_type(
             f"The API {server} answers {path} with error {status}: {reason}.",
             "The API server is running but unhealthy. If etcd is healthy, read the API server's log.",
@@ -173,10 +185,12 @@ def _make_read_error(server: str, path: str, status: int, reason: str) -> EtcdTu
     return UnexpectedOutput(f"The API {server} answers {path} with status {status}: {reason}.")
 
 
-def _make_forbidden_error(server: str, request: ApiRequest, reason: str) -> Forbidden:
+def _make_forbidden_error(server: str, request: ApiRequest, reason: str, body: bytes) -> Forbidden:
     """Return Forbidden, with the missing permission in ``oc auth can-i`` form if the API names it."""
     match = _MISSING_PERMISSION_PATTERN.search(reason)
     error_type = AnonymousForbidden if _ANONYMOUS_PATTERN.search(reason) else Forbidden
+    if _is_refused_for_everyone(body):
+        error_type = StateForbidden
     if match is None:
         return error_type(f"The API {server} denied the request to {request.description}: {reason}.")
     resource = f"{match['resource']}.{match['group']}" if match["group"] else match["resource"]
@@ -189,6 +203,14 @@ def _make_forbidden_error(server: str, request: ApiRequest, reason: str) -> Forb
         f"Ask an administrator for the permission “{permission}”, or log in as another user.",
         permission=permission,
     )
+
+
+def _is_refused_for_everyone(body: bytes) -> bool:
+    causes = dict_at(_parse_status_object(body), "details").get("causes")
+    is_terminating = isinstance(causes, list) and any(
+        text_at(cause, "reason") == "NamespaceTerminating" for cause in causes
+    )
+    return is_terminating or bool(_QUOTA_PATTERN.match(parse_status_message(body)))
 
 
 def parse_status_message(body: bytes) -> str:

@@ -7,15 +7,32 @@ from types import SimpleNamespace
 import pytest
 
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost
-from etcdtui.config.kubeconfig import is_impersonating
+from etcdtui.config.kubeconfig import is_impersonating, uses_token
 from etcdtui.config.selection import select_host
-from etcdtui.errors import AuthFailed, ConfigError, Forbidden, NotFound, TimedOut, Unreachable
+from etcdtui.errors import (
+    AuthFailed,
+    ConfigError,
+    Forbidden,
+    NotFound,
+    RequestTimedOut,
+    TimedOut,
+    Unreachable,
+    WriteUnconfirmed,
+)
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.membership.members import Member, MemberList
 from etcdtui.monitoring.api_router import ApiRouter, Login
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.watchers import api_watcher
 from etcdtui.openshift.api_objects import INFRASTRUCTURE_PATH
-from etcdtui.remote.kubernetes.api_errors import AnonymousForbidden, ApiBusy
+from etcdtui.remote.kubernetes.api_errors import (
+    AnonymousForbidden,
+    ApiBusy,
+    ApiRequest,
+    ServerError,
+    make_status_error,
+)
 
 
 class FakeHostApi:
@@ -34,6 +51,9 @@ class FakeHostApi:
 
     def get_list(self, *_):
         return []
+
+    def patch(self, *_, **__):
+        return {"via": "host"}
 
 
 def make_state(*, has_login, **host_facts):
@@ -86,6 +106,80 @@ def test_impersonation_is_read_from_the_user_of_the_context(tmp_path, user, expe
     }
     (tmp_path / "config").write_text(json.dumps(document))
     assert is_impersonating(str(tmp_path / "config"), None) is expected
+    assert uses_token(str(tmp_path / "config"), None)
+
+
+def fail_with(error):
+    def fail(*_, **__):
+        raise error
+
+    return fail
+
+
+@pytest.mark.parametrize(
+    "stored", [ClusterVersion("ours", "4.16.1"), ClusterVersion("outdated"), ClusterVersion()]
+)
+def test_host_of_another_cluster_is_not_used_before_the_first_answer(stored):
+    state = make_state(has_login=False, offers_api=True)
+    state.add_host("m1", "192.0.2.2")
+    state.update_host("m1", lambda host: replace(host, offers_api=True))
+    state.set_stored_openshift(stored)
+    if not stored.version:
+        state.set_provisional_members(MemberList(0, (Member(1, "m1", (), ()),)), 0.0)
+
+    def open_host(name):
+        api = FakeHostApi()
+        api.get = lambda *_: {"spec": {"clusterID": "ours" if name == "m1" else "theirs"}}
+        return api
+
+    ApiRouter(state, None, open_host, state.view, lambda: 0.0).get_list("/api/v1/nodes")
+    assert state.view().api_route.host == "m1"
+
+
+def make_router_after_failed_read(read_error, write_error):
+    state = make_state(has_login=True, offers_api=True)
+    client = SimpleNamespace(get_list=fail_with(read_error), patch=fail_with(write_error))
+    router = ApiRouter(state, Login(lambda: client), lambda _: FakeHostApi(), state.view, lambda: 0.0)
+    router.get_list("/api/v1/nodes")
+    return router
+
+
+@pytest.mark.parametrize("error", [ServerError("500"), RequestTimedOut("slow")], ids=repr)
+def test_write_tries_a_login_that_has_only_failed_a_read(error):
+    with pytest.raises(Forbidden):
+        make_router_after_failed_read(error, Forbidden("403")).patch("/x", {})
+
+
+def test_write_skips_a_login_that_cannot_connect_or_has_lost_a_write():
+    assert make_router_after_failed_read(TimedOut("off"), AssertionError()).patch("/x", {}) == {"via": "host"}
+    router = make_router_after_failed_read(RequestTimedOut("silent"), WriteUnconfirmed("silent"))
+    with pytest.raises(WriteUnconfirmed):
+        router.patch("/x", {})
+    assert router.patch("/x", {}) == {"via": "host"}
+
+
+@pytest.mark.parametrize(
+    ("status", "is_restricted"),
+    [
+        ({"message": 'pods "p" is forbidden: exceeded quota: q, requested: pods=1'}, False),
+        ({"details": {"causes": [{"reason": "NamespaceTerminating"}]}}, False),
+        ({"message": 'admission webhook "w" denied the request: p is forbidden: exceeded quota'}, True),
+    ],
+)
+def test_403_that_holds_for_every_user_does_not_keep_the_hosts_out(status, is_restricted):
+    request = ApiRequest("create", "/api/v1/namespaces/n/pods", (1.0, 1.0))
+    router = make_router(make_status_error("api", "kubeconfig", request, 403, json.dumps(status).encode()))
+    with pytest.raises(Forbidden):
+        router.create(request.path, {})
+    assert router.can_stand_in(AuthFailed("401")) is not is_restricted
+
+
+@pytest.mark.parametrize(("error", "host"), [(ServerError("500"), "m0"), (TimedOut("silent"), "")], ids=repr)
+def test_host_stays_in_use_if_its_server_answers_with_an_error(error, host):
+    state = make_state(has_login=False, offers_api=True)
+    with pytest.raises(Unreachable):
+        ApiRouter(state, None, lambda _: FakeHostApi(), state.view, lambda: 0.0).call_hosts(fail_with(error))
+    assert state.view().api_route.host == host
 
 
 def test_setting_holds_for_a_listed_host_that_is_named_with_a_flag():

@@ -181,7 +181,9 @@ def test_ovn_control_plane_pods_of_lost_hosts_are_recreated_on_the_recovery_host
 def test_worker_step_is_manual_and_completes_when_all_worker_pods_are_new():
     cluster, workers = FakeOvnApi("worker-0", "worker-1"), find_ovn_step(make_ovn_decision(), "ovn workers")
     assert isinstance(workers.action, ManualTask) and workers.goal is not None
-    assert "for n in $(oc get nodes" in workers.argv[-1] and "ssh core@$n" in workers.argv[-1]
+    command = workers.argv[-1]
+    host_oc = f"ssh core@{make_ovn_decision().recovery.node} sudo oc --kubeconfig="
+    assert command.count(host_oc) == command.count("oc ") == 2 and "ssh core@$n" in command
     verdict = workers.goal.check(make_context(cluster))
     assert not verdict.allowed and "worker-0 and worker-1" in verdict.reason
     cluster.pods["worker-0"] = cluster.make_pod(ovn.NODE_APP, "worker-0", AFTER)

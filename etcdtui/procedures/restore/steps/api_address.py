@@ -36,10 +36,10 @@ def _check_addresses(context: StepContext, decision: RestoreTargets) -> CheckRes
     """Wait for the internal address, which kubelets need. The run can do without the external one."""
     host, server = decision.recovery.host, _inspect_ready_server(decision, context)
     if server is None or not (server.internal_readiness or server.balanced_readiness):
-        return CheckResult(True, f"The API's address could not be checked from {host}.")
+        return pass_with_warnings("", f"The API's address could not be checked from {host}.")
     if fault := _format_address_fault(decision, server.internal_readiness):
         return CheckResult(False, f"Kubelets cannot reach the API. {fault}")
-    if fault := _format_address_fault(decision, server.balanced_readiness):
+    if fault := _format_external_fault(decision, server):
         is_overdue = context.now() - context.get_step_history(STEP_KEY).reached_at > FAILOVER_SECONDS
         return pass_with_warnings("", fault) if is_overdue else CheckResult(False, fault)
     return CheckResult(True, f"The API's address answers from {host}.")
@@ -48,7 +48,7 @@ def _check_addresses(context: StepContext, decision: RestoreTargets) -> CheckRes
 def describe_address_fault(decision: RestoreTargets, context: StepContext) -> str:
     """Say what to do if the recovery host's API server is ready and the address is not. Else return ""."""
     server = _inspect_ready_server(decision, context)
-    return _format_address_fault(decision, server.balanced_readiness) if server else ""
+    return _format_external_fault(decision, server) if server else ""
 
 
 def list_address_tasks(decision: RestoreTargets, context: StepContext) -> list[str]:
@@ -69,9 +69,16 @@ def _inspect_ready_server(decision: RestoreTargets, context: StepContext) -> Api
     return server if server.local_readiness and server.local_readiness.is_ready else None
 
 
-def _format_address_fault(decision: RestoreTargets, address: Readiness | None) -> str:
+def _format_external_fault(decision: RestoreTargets, server: ApiServerInspection) -> str:
     """A host's kubeconfig does not trust a custom serving certificate, but then a server has answered."""
-    if address is None or address.is_ready or "x509:" in address.message:
+    address = server.balanced_readiness
+    if address and "x509: certificate signed by unknown authority" in address.message:
+        return ""
+    return _format_address_fault(decision, address)
+
+
+def _format_address_fault(decision: RestoreTargets, address: Readiness | None) -> str:
+    if address is None or address.is_ready:
         return ""
     host = decision.recovery.host
     fault = (

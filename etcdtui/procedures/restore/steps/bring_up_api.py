@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from etcdtui.errors import AuthFailed, ConfigError, Unreachable
+from etcdtui.errors import AuthFailed, ConfigError, Forbidden, Unreachable
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
@@ -23,8 +24,11 @@ KUBELET_RESTART_TIMEOUT = 120.0
 
 # oc login needs the router and the OAuth pods, which may only work after the remaining steps.
 _LOGIN_ADVICE = (
-    "A token from after the backup no longer exists. Stop here, and resume with a kubeconfig that has a "
-    "client certificate, such as the installer's."
+    "Stop here, and resume with a kubeconfig that has a client certificate, such as the installer's."
+)
+_PERMISSION_ADVICE = (
+    "The restored cluster has the permissions of the restored data. Stop here, and resume with the "
+    "kubeconfig of an administrator, such as the installer's."
 )
 
 
@@ -91,8 +95,20 @@ def _check_api_is_up(context: StepContext, decision: RestoreTargets) -> CheckRes
     except Unreachable as error:
         return CheckResult(False, describe_address_fault(decision, context) or str(error))
     except (AuthFailed, ConfigError) as error:
-        return CheckResult(False, f"{error.message} {_LOGIN_ADVICE}", {OBSTACLES_FACT: ["login"]})
+        message = _describe_login_failure(error, context.view().api_route)
+        return CheckResult(False, message, {OBSTACLES_FACT: ["login"]})
+    except Forbidden as error:
+        return CheckResult(False, f"{error.message} {_PERMISSION_ADVICE}", {OBSTACLES_FACT: ["permission"]})
     return CheckResult(True, f"The API is responding and lists {len(nodes)} nodes.")
+
+
+def _describe_login_failure(error: AuthFailed | ConfigError, route: ApiRoute) -> str:
+    sentences = [error.message]
+    if isinstance(error, AuthFailed) and route.has_login:
+        sentences.append("A token from after the backup no longer exists.")
+    if route.restriction:
+        sentences.append(f"No host's oc stands in, because {route.restriction}.")
+    return " ".join((*sentences, _LOGIN_ADVICE))
 
 
 def _make_kubelet_restart_step(node: ControlPlaneNode) -> Step:

@@ -123,6 +123,8 @@ def _choose_cleanup(context: StepContext) -> CheckResult:
 
 @deferred
 def _check_not_chosen(context: StepContext, cleanup: OvnCleanup) -> CheckResult:
+    if context.get_fact(CHOICE_STEP_KEY, "skipped"):
+        return CheckResult(True, f"the release was not read. Follow {OPENSHIFT_DOC_TITLE} yourself.")
     is_chosen = context.get_fact(CHOICE_STEP_KEY, _CLEANUP_FACT) == cleanup
     return CheckResult(not is_chosen, f"it is for OVN-Kubernetes on OpenShift {cleanup}.")
 
@@ -228,12 +230,14 @@ def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: froz
 
 
 def _make_ovn_workers_step(decision: RestoreDecision) -> Step:
+    recovery = decision.recovery
+    command = ovn.format_worker_cleanup_command(recovery.node or recovery.host, recovery.layout)
     return Step(
         key="ovn workers",
         title="Restart OVN-Kubernetes on worker nodes",
         explanation="etcdtui has no SSH access to these nodes. "
-        "Run the command where oc and ssh can reach them.",
-        action=ManualTask(argv=("sh", "-c", ovn.format_worker_cleanup_command())),
+        f"Run the command where ssh can reach them and {recovery.host}.",
+        action=ManualTask(argv=("sh", "-c", command)),
         already_done=check_workers_restarted(decision),
         goal=Goal(check_workers_restarted(decision), POD_READY_TIMEOUT),
     )

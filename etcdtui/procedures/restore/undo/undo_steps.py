@@ -217,8 +217,6 @@ def make_wait_for_old_cluster_step(
     """
     had_quorum = restore.had_quorum or regained_quorum
     nodes = [node for node in restore.stopped_nodes if node.host not in hosts_without_data]
-    # Where the old cluster had no quorum, its API may be broken in other ways too.
-    has_operator = restore.api and had_quorum
     operator_wait = OperatorWait(_check_operator_idle, steady=True)
 
     def report_success(context: StepContext, message: str, *first_tasks: str) -> CheckResult:
@@ -238,7 +236,8 @@ def make_wait_for_old_cluster_step(
     def check(context: StepContext) -> CheckResult:
         health = assess_cluster(context.view()).health
         if health.quorum.has_majority:
-            if has_operator:
+            # Where the old cluster had no quorum, its API may be broken in other ways too.
+            if had_quorum and context.view().api_configured:
                 operator_check = operator_wait(context)
                 if not operator_check.allowed:
                     return CheckResult(False, f"{health.summary} {operator_check.reason}")
@@ -279,5 +278,5 @@ def make_wait_for_old_cluster_step(
             alternatives="Keep waiting, or find the etcd that does not start: "
             f"sudo crictl ps -a {ETCD_POD_FILTER} on each host.",
         ),
-        estimate=360.0 if has_operator else 60.0,
+        estimate=360.0 if had_quorum else 60.0,
     )
