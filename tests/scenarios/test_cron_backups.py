@@ -1,5 +1,8 @@
 """A backup without a manifest counts like one that etcdtui took: on a host, on this machine or in a store."""
 
+import os
+import shutil
+import time
 from dataclasses import replace
 from functools import partial
 from pathlib import Path
@@ -17,8 +20,10 @@ from etcdtui.model.cluster.storage.backup_inventory import (
     find_pending_uploads,
     is_from_other_cluster,
 )
+from etcdtui.monitoring.state_directory.verification_records import list_local_file, remove_record
 from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 from etcdtui.procedures.backup.prune_steps import list_removable_backups
+from etcdtui.procedures.backup.verification import verify_backup
 from etcdtui.procedures.restore.change_report import NO_CHANGES_MESSAGE
 from etcdtui.procedures.states import Ending, StepState
 from etcdtui.remote import upload
@@ -29,6 +34,7 @@ from tests.sim.cron_backups import take_cron_backup
 from tests.sim.faults import inject
 from tests.sim.files import LAYOUT
 from tests.sim.user import User
+from tests.simulation.statements import read_loss
 from tests.support.restore.simulated import expect_restore, leave_after, list_host_changes
 
 CI = pytest.mark.tier("ci")
@@ -105,7 +111,7 @@ def test_later_backup_of_a_member_that_was_cut_off_is_not_proposed(start):
     cluster.put("/wanted/newer")
     complete, stale = take("host", NODE_1, force=True), take("host", NODE_3, force=True)
     view = survey(etcdtui).view
-    assert view.known_backups[0].stamp == stale and find_proposed_backup(view).stamp == complete
+    assert stale > complete and find_proposed_backup(view).stamp == complete
 
 
 def lose_all_data(cluster, etcdtui):
@@ -229,12 +235,14 @@ def test_backup_of_an_earlier_installation_is_refused(start, place):
     assert refusal.value.code is Refusal.OTHER_CLUSTER
 
 
-def test_other_cluster_that_only_the_verification_shows_stops_the_run(start):
+def test_other_cluster_that_only_the_verification_shows_stops_the_run(start, tmp_path):
     cluster, etcdtui, take = start()
     own, foreign = take("store"), take_with_other_version(cluster, take, "store", OPENSHIFT_ID, OTHER_ID)
+    directory = next(tmp_path.glob(f"nas/prod/*/snapshot_{foreign}.db")).parent
+    shutil.copytree(directory, directory.with_name("second-copy"))
     lose_all_data(cluster, etcdtui)
     plan = etcdtui.plan_restore()
-    assert plan.decision.backup.stamp == foreign
+    assert plan.decision.backup.stamp == foreign and plan.decision.backup.next_choice
     assert own in fail_and_abandon(etcdtui, plan).message
     assert etcdtui.plan_restore().decision.backup.stamp == own
 
@@ -269,6 +277,85 @@ def test_encrypted_backup_without_an_identity_is_not_proposed(start, tmp_path):
     plain, _ = take("host"), take("store")
     encrypt_store(tmp_path)
     assert find_proposed_backup(survey(etcdtui).view).stamp == plain
+    assert "age_identity" in dict(etcdtui.plan_restore().summary)["Skipped"]
+
+
+def test_unread_backup_is_not_preferred_to_newer_ones_of_unknown_origin(start):
+    cluster, etcdtui, take = start()
+    stamps = [take("host") for _ in range(5)]
+    inject(cluster, "wiped", NODE_1, NODE_2, NODE_3)
+    etcdtui.kill()
+    etcdtui.start()
+    view = survey(etcdtui).view
+    view = replace(view, members=replace(view.members, value=None))
+    assert is_from_other_cluster(view, view.known_backups[0]) is None
+    assert view.known_backups[-1].revision is None
+    assert find_proposed_backup(view).stamp == stamps[-1]
+
+
+def test_question_names_the_newer_backup_on_a_host_that_is_off(start):
+    cluster, etcdtui, take = start()
+    older, newer = take("host", NODE_1), take("host", NODE_3)
+    etcdtui.wait(60)
+    lose_all_data(cluster, etcdtui)
+    plan = etcdtui.plan_restore()
+    gate = next(step.gate for step in plan.steps if step.key == "begin")
+    assert plan.decision.backup.stamp == older and read_loss(gate)
+    assert dict(gate.facts)["Skipped"] == f"the newer backup {newer} on {NODE_3}, which cannot be read now"
+
+
+def verify_directory(directory):
+    snapshot, archive = (next(directory.glob(pattern)) for pattern in ("*.db", "*.tar.gz"))
+    return verify_backup(snapshot, archive, lambda done, total: None, lambda: False)
+
+
+def test_backup_with_new_file_times_keeps_the_date_of_its_data_when_verified(start):
+    cluster, etcdtui, take = start()
+    stamp = take("here")
+    cluster.scheduler.skip(3 * 86400)
+    (directory,) = etcdtui.directory.glob("backups/*")
+    new_stamp = time.strftime("%Y-%m-%d_%H%M%S", time.gmtime(cluster.now))
+    for path in list(directory.iterdir()):
+        os.utime(path.rename(path.with_name(path.name.replace(stamp, new_stamp))), (cluster.now, cluster.now))
+    assert verify_directory(directory).is_good
+    etcdtui.wait(60)
+    (backup,) = etcdtui.monitor.refresh_backup_listings().known_backups
+    assert backup.is_verified and backup.age(cluster.now) > 3 * 86400
+
+
+def damage_digest(path):
+    status = path.stat()
+    path.write_bytes(path.read_bytes()[:-32] + bytes(32))
+    os.utime(path, ns=(status.st_atime_ns, status.st_mtime_ns))
+
+
+def test_damage_renames_the_manifest_in_etcdtuis_directory_but_not_in_the_users_copy(start, tmp_path):
+    _, etcdtui, _ = start()
+    etcdtui.take_backup()
+    (snapshot,) = etcdtui.directory.glob("backups/*/*.db")
+    damage_digest(snapshot)
+    users_copy = shutil.copytree(snapshot.parent, tmp_path / "copy")
+    assert verify_directory(users_copy).damage and list(users_copy.glob("*.manifest.json"))
+    assert verify_directory(snapshot.parent).damage
+    remove_record(tuple(map(list_local_file, (snapshot, *snapshot.parent.glob("*.tar.gz")))))
+    copies = etcdtui.monitor.refresh_backup_listings().known_backups[0].copies
+    (local_copy,) = (copy for copy in copies if copy.file_set.directory == str(snapshot.parent))
+    assert not local_copy.damage and not local_copy.is_verified
+
+
+def test_fetch_downloads_again_after_a_damaged_download(start, tmp_path):
+    _, etcdtui, take = start()
+    stamp = take("store")
+    (snapshot,) = tmp_path.glob("nas/prod/*/*.db")
+    intact = shutil.copy2(snapshot, tmp_path / "intact")
+    damage_digest(snapshot)
+    plan = etcdtui.plan(FetchRequest(stamp))
+    assert etcdtui.run(plan).ending is Ending.FAILED
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "Once more.")
+    shutil.copy2(intact, snapshot)
+    etcdtui.complete(etcdtui.plan(FetchRequest(stamp)))
+    copies = etcdtui.monitor.refresh_backup_listings().known_backups[0].copies
+    assert [copy.is_verified for copy in copies] == [True, True]
 
 
 @pytest.mark.parametrize("state", [StepState.RUNNING, pytest.param(StepState.DONE, marks=CI)])

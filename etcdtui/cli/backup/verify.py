@@ -227,15 +227,23 @@ def _verify_backup_files(
 
 
 def _record_results(files: tuple[ListedFile, ...], results: Sequence[FileVerification]) -> str:
-    """Let all other commands know the result, if both files were read. Return a message if that fails."""
+    """Let all other commands know the result, if both files were read. Return any message for the user."""
     from etcdtui.model.backups.manifest_check import MANIFEST_CHECK
     from etcdtui.model.backups.verification import ResourcesVerification, SnapshotVerification
-    from etcdtui.procedures.backup.verification import BackupVerification, record_verification
+    from etcdtui.procedures.backup.verification import (
+        BackupVerification,
+        invalidate_own_manifest,
+        record_verification,
+    )
 
     match [result.source for result in results]:
         case [SnapshotVerification() as snapshot, ResourcesVerification() as resources]:
             checks = (check for result in results for check in result.checks if check.name == MANIFEST_CHECK)
-            return record_verification(files, BackupVerification(snapshot, resources, tuple(checks)))
+            verification = BackupVerification(snapshot, resources, tuple(checks))
+            notes = [record_verification(files, verification)]
+            if verification.has_damaged_file:
+                notes.append(invalidate_own_manifest(results[0].path))
+            return " ".join(filter(None, notes))
     return ""
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
+from dataclasses import replace
 
 from etcdtui.model.backups.locations import Backup, BackupCopy
 from etcdtui.model.cluster.storage.backup_inventory import find_unavailable_locations, is_from_other_cluster
@@ -11,12 +12,8 @@ from etcdtui.model.cluster.view import ClusterView
 
 
 def find_proposed_backup(view: ClusterView, *, without: Backup | None = None) -> Backup | None:
-    """Return the backup that a restore uses by default, verified or not.
-
-    One that a restore saved holds the state that was given up, and one from before an update may be years
-    old. Both must be chosen by name.
-    """
-    regular = (backup for backup in view.known_backups if not (backup.is_pre_restore or backup.is_pre_update))
+    """Return the backup that a restore uses by default, verified or not."""
+    regular = _list_regular_backups(view)
     return find_best_backup(view, (backup for backup in regular if backup is not without))
 
 
@@ -27,8 +24,25 @@ def find_best_backup(view: ClusterView, backups: Iterable[Backup]) -> Backup | N
         for backup in backups
         if list_usable_copies(view, backup) and not is_from_other_cluster(view, backup)
     ]
-    confirmed = [backup for backup in usable if not _is_last_resort(view, backup)]
-    return _find_newest_data(view, confirmed or usable)
+    return _find_newest_data(view, _list_undoubted(view, usable) or usable)
+
+
+def find_unreachable_newer_backup(view: ClusterView, chosen: Backup) -> Backup | None:
+    """Return the newest backup that is passed over for ``chosen`` only because it cannot be read now."""
+    skipped = (
+        backup
+        for backup in _list_regular_backups(view)
+        if _is_newer(backup, chosen)
+        and not list_usable_copies(view, backup)
+        and list_undamaged_copies(backup)
+        and not is_from_other_cluster(view, backup)
+    )
+    return next(skipped, None)
+
+
+def list_undamaged_copies(backup: Backup) -> list[BackupCopy]:
+    """Return the copies that may be intact, even if they cannot be read from here."""
+    return [copy for copy in backup.copies if replace(copy, read_error="").is_usable]
 
 
 def list_usable_copies(view: ClusterView, backup: Backup) -> list[BackupCopy]:
@@ -37,10 +51,30 @@ def list_usable_copies(view: ClusterView, backup: Backup) -> list[BackupCopy]:
     return [copy for copy in backup.copies if copy.is_usable and copy.location not in unavailable]
 
 
-def _is_last_resort(view: ClusterView, backup: Backup) -> bool:
-    """An unread backup is not doubted, because its verification will show its cluster."""
-    has_doubtful_origin = backup.revision is not None and is_from_other_cluster(view, backup) is None
-    return has_doubtful_origin or backup.failed_rehearsal is not None
+def _list_regular_backups(view: ClusterView) -> list[Backup]:
+    """One that a restore saved holds the state that was given up, and one from before an update may be years
+    old. Both must be chosen by name.
+    """
+    return [backup for backup in view.known_backups if not (backup.is_pre_restore or backup.is_pre_update)]
+
+
+def _list_undoubted(view: ClusterView, backups: Sequence[Backup]) -> list[Backup]:
+    """An unread backup is doubted only if reading a newer one did not show that one's cluster."""
+    undoubted, is_newer_doubted = [], False
+    for backup in backups:
+        is_doubted = is_from_other_cluster(view, backup) is None and (
+            backup.revision is not None or is_newer_doubted
+        )
+        is_newer_doubted = is_newer_doubted or is_doubted
+        if not is_doubted and backup.failed_rehearsal is None:
+            undoubted.append(backup)
+    return undoubted
+
+
+def _is_newer(backup: Backup, other: Backup) -> bool:
+    if backup.revision and other.revision and is_same_cluster(backup.member_ids, other.member_ids):
+        return backup.revision > other.revision
+    return (backup.taken_at or 0.0) > (other.taken_at or 0.0)
 
 
 def _find_newest_data(view: ClusterView, backups: Sequence[Backup]) -> Backup | None:

@@ -1,6 +1,7 @@
 """Keeps the results of verifications in the state directory, so that nothing is written beside the files.
 
-There is one record for each copy of a backup. A record that is lost only costs another verification.
+There is one record for each copy of a backup. If it is lost, the copy counts as unverified, unless a manifest
+lies beside it. Damage is therefore also marked in the manifests that etcdtui wrote.
 """
 
 from __future__ import annotations

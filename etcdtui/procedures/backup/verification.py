@@ -1,6 +1,7 @@
 """The one verification of a backup on this machine, whoever took it and whichever command asks.
 
-The result is recorded in the state directory, where every listing finds it. The files are only read.
+The result is recorded in the state directory, where every listing finds it. The files are only read,
+except a manifest that etcdtui wrote beside them.
 """
 
 from __future__ import annotations
@@ -14,10 +15,13 @@ from pathlib import Path
 
 from etcdtui import __version__
 from etcdtui.errors import EtcdTuiError
+from etcdtui.etcd.snapshot.bbolt import PagedFile
+from etcdtui.etcd.snapshot.in_place import read_snapshot_contents
 from etcdtui.etcd.snapshot.resources_archive import verify_resources
 from etcdtui.etcd.snapshot.verify import verify_snapshot
-from etcdtui.model.backups.copy_readings import CopyReading
+from etcdtui.model.backups.copy_readings import CopyReading, SnapshotContents
 from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
+from etcdtui.model.backups.locations import LOCAL_MACHINE
 from etcdtui.model.backups.manifest import BadManifest, Manifest, ManifestFile
 from etcdtui.model.backups.manifest_check import (
     MANIFEST_CHECK,
@@ -61,6 +65,11 @@ class BackupVerification:
         return not self.damage
 
     @property
+    def has_damaged_file(self) -> bool:
+        """Whether a file would fail even without a manifest to compare it with."""
+        return not all(check.ok for check in self.file_checks)
+
+    @property
     def damage(self) -> str:
         """The first failed check, with the name of its file, or "" if both exist and are intact."""
         if self.resources is None:
@@ -100,6 +109,8 @@ def verify_backup(
     notes = [record_verification(files, result)]
     if result.is_good:
         notes.append(manifests.correct_stored_manifest(snapshot, result.snapshot))
+    elif result.has_damaged_file:
+        notes.append(invalidate_own_manifest(snapshot))
     note_checks = (Check(MANIFEST_CHECK, CheckOutcome.OK, note) for note in notes if note)
     return replace(result, manifest_checks=(*result.manifest_checks, *note_checks))
 
@@ -121,10 +132,33 @@ def find_manifest_beside(snapshot: Path) -> Manifest | None:
     return None
 
 
+def invalidate_own_manifest(snapshot: Path) -> str:
+    """Rename the manifest of a damaged backup if etcdtui wrote it in this directory. Return what happened.
+
+    A scheduled job may have another state directory, and would keep this backup in place of a good one.
+    """
+    try:
+        manifest = find_manifest_beside(snapshot)
+        copies = manifest.copies if manifest else ()
+        directories = (copy.location for copy in copies if copy.location_name == LOCAL_MACHINE.label)
+        if os.path.realpath(snapshot.parent) not in map(os.path.realpath, directories):
+            return ""
+        return manifests.invalidate_manifest(manifests.get_manifest_path(snapshot))
+    except EtcdTuiError as error:
+        return f"Its manifest still calls it verified: {error.message}"
+
+
 def record_verification(
-    files: tuple[ListedFile, ...], result: BackupVerification, rehearsal: Check | None = None
+    files: tuple[ListedFile, ...],
+    result: BackupVerification,
+    rehearsal: Check | None = None,
+    *,
+    download: Path | None = None,
 ) -> str:
-    """Record the result for the copy with these files. Return a message if that failed, and otherwise ""."""
+    """Record the result for the copy with these files. Return a message if that failed, and otherwise "".
+
+    ``download`` is the snapshot that was verified, if the files are not on this machine.
+    """
     if result.resources is None or len(group_files_into_sets(files)) != 1:
         return ""  # no listing shows these files as a backup
     if result.damage:
@@ -135,7 +169,8 @@ def record_verification(
         else:
             rehearsals = (rehearsal,) if rehearsal else _list_recorded_rehearsals(files, result)
             manifest = _build_external_manifest(files, result, rehearsals)
-            verification_records.save_record(CopyReading(files, manifest=manifest))
+            contents = _read_contents(download or Path(files[0].directory, result.snapshot.name))
+            verification_records.save_record(CopyReading(files, contents, manifest))
     except EtcdTuiError as error:
         return f"The result could not be saved: {error.message}"
     return ""
@@ -149,6 +184,13 @@ def record_damage(files: tuple[ListedFile, ...], damage: str) -> str:
     except EtcdTuiError as error:
         return f"The result could not be saved: {error.message}"
     return ""
+
+
+def _read_contents(snapshot: Path) -> SnapshotContents | None:
+    """They date the backup, which its file times may not."""
+    with suppress(EtcdTuiError), PagedFile(snapshot) as file:
+        return read_snapshot_contents(file)
+    return None
 
 
 def _list_recorded_rehearsals(files: tuple[ListedFile, ...], result: BackupVerification) -> list[Check]:

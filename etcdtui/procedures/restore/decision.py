@@ -87,7 +87,9 @@ class ChosenBackup:
     store_copy: FetchDecision | None = None
     listed_files: tuple[ListedFile, ...] = ()  # of the copy, at planning time
     recovery_directory: str = ""  # where the recovery host has a further copy
-    next_choice: str = ""  # what to use if the copy is damaged
+    next_choice: str = ""  # another copy, to use if this one is damaged
+    next_backup: str = ""  # the stamp of the backup to use if no copy will do
+    skipped: str = ""  # names a newer backup that could not be read, and says why
 
     @property
     def is_verified(self) -> bool:

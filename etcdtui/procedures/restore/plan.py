@@ -111,7 +111,7 @@ def plan_restore(
     )
     backup_files = selection.choose_backup_files(view, selected_backup, candidate.host.name)
     backup_files = selection.add_snapshot_version(view, selected_backup, backup_files)
-    backup_files = selection.name_next_choice(view, selected_backup, backup_files)
+    backup_files = selection.name_other_backups(view, selected_backup, backup_files)
     decision = make_restore_decision(
         survey,
         layout_of,

@@ -12,7 +12,13 @@ from etcdtui.guidance.current_hints import (
     format_cli_command,
 )
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.backup_proposal import find_best_backup, find_proposed_backup, list_usable_copies
+from etcdtui.model.advice.backup_proposal import (
+    find_best_backup,
+    find_proposed_backup,
+    find_unreachable_newer_backup,
+    list_undamaged_copies,
+    list_usable_copies,
+)
 from etcdtui.model.backups.copy_readings import format_download_label
 from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, Location, LocationKind
 from etcdtui.model.backups.manifest import ManifestFile
@@ -99,12 +105,22 @@ def choose_backup_files(view: ClusterView, backup: Backup, recovery_host: str) -
     )
 
 
-def name_next_choice(view: ClusterView, backup: Backup, chosen_backup: ChosenBackup) -> ChosenBackup:
-    """Return ``chosen_backup`` with the backup to use if its last copy turns out to be damaged."""
-    fallback = None if chosen_backup.next_choice else find_proposed_backup(view, without=backup)
-    if fallback is None:
-        return chosen_backup
-    return replace(chosen_backup, next_choice=f"the backup {fallback.stamp}")
+def name_other_backups(view: ClusterView, backup: Backup, chosen_backup: ChosenBackup) -> ChosenBackup:
+    """Return ``chosen_backup`` with the backup to use if it fails, and any newer one that was passed over."""
+    fallback = find_proposed_backup(view, without=backup)
+    skipped = find_unreachable_newer_backup(view, backup)
+    return replace(
+        chosen_backup,
+        next_backup=fallback.stamp if fallback else "",
+        skipped=_describe_skipped_backup(skipped) if skipped else "",
+    )
+
+
+def _describe_skipped_backup(backup: Backup) -> str:
+    copies = list_undamaged_copies(backup)
+    locations = join_with_and(list(dict.fromkeys(map(_format_location, copies))))
+    error = next((copy.read_error for copy in copies if copy.read_error), "")
+    return f"the newer backup {backup.stamp} {locations}, which cannot be read now. {error}".rstrip(". ")
 
 
 def _require_usable_copies(view: ClusterView, backup: Backup) -> list[BackupCopy]:

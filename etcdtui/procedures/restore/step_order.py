@@ -144,6 +144,7 @@ def make_restore_procedure(
 ) -> Procedure:
     """Return the procedure with these steps. ``source_row`` is the summary row that says what is restored."""
     downtime_text = f"etcd and the API of {decision.cluster}, until {decision.recovery.host} responds"
+    skipped = decision.backup.skipped if isinstance(decision, RestoreDecision) else ""
     return add_change_report(
         Procedure(
             kind,
@@ -156,6 +157,7 @@ def make_restore_procedure(
             summary=(
                 ("Lost", decision.lost),
                 source_row,
+                *((("Skipped", skipped),) if skipped else ()),
                 ("Down", downtime_text),
                 *summarize_ovn_restart(decision),
                 *summarize_client_restarts(decision),

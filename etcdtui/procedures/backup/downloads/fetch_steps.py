@@ -6,6 +6,7 @@ the store.
 
 from __future__ import annotations
 
+import shutil
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -226,9 +227,11 @@ def _verify_without_manifest(
     result = verify_backup(
         snapshot, archive, make_progress_callback(report, snapshot), report.cancelled.is_set
     )
-    record_verification(decision.files, result)
+    record_verification(decision.files, result, download=snapshot)
     if result.damage:
-        return CheckResult(False, f"{result.damage} Use another backup.", code=Refusal.BAD_BACKUP)
+        shutil.rmtree(directory, ignore_errors=True)  # the next fetch would reuse the files
+        advice = "The download was removed. Abandon this run, then fetch it again or use another backup."
+        return CheckResult(False, f"{result.damage} {advice}", code=Refusal.BAD_BACKUP)
     origin = identify_origin(result.snapshot.facts, backup_inventory.get_cluster_identity(context.view()))
     return pass_with_warnings(
         f"{result.snapshot.format_verdict(get_hint_style())} Both files are in {directory}.",

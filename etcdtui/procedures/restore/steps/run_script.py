@@ -225,6 +225,7 @@ def make_restore_gate(decision: RestoreDecision, lost: str, now: float | None = 
         f"Restore {decision.cluster_label} to {backup.when}? You will lose {lost.rstrip('.')}.",
         facts=(
             ("Backup", f"{backup.stamp}, {backup_age}{decision.backup_state}"),
+            *((("Skipped", backup.skipped),) if backup.skipped else ()),
             *caveat,
             *((("Unknown", f"the data on {unread} cannot be read, and may be newer"),) if unread else ()),
             ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),

@@ -66,7 +66,7 @@ def test_reverification_fails_when_the_snapshot_no_longer_matches_the_manifest(b
     assert "is not the file that was verified earlier" in verification.manifest_checks[0].message
 
 
-def test_reverification_records_the_damage_of_a_corrupt_backup_and_renames_nothing(backup):
+def test_reverification_records_the_damage_of_a_corrupt_backup_and_renames_its_manifest(backup):
     copy = find_local_copy(backup)
     assert copy is not None and copy.file_set.snapshot is not None
     directory = Path(copy.file_set.directory)
@@ -76,7 +76,7 @@ def test_reverification_records_the_damage_of_a_corrupt_backup_and_renames_nothi
     verification = reverify_backup(backup, ReadProgress())
     assert not verification.snapshot.is_good
     assert [record.damage for record in load_records()] == [verification.damage]
-    assert list(directory.glob("*.manifest.json")) and not list(directory.glob("*.refuted"))
+    assert list(directory.glob("*.refuted")) and not list(directory.glob("*.manifest.json"))
 
 
 def test_backup_without_static_resources_fails_reverification(tmp_path):

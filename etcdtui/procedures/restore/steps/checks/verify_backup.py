@@ -124,7 +124,7 @@ def _fetch_and_verify(context: StepContext, report: Reporter, decision: RestoreD
             shutil.rmtree(directory, ignore_errors=True)  # only this download uses it
         return _reject_copy(context, report, backup, damage)
     if backup.source and not backup.is_verified:
-        record_verification(backup.listed_files, result)
+        record_verification(backup.listed_files, result, download=snapshot)
     return _compare_with_plan(context, decision, result)
 
 
@@ -137,7 +137,8 @@ def _compare_with_plan(
     cluster = _identify_cluster(context, decision)
     origin = identify_origin(facts, cluster)
     if origin.is_foreign:
-        message = f"{backup.snapshot.name} will not be restored. {origin.evidence} {_advise_next(backup)}"
+        advice = _advise_next_backup(backup)
+        message = f"{backup.snapshot.name} will not be restored. {origin.evidence} {advice}"
         return CheckResult(False, message, code=Refusal.OTHER_CLUSTER)
     verdict = f"{result.snapshot.format_verdict(get_hint_style())} {result.resources.verdict}"
     if backup.is_verified:
@@ -258,4 +259,10 @@ def _advise_new_plan() -> str:
 def _advise_next(backup: ChosenBackup) -> str:
     if backup.next_choice:
         return f"{_advise_new_plan()}, to use {backup.next_choice}."
+    return _advise_next_backup(backup)
+
+
+def _advise_next_backup(backup: ChosenBackup) -> str:
+    if backup.next_backup:
+        return f"{_advise_new_plan()}, to use the backup {backup.next_backup}."
     return f"{_advise_new_plan()}, to see what other data there is."
