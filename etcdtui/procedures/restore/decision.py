@@ -178,7 +178,7 @@ class RestoreTargets:
     earlier_revision: int = 0
     unread_hosts: tuple[str, ...] = ()  # the stated loss allows for newer data on them
     accept: tuple[AcceptableRisk, ...] = ()
-    api: bool = True  # whether the API can be used to request and watch rollouts
+    api: bool = True  # whether an API was configured at planning; only earlier releases read it
     guard: bool = False  # the quorum guard has to be turned off
     etcd_only: bool = False
     beside: tuple[str, ...] = ()

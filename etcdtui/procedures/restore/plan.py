@@ -203,9 +203,22 @@ def make_restore_decision(
 
 def format_restore_warning(survey: Survey, decision: RestoreTargets, advice: RestoreAdvice) -> str:
     """Return the reasons against a restore. Unrelated pods come first, because only the plan shows them."""
-    api_warning = "" if survey.view.api_configured else NO_API_WARNING
+    api_warning = _warn_about_token(survey.view, decision) if survey.view.api_configured else NO_API_WARNING
     warnings = (warn_about_foreign_pods(survey, decision), api_warning, explain_why_not_recommended(advice))
     return " ".join(filter(None, warnings))
+
+
+def _warn_about_token(view: ClusterView, decision: RestoreTargets) -> str:
+    """Warn if the backup may lack the user's token, and no host could stand in for it."""
+    route = view.api_route
+    is_from_backup = isinstance(decision, RestoreDecision) and not decision.from_survivor
+    if not (is_from_backup and route.uses_token) or (view.has_host_api and not route.restriction):
+        return ""
+    reason = route.restriction or ("none offers it" if route.allows_hosts else "host_api is false")
+    return (
+        "The restore ends your login if its token is newer than the backup, and no host's oc can stand in, "
+        f"because {reason}. Have a kubeconfig with a client certificate ready to resume the run."
+    )
 
 
 def explain_why_not_recommended(advice: RestoreAdvice) -> str:
