@@ -52,6 +52,11 @@ def format_key_hint(key: str, command: str) -> str:
     return _style.format_key_hint(key, command)
 
 
+def format_download_hint() -> str:
+    """Say how to download a backup from a host, which only the dashboard can do."""
+    return format_key_hint("in :backups, press Enter, then b", ":backups")
+
+
 def format_key(key: ReadKey | WriteKey) -> str:
     return _style.format_key(key)
 

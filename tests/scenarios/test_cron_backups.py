@@ -34,7 +34,8 @@ from tests.sim.cron_backups import take_cron_backup
 from tests.sim.faults import inject
 from tests.sim.files import LAYOUT
 from tests.sim.user import User
-from tests.simulation.statements import read_loss
+from tests.simulation.statements import format_gate, read_loss
+from tests.support.procedures import bare_metal
 from tests.support.restore.simulated import expect_restore, leave_after, list_host_changes
 
 CI = pytest.mark.tier("ci")
@@ -408,3 +409,18 @@ def test_damaged_backup_stays_excluded_while_this_machine_cannot_be_listed(start
     etcdtui.kill()
     etcdtui.start()
     assert find_proposed_backup(survey(etcdtui).view).stamp == older
+
+
+@CI
+@pytest.mark.parametrize(("host", "is_named"), [(NODE_3, True), (NODE_2, False)])
+def test_replacement_names_the_newest_backup_if_only_the_replaced_host_has_it(simulate, host, is_named):
+    cluster, etcdtui = bare_metal.start(simulate, prepare=None)
+    stamp = take_cron_backup(cluster, host)
+    etcdtui.monitor.refresh_backup_listings()
+    inject(cluster, "off", NODE_3)
+    etcdtui.wait(400)
+    plan, user = bare_metal.plan_replacement(etcdtui), bare_metal.make_user(cluster)
+    assert (f"The newest backup is only on {NODE_3}." in plan.warning) is is_named
+    etcdtui.complete(plan, user)
+    questions = " ".join(format_gate(question.gate) for question in user.questions if question.gate)
+    assert (f"the newest, {stamp}, is only on {NODE_3}" in questions) is is_named

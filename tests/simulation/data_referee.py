@@ -216,12 +216,16 @@ class DataReferee:
                 self._fail(Property.WAY_OUT, "destroyed data that an undo needs", str(copy))
 
     def check_backups_kept(self, run):
-        """Only a prune or a new backup may supersede a backup, and only with a later one."""
+        """Only a prune or a new backup may supersede a backup, and only with a later one.
+
+        A replacement may lose one with its host, if its question has named it.
+        """
         if self._deleted_at >= run.planned_at:
             return
         existing = copies.list_snapshots(self._cluster, self._world.directory)
         for copy in run.former_copies:
-            if not copy.data and not any(_supersedes(other, copy) for other in existing):
+            is_named = copy.host in run.sole_backup_hosts
+            if not (copy.data or is_named) and not any(_supersedes(other, copy) for other in existing):
                 self._fail(Property.ACCEPTED_COST, "deleted the last copy of the newest backup", str(copy))
 
 

@@ -80,6 +80,10 @@ def announces_later_backup(gate):
     return bool(_LATER_BACKUP.search(format_gate(gate)))
 
 
+def list_sole_backup_hosts(gate):
+    return set(re.findall(r"the newest, \S+, is only on ([\w.-]*\w)", format_gate(gate)))
+
+
 def announces_erasure(gate):
     return bool(re.search(r"all disks [^.;]*are erased", format_gate(gate), re.IGNORECASE))
 

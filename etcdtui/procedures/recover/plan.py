@@ -11,8 +11,8 @@ from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import (
     choose_wording,
     format_cli_command,
+    format_download_hint,
     format_key,
-    format_key_hint,
 )
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
@@ -99,7 +99,7 @@ class RecoverRequest:
                     message, "Check the backup directory, then try again.", code=Refusal.STALE_DATA
                 )
             message = f"No usable backup of {view.name} is on this machine."
-            raise NotAllowed(message, f"Download one: {_format_download_hint()}.", code=Refusal.NO_BACKUP)
+            raise NotAllowed(message, f"Download one: {format_download_hint()}.", code=Refusal.NO_BACKUP)
         for stamp in stamps:
             source = find_recovery_source(view, stamp)
             try:
@@ -109,7 +109,7 @@ class RecoverRequest:
                     raise
         raise NotAllowed(
             f"None of the {len(stamps)} local backups has {sanitize(self.namespace) or 'these objects'}.",
-            f"Check the name, or download an older one: {_format_download_hint()}.",
+            f"Check the name, or download an older one: {format_download_hint()}.",
             code=Refusal.DATA_MISSING,
         )
 
@@ -137,8 +137,8 @@ def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:
         )
     if backup.find_copy(LOCAL_MACHINE) is None:
         on_host = any(copy.location.is_host for copy in backup.copies)
-        fetch_hint = choose_wording(_format_download_hint(), format_cli_command("fetch", backup.stamp))
-        download_hint = _format_download_hint() if on_host else fetch_hint
+        fetch_hint = choose_wording(format_download_hint(), format_cli_command("fetch", backup.stamp))
+        download_hint = format_download_hint() if on_host else fetch_hint
         raise NotAllowed(
             f"The backup {backup.stamp} is not on this machine.",
             f"Download it: {download_hint}.",
@@ -271,7 +271,3 @@ def build(procedure_id: str, cluster: str, decision: RecoverDecision) -> Procedu
 
 def _suggest_extract() -> str:
     return f"{format_cli_command('extract BACKUP')} prints the objects without a cluster."
-
-
-def _format_download_hint() -> str:
-    return format_key_hint("in :backups, press Enter, then b", ":backups")

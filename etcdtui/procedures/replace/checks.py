@@ -19,7 +19,10 @@ from etcdtui.model.advice.member_removal import assess_member_removal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.quorum import compute_quorum
-from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup
+from etcdtui.model.cluster.storage.backup_inventory import (
+    find_latest_current_backup,
+    find_newest_backup_if_only_on,
+)
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
@@ -400,7 +403,7 @@ def _build_removal_gate(decision: ReplaceDecision, view: ClusterView, now: float
             ("Member", f"{decision.name} · ID {target.hex_id} · {join_with_and(target.peer_urls)}"),
             ("Down", summarize_evidence(collect_view_evidence(view, target)) or "checked"),
             ("Quorum", describe_quorum_after_removal(view, target.id)),
-            ("Backup", _describe_newest_backup(view, now)),
+            ("Backup", _describe_newest_backup(view, now) + _describe_sole_copy(view, decision)),
         ),
         command=f"etcdctl member remove {target.hex_id}",
         action="Remove",
@@ -425,6 +428,12 @@ def _describe_newest_backup(view: ClusterView, now: float) -> str:
         return "NONE verified off the cluster"
     age_text = f", {format_duration(now - backup.taken_at)} old" if backup.taken_at is not None else ""
     return f"verified, off the cluster{age_text}"
+
+
+def _describe_sole_copy(view: ClusterView, decision: ReplaceDecision) -> str:
+    host = decision.target.name
+    backup = find_newest_backup_if_only_on(view, (host,))
+    return f" · the newest, {backup.stamp}, is only on {host}" if backup else ""
 
 
 def make_removal_error_explainer(decision: ReplaceDecision) -> Callable[[int, str], str]:

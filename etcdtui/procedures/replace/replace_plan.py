@@ -69,6 +69,7 @@ from etcdtui.procedures.replace.reasons import (
 )
 from etcdtui.procedures.replace.step_order import list_steps
 from etcdtui.procedures.replace.steps import node_steps
+from etcdtui.procedures.replace.steps.backup_steps import describe_endangered_backup
 from etcdtui.procedures.replace.steps.operator_steps import fetch_uid
 from etcdtui.procedures.replace.steps.stop_etcd import find_alias
 from etcdtui.procedures.replace.survey import determine_case, fetch_secret_uids, survey_platform
@@ -158,6 +159,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         *dict.fromkeys(decision.platform.warning for decision in decisions),
         _describe_other_unready_nodes(view, decisions),
         describe_possible_successor(view, node, decisions[0]),
+        describe_endangered_backup(view, [decision.target.name for decision in decisions]),
     )
     return replace(
         name_missing_probes(procedure, obstacles),

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Sequence
 from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_cli_command
-from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup
+from etcdtui.guidance.current_hints import format_cli_command, format_download_hint
+from etcdtui.model.cluster.storage.backup_inventory import (
+    find_latest_current_backup,
+    find_newest_backup_if_only_on,
+)
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
@@ -25,7 +29,7 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import format_duration
+from etcdtui.text import format_duration, join_with_and
 
 BACKUP_PHASE = "Take a backup"
 BACKUP_OFFER_SUMMARY = "offered first"  # in the summary of a plan
@@ -40,6 +44,17 @@ def describe_reused_backup(view: ClusterView) -> str:
         return ""
     clock_time = time.strftime("%H:%M", time.localtime(newest.taken_at))
     return f"using the one from {clock_time} ({format_duration(view.now - newest.taken_at)} old)"
+
+
+def describe_endangered_backup(view: ClusterView, hosts: Sequence[str]) -> str:
+    """Warn if only the replaced hosts have the newest backup. Return "" otherwise."""
+    backup = find_newest_backup_if_only_on(view, hosts)
+    if backup is None:
+        return ""
+    return (
+        f"The newest backup is only on {join_with_and(list(backup.location_labels))}. "
+        f"To keep it, download it: {format_download_hint()}."
+    )
 
 
 def make_backup_steps(procedure_id: str, cluster: str, decision: BackupDecision | None) -> tuple[Step, ...]:
