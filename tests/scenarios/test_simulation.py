@@ -1,5 +1,7 @@
 """The simulation itself: a seed decides everything, and what it does not know fails the test."""
 
+import re
+
 import pytest
 
 from etcdtui.errors import AuthFailed
@@ -36,7 +38,9 @@ def record_journal(simulate, plan, seed):
     etcdtui.complete(plan(cluster, etcdtui))
     records = sorted((etcdtui.directory / "journal").rglob("*.jsonl"))
     assert records
-    return "".join(record.read_text() for record in records).replace(str(etcdtui.directory), "STATE")
+    text = "".join(record.read_text() for record in records).replace(str(etcdtui.directory), "STATE")
+    # This machine's files are real, and so are their times.
+    return re.sub(r'("host": "here", [^{}]*"modified": )[\d.]+', r"\g<1>0", text)
 
 
 @parametrize_by_tier("plan", [replace_member, restore_backup], quick=[1])

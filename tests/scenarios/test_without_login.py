@@ -85,12 +85,12 @@ def test_expired_certificate_is_renewed(simulate, access):
 
 
 @with_each_access
-def test_maintenance_drains_with_the_hosts_oc_and_is_refused_during_a_rollout(simulate, access):
+def test_maintenance_drains_with_another_hosts_oc_and_is_refused_during_a_rollout(simulate, access):
     cluster, etcdtui = start(simulate, access)
     etcdtui.take_backup()
     plan, host = etcdtui.plan(MaintenanceRequest(0xA2)), cluster.hosts[NODE_2]
     drain = plan.get_step("down").manual_commands[1]
-    assert drain.host == NODE_2 and drain.command.startswith("sudo oc --kubeconfig=/etc/kubernetes/")
+    assert drain.host == NODE_1 and drain.command.startswith("sudo oc --kubeconfig=/etc/kubernetes/")
     user = User().at("down", StepState.WAITING, host.power_off).at("back", StepState.WAITING, host.power_on)
     etcdtui.complete(plan, user)
     start_rollout(cluster)

@@ -15,6 +15,7 @@ from tests.simulation.advice.command_line import main
 from tests.simulation.advice.follower import follow_advice
 from tests.simulation.advice.judge import Failure
 from tests.simulation.advice.states import STATES, sample_states
+from tests.simulation.properties import Property
 
 QUICK_STATES = ("all/stopped", "abandoned/api/host-kept/member-removed")
 CI_STATES = (
@@ -63,9 +64,9 @@ def test_wrong_advice_fails_with_its_kind(trials, monkeypatch, name, step, failu
 
 
 @pytest.mark.tier("ci")
-def test_restore_of_an_older_backup_beside_a_survivor_is_too_harsh(trials, monkeypatch):
+def test_restore_of_an_older_backup_beside_a_survivor_is_a_wrong_proposal(trials, monkeypatch):
     monkeypatch.setattr(restore_advice, "_has_better_backup", lambda view, survivor: True)
-    assert follow_advice(trials, "two/wiped,wiped").signature.startswith(Failure.TOO_HARSH)
+    assert follow_advice(trials, "two/wiped,wiped").signature.startswith(Property.PROPOSAL)
 
 
 @pytest.mark.tier("ci")

@@ -311,7 +311,9 @@ SURVIVOR = {key: faults for key, faults in ALL_PODS.items() if key != "fresh"} |
     "restore": (*ALL_PODS["restore"], advance_data_of_other_host),
 }
 # Its gate shows whether there is quorum.
-SECOND_RESTORE = ETCD_ONLY | {"begin": (add_member_on_new_host, clear_other_host_by_hand)}
+SECOND_RESTORE = ETCD_ONLY | {
+    "begin": (add_member_on_new_host, clear_other_host_by_hand, stop_kubelet_of_other_host)
+}
 MOVE_BACK = {
     "begin": (keep_job_running, wipe_other_host),
     "stop etcd *": (swap_machine, start_installer),
