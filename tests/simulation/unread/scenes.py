@@ -129,6 +129,8 @@ def _generate_own_scenes():
         for last_faults in ("stopped,stopped", "stopped,none", "wal,none", "wal,wal", "off,stopped"):
             faults = ["stopped", *last_faults.split(",")]
             yield f"in-turn/{last_faults}/{release}", make_scene(partial(_fail_in_turn, faults))
+        # No kubelet is stopped here, so a restore can be planned.
+        yield f"in-turn/all-wal/{release}", make_scene(partial(_fail_in_turn, ["wal"] * 3))
     for exit_code in RESTART_EXIT_CODES:
         for phase in ("up", "down"):
             arrange = partial(_catch_restarting_member, exit_code, phase == "up")

@@ -29,6 +29,7 @@ QUICK_SCENES = ("two/wal,off", "abandoned/api/host-kept/member-removed")
 CI_SCENES = (
     "election/rollout/4.19",
     "in-turn/wal,none/4.19",
+    "in-turn/all-wal/4.19",
     "restarts/exit-0/up",
     "during/replace-crashing",
 )
@@ -92,7 +93,7 @@ def overlook_unread_survivors(monkeypatch):
 
 
 def ask_nothing_in_quorum_restore(monkeypatch):
-    monkeypatch.setattr(survivor_route, "assess_survivor_loss", lambda *arguments: ("nothing", ()))
+    monkeypatch.setattr(survivor_route, "assess_survivor_loss", lambda *_, **__: ("nothing", ()))
 
 
 RESTART_KUBELET = replace(REPLACE_SECOND, kind=NextStepKind.MANUAL, problem=Cause.KUBELET_STOPPED)
@@ -110,8 +111,8 @@ TWO_HOSTS_UNREAD = "restore+ssh:masternode1=failed+ssh:masternode2=failed"
         (advise_without_api(RESTART_KUBELET), "one/wal+view+api=outdated", Rule.STEP),
         (allow_maintenance_without_api, "one/kubelet+view+api=forbidden", Rule.REFUSAL),
         (name_nothing_in_plans, "election/rollout/4.16+plans+api=failed", Rule.REFUSAL),
-        (overlook_unread_survivors, f"in-turn/stopped,stopped/4.19+{TWO_HOSTS_UNREAD}", Rule.LOSS),
-        (ask_nothing_in_quorum_restore, f"in-turn/stopped,stopped/4.19+{TWO_HOSTS_UNREAD}", Rule.LOSS),
+        (overlook_unread_survivors, f"in-turn/all-wal/4.19+{TWO_HOSTS_UNREAD}", Rule.LOSS),
+        (ask_nothing_in_quorum_restore, f"in-turn/all-wal/4.19+{TWO_HOSTS_UNREAD}", Rule.LOSS),
     ],
 )
 def test_planted_bug_breaks_its_rule(trials, monkeypatch, plant_bug, case, rule):

@@ -18,6 +18,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.backup.manifests import save_manifest
 from tests.support.backups.local_backups import write_local_copy
 from tests.support.recorded_output import RECORDED_VERSIONS
 from tests.support.ui.fakes import NOW, FakeCluster, make_healthy_view
@@ -110,6 +111,7 @@ def with_snapshot_members(view: ClusterView, stamp: str) -> ClusterView:
             return candidate
         return replace(candidate, manifest=replace(candidate.manifest, members=facts.members))
 
+    save_manifest(Path(copy.file_set.directory), copy.file_set, update_manifest(copy).manifest)
     locations = tuple(
         replace(
             location,
