@@ -470,7 +470,7 @@ async def test_hostile_text_is_shown_as_plain_text_on_every_restore_page() -> No
         for page in pages:
             assert "\x1b" not in page
             assert all(len(line) <= 80 for line in page.splitlines())
-        assert "[/red]" in pages[0]
+        assert "[/red]" in "".join(pages[0].split())  # it may be wrapped
 
 
 # undoing a restore

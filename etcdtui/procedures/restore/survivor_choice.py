@@ -130,7 +130,9 @@ def _explain_unusable_data(survey: Survey, host: str) -> str:
         return "etcd cannot start with its data"
     if survivor is None or not survivor.is_usable or survivor.is_empty:
         problem = survivor.error.rstrip(".") if survivor else ""
-        return f"it has no usable data from this cluster{f': {problem}' if problem else ''}"
+        is_unread = survivor is None or survivor.is_unread
+        verdict = "its data could not be read" if is_unread else "it has no usable data from this cluster"
+        return f"{verdict}: {problem}" if problem else verdict
     if survivor.has_read_errors:
         return "its database cannot be read"
     return "it is a learner, which cannot start without a voter"

@@ -191,7 +191,10 @@ def test_quorum_restore_is_refused_on_an_unknown_host() -> None:
 
 
 def test_quorum_restore_is_refused_if_no_host_has_data() -> None:
-    bare = tuple(Survivor(f"masternode{n}", f"masternode{n}", error="There is none.") for n in (1, 2, 3))
+    bare = tuple(
+        Survivor(f"masternode{n}", f"masternode{n}", error="There is none.", has_no_data=True)
+        for n in (1, 2, 3)
+    )
     with pytest.raises(NotAllowed, match="no usable data from this cluster: There is none"):
         make_quorum_plan(make_quorum_survey(surviving=bare))
 
