@@ -97,7 +97,7 @@ def was_ovn_restarted(decision: RestoreTargets, context: StepContext) -> bool:
 def _make_choice_step() -> Step:
     return Step(
         key=CHOICE_STEP_KEY,
-        title="Read the release and the network type",
+        title="Check the release and network type",
         explanation="They decide whether and how OVN-Kubernetes is restarted.",
         goal=Goal(
             _choose_cleanup,
