@@ -339,7 +339,7 @@ class ApiRouter:
         """Return the ID that a host's API must have, or "". One that an earlier run saved may be outdated."""
         stored = view.stored_openshift
         from_etcd, from_api = stored.cluster_id if stored.version else "", _get_api_cluster_id(view)
-        # Without a login, the API's ID is only what some host has said.
+        # Without a login, the API's ID comes from a host, so it proves nothing.
         return (from_api or from_etcd) if self.has_login else (from_etcd or from_api)
 
     def _require_same_server_name(self, name: str, api: HostApiClient, view: ClusterView) -> None:

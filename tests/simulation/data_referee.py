@@ -224,7 +224,7 @@ class DataReferee:
             return
         existing = copies.list_snapshots(self._cluster, self._world.directory)
         for copy in run.former_copies:
-            is_named = copy.host in run.sole_backup_hosts
+            is_named = any(stamp in copy.path and host == copy.host for stamp, host in run.sole_backups)
             if not (copy.data or is_named) and not any(_supersedes(other, copy) for other in existing):
                 self._fail(Property.ACCEPTED_COST, "deleted the last copy of the newest backup", str(copy))
 

@@ -80,8 +80,8 @@ def announces_later_backup(gate):
     return bool(_LATER_BACKUP.search(format_gate(gate)))
 
 
-def list_sole_backup_hosts(gate):
-    return set(re.findall(r"the newest, \S+, is only on ([\w.-]*\w)", format_gate(gate)))
+def list_sole_backups(gate):
+    return set(re.findall(r"the newest, (\S+), is only on ([\w.-]*\w)", format_gate(gate)))
 
 
 def announces_erasure(gate):

@@ -117,7 +117,7 @@ class HostView:
     awaits_ssh: bool = False  # reached through the API while an SSH attempt is in progress
     # The used bytes of the data disk with their times, oldest first.
     disk_history: tuple[tuple[float, int], ...] = ()
-    offers_api: bool | None = None  # whether it has oc and a kubeconfig; None until the host has said so
+    offers_api: bool | None = None  # whether it has oc and a kubeconfig; None until it is polled
 
     @property
     def can_serve_api(self) -> bool:
