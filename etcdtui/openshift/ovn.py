@@ -6,6 +6,7 @@ Source: “Restoring to a previous cluster state” in OpenShift 4.14 to 4.17.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from typing import Any
@@ -73,7 +74,7 @@ def format_worker_cleanup_command(recovery_node: str, layout: Layout) -> str:
     It uses the recovery host's oc, because the local one may have no login, or that of another cluster.
     """
     kubeconfig = f"{layout.node_kubeconfigs}/localhost-recovery.kubeconfig"
-    oc = f"ssh core@{recovery_node} sudo oc --kubeconfig={kubeconfig}"
+    oc = f"ssh {shlex.quote(f'core@{recovery_node}')} sudo oc --kubeconfig={kubeconfig}"
     workers = f"$({oc} get nodes -l '!node-role.kubernetes.io/master' -o name | cut -d/ -f2)"
     reset = f"sudo rm -f {DATABASE_DIRECTORY}/*.db && sudo systemctl restart {SERVICES}"
     delete_pod = f"{oc} -n {NAMESPACE} delete pod -l app={NODE_APP} --field-selector=spec.nodeName==$n"

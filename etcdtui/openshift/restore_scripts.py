@@ -53,7 +53,7 @@ class HostReport:
     disks: Mapping[str, tuple[int, str]]
     data_size: int | None  # None: no data
     entries: tuple[str, ...]  # contents of the data directory
-    # state by kind (peer, serving): valid, unchecked, other (for another address), unchecked (no openssl)
+    # state by kind (peer, serving): valid, other (for another address), unchecked (no openssl)
     certificates: Mapping[str, str]
     has_crictl: bool
     other_files_size: int = 0  # everything else in the data directory
