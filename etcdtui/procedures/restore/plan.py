@@ -38,7 +38,6 @@ from etcdtui.procedures.restore.earlier_runs import (
     find_highest_recorded_revision,
     refuse_if_restore_unfinished,
 )
-from etcdtui.procedures.restore.saved_copies import SavedCopy, find_saved_copy, list_saved_copy_risks
 from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_restore_procedure
 from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_host
 from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
@@ -77,7 +76,6 @@ class RestoreRequest:
             host=self.host,
             stores=[store.name for store in context.cluster.backup_locations.stores],
             earlier_revision=find_highest_recorded_revision(context.list_runs()),
-            saved_copy=find_saved_copy(context.list_runs(), context.cluster.backup_locations),
         )
 
 
@@ -91,7 +89,6 @@ def plan_restore(
     host: str | None = None,
     stores: Sequence[str] = (),
     earlier_revision: int = 0,
-    saved_copy: SavedCopy | None = None,
 ) -> Procedure:
     """Plan the restore of the backup with the time stamp ``backup`` on ``host``.
 
@@ -129,7 +126,6 @@ def plan_restore(
         lost=selection.describe_data_loss(selected_backup, survey),
         accept=(
             *list_restore_risks(survey.data, selected_backup, backup_files),
-            *list_saved_copy_risks(saved_copy, backup_files),
             *decision.accept,
         ),
         counted=selected_backup.revision is not None and has_comparable_revisions(selected_backup, newest),

@@ -9,6 +9,7 @@ from __future__ import annotations
 import time
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from itertools import count
 from typing import ClassVar
 
 from etcdtui.errors import NotAllowed
@@ -47,7 +48,6 @@ from etcdtui.procedures.restore.plan import (
     require_known_member_hosts,
     require_restore_possible,
 )
-from etcdtui.procedures.restore.saved_copies import SavedCopy, find_saved_copy, list_saved_copy_risks
 from etcdtui.procedures.restore.step_order import make_quorum_restore_steps, make_restore_procedure
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.survivor_choice import require_no_later_restore
@@ -76,7 +76,6 @@ class QuorumRequest:
             host=self.host,
             stores=[store.name for store in context.cluster.backup_locations.stores],
             earlier_revision=find_highest_recorded_revision(context.list_runs()),
-            saved_copy=find_saved_copy(context.list_runs(), context.cluster.backup_locations),
         )
 
 
@@ -89,7 +88,6 @@ def plan_quorum_restore(
     host: str | None = None,
     stores: Sequence[str] = (),
     earlier_revision: int = 0,
-    saved_copy: SavedCopy | None = None,
 ) -> Procedure:
     """Plan the quorum restore on ``host``, by default on the one with the newest data.
 
@@ -99,7 +97,6 @@ def plan_quorum_restore(
     require_restore_possible(view, survey.has_pacemaker)
     _require_lost_quorum(view)
     route = choose_survivor_route(survey, host)
-    route = replace(route, risks=(*route.risks, *list_saved_copy_risks(saved_copy, route.survivor)))
     if host is None:  # the advice still offers the survivor, so that no older backup becomes the default
         require_no_later_restore(survey, route.survivor)
     if route.uses_quorum_script:
@@ -110,7 +107,7 @@ def plan_quorum_restore(
             survey,
             layout_of,
             route.candidate,
-            _describe_planned_snapshot(route, layout_of, view.now, stamp),
+            _describe_planned_snapshot(route, layout_of, view, stamp),
             stamp=stamp,
             stores=stores,
             earlier_revision=earlier_revision,
@@ -167,26 +164,34 @@ def _require_lost_quorum(view: ClusterView) -> None:
 
 
 def _describe_planned_snapshot(
-    route: SurvivorRoute, layout_of: LayoutLookup, now: float, stamp: str
+    route: SurvivorRoute, layout_of: LayoutLookup, view: ClusterView, stamp: str
 ) -> ChosenBackup:
-    """Describe the backup that the run makes. Its digests and its number of keys are not known yet."""
-    host = route.candidate.host.name
+    """Describe the backup that the run makes. Its digests and its number of keys are not known yet.
+
+    It is named like any backup, so that it is found if the run is abandoned and the survivor is lost.
+    """
+    host, now = route.candidate.host.name, view.now
+    data_stamp = _choose_unused_stamp(view, min(route.survivor.last_write_time or now, now))
     layout = layout_of(host)
     return ChosenBackup(
-        stamp=time.strftime("%Y-%m-%d_%H%M%S", time.gmtime(now)),
+        stamp=data_stamp,
         taken=now,
         when=time.strftime("%Y-%m-%d %H:%M", time.localtime(now)),
         revision=route.survivor.revision,
         live_keys=0,
         version="",
-        # The script accepts these names, but they are not listed or pruned as backups. It takes the last
-        # snapshot in order, which must be the raised one if there is one.
-        snapshot=ManifestFile("snapshot_member.db", route.survivor.size, ""),
-        resources=ManifestFile("static_kuberesources_member.tar.gz", 0, ""),
+        snapshot=ManifestFile(f"snapshot_{data_stamp}.db", route.survivor.size, ""),
+        resources=ManifestFile(f"static_kuberesources_{data_stamp}.tar.gz", 0, ""),
         host=host,
         directory=f"{layout.resolve(layout.data)}/member/snap",
         origin=f"survivor-{stamp}",
     )
+
+
+def _choose_unused_stamp(view: ClusterView, earliest: float) -> str:
+    used_stamps = {backup.stamp for backup in view.known_backups}
+    stamps = (time.strftime("%Y-%m-%d_%H%M%S", time.gmtime(second)) for second in count(int(earliest)))
+    return next(stamp for stamp in stamps if stamp not in used_stamps)
 
 
 def _decide_quorum_script(
