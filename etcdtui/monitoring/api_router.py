@@ -56,7 +56,7 @@ class Login:
 
     get_client: Callable[[], BaseApiClient]
     server_name: str = ""
-    is_impersonating: bool = False
+    is_impersonating: Callable[[], bool] = lambda: False  # reads the kubeconfig
     uses_token: bool = False
 
 
@@ -91,6 +91,7 @@ class ApiRouter:
         self._login_error: EtcdTuiError | None = None
         self._refusals: dict[Request, str] = {}  # the login's requests whose last answer was 403
         self._has_login_lost_write = False  # while a host stood in, and since the login's last answer
+        self._is_impersonating = login is not None and login.is_impersonating()
         self._host = ""
         self._ready_until: dict[str, float] = {}  # monotonic, by host
         self._cluster_ids: dict[str, str] = {}  # by host
@@ -205,6 +206,8 @@ class ApiRouter:
 
     def record_login_result(self, error: EtcdTuiError | None) -> None:
         """Record how a request of the login ended. Any answer for that login puts it back into use."""
+        if self._login is not None and error is not None and is_route_failure(error):
+            self._is_impersonating |= self._login.is_impersonating()  # the kubeconfig may have been edited
         with self._lock:
             if error is not None and is_route_failure(error):
                 self._login_error = error
@@ -230,7 +233,7 @@ class ApiRouter:
     def _publish(self) -> None:
         with self._lock:
             restriction = ""
-            if self._login is not None and self._login.is_impersonating:
+            if self._is_impersonating:
                 restriction = "your kubeconfig impersonates another user"
             elif self._refusals:
                 restriction = f"the API has refused your login a request ({min(self._refusals.values())})"

@@ -354,7 +354,7 @@ class Cluster:
                     login = Login(
                         self._api_client.get,
                         server.host,
-                        is_impersonating(kubeconfig, context),
+                        lambda: is_impersonating(kubeconfig, context),
                         uses_token(kubeconfig, context),
                     )
                 self._router = ApiRouter(

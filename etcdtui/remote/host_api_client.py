@@ -41,6 +41,7 @@ from etcdtui.remote.kubernetes.base_client import (
 from etcdtui.remote.runner import Runner
 from etcdtui.text import sanitize
 
+READY_PATH = "/readyz"
 READY_TIMEOUTS = (3.0, 5.0)  # seconds
 COMMAND_MARGIN_SECONDS = 10  # to connect to the host and start oc
 MAX_PATCH_ATTEMPTS = 5
@@ -71,10 +72,12 @@ class HostApiClient(BaseApiClient):
 
         One that is still starting may deny that an object exists.
         """
+        (answer,) = self._read([READY_PATH], READY_TIMEOUTS[1], SECRETS_PATH)
+        self._prefetched[READY_PATH] = answer
         try:
-            self.get_text("/readyz", (), READY_TIMEOUTS)
+            self.get_text(READY_PATH, (), READY_TIMEOUTS)
         except Unreachable as error:
-            if failed_checks := host_oc.list_failed_checks(error.message):
+            if failed_checks := host_oc.list_failed_checks(answer.errors):
                 message = f"The API {self.server} is not ready: {', '.join(failed_checks)} failed."
                 raise Unreachable(message, error.hint) from error
             raise

@@ -5,8 +5,9 @@ from dataclasses import replace
 
 import pytest
 
-from etcdtui.errors import NotAllowed
+from etcdtui.errors import NotAllowed, TimedOut
 from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.restore_advice import AlternativeKind
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList
@@ -84,15 +85,17 @@ def test_undo_names_a_backup_that_is_newer_than_the_old_data(simulate):
 
 
 @CI
-def test_restore_of_a_backup_names_the_newer_copy_that_an_abandoned_restore_saved(simulate):
+def test_restore_of_a_backup_proposes_the_newer_copy_that_an_abandoned_restore_saved(simulate):
     cluster, etcdtui = simulate(release="4.16")
     keep_only_first_member(cluster, etcdtui)
     restore = etcdtui.plan_quorum_restore()
     etcdtui.run(restore, leave_after("prove"))
     etcdtui.operations.abandon(etcdtui.operations.get_interruption(restore.id), "Its data is gone.")
     inject(cluster, "wiped", NODE_1)
-    risk = next(risk for risk in etcdtui.plan_restore().decision.accept if risk.key == "saved-copy")
-    assert f"--backup {next(etcdtui.directory.glob('backups/*-survivor-*'))}" in risk.sentence
+    plan = etcdtui.plan_restore()
+    assert plan.decision.revision == restore.decision.revision
+    etcdtui.run(plan, leave_after("etcd"))
+    assert read_wanted_keys(cluster.state)
 
 
 def start_after_power_cut(cluster, etcdtui):
@@ -144,11 +147,16 @@ def test_old_data_that_is_all_that_is_left_states_everything_since_its_last_writ
     inject(cluster, "wiped", NODE_1, NODE_2, NODE_3)
     cluster.hosts[NODE_1].files[f"{OLD_DATA_DIRECTORY}/member"] = old_data
     etcdtui.wait(60)
-    assert f"everything written since {last_write}" in etcdtui.plan_quorum_restore().decision.lost
+    plan = etcdtui.plan_quorum_restore()
+    assert f"everything written since {last_write}" in plan.decision.lost
+    etcdtui.run(plan, leave_after("etcd"))
+    with pytest.raises(NotAllowed) as refusal:  # what the restore replaced is gone
+        plan_undo(etcdtui, plan)
+    assert refusal.value.code is Refusal.DATA_MISSING
 
 
 @CI
-def test_plan_for_a_stale_survivor_names_the_newer_copy_of_an_abandoned_restore(simulate):
+def test_newer_copy_of_an_abandoned_restore_is_preferred_to_a_stale_survivor(simulate):
     cluster, etcdtui = simulate(release="4.16")
     inject(cluster, "off", NODE_3)
     inject(cluster, "wiped", NODE_2)
@@ -159,7 +167,8 @@ def test_plan_for_a_stale_survivor_names_the_newer_copy_of_an_abandoned_restore(
     inject(cluster, "wiped", NODE_1)
     cluster.hosts[NODE_3].power_on()
     etcdtui.wait(120)
-    assert "saved-copy" in [risk.key for risk in etcdtui.plan_quorum_restore().decision.accept]
+    assert not advise(etcdtui).prefers_survivor
+    assert etcdtui.plan_restore().decision.revision == plan.decision.revision
 
 
 @CI
@@ -239,6 +248,30 @@ def test_kubelet_that_stops_during_the_question_ends_the_run_before_any_change(s
     finished = etcdtui.run(etcdtui.plan_restore(host=NODE_1), user)
     assert finished.ending is not Ending.DONE and "kubelet" in finished.message
     assert len(cluster.voting_hosts) == 3 and not list_host_changes(cluster)
+
+
+@CI
+def test_accepted_fault_of_a_host_does_not_cover_a_new_one(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    cluster.hosts[NODE_2].clock_offset = 90.0
+    etcdtui.wait(60)
+    plan = etcdtui.plan_restore(host=NODE_1)
+    assert NODE_2 in [risk.node for risk in plan.decision.accept]
+    inject(cluster, "expired", NODE_2)
+    finished = etcdtui.run(plan)
+    assert finished.code is Refusal.NO_HOST and not list_host_changes(cluster)
+
+
+@CI
+def test_nothing_is_stopped_while_the_hosts_cannot_be_probed(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    plan = etcdtui.plan_restore(host=NODE_1)
+
+    def time_out(member_id, on_progress):
+        raise TimedOut("The probe timed out.")
+
+    etcdtui.monitor.probe_member = time_out
+    assert etcdtui.run(plan).code is Refusal.STALE_DATA and not list_host_changes(cluster)
 
 
 @CI

@@ -21,12 +21,20 @@ class AcceptableRisk:
     sentence: str
     phrase: str
     node: str = ""  # set if several nodes can have this risk
+    causes: tuple[str, ...] = ()  # the faults that it covers, if it is limited to some
 
 
 def list_risks(obstacles: Iterable[Obstacle]) -> tuple[AcceptableRisk, ...]:
     """Return the obstacles that the user can accept, in the form in which a decision stores them."""
     return tuple(
-        AcceptableRisk(obstacle.code, acceptance.title, obstacle.sentence, acceptance.phrase, acceptance.node)
+        AcceptableRisk(
+            obstacle.code,
+            acceptance.title,
+            obstacle.sentence,
+            acceptance.phrase,
+            acceptance.node,
+            acceptance.causes,
+        )
         for obstacle in obstacles
         if (acceptance := obstacle.acceptance)
     )

@@ -54,6 +54,7 @@ class Acceptance:
     title: str
     phrase: str
     node: str = ""
+    causes: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True, slots=True)

@@ -37,12 +37,13 @@ def accept_failing_join(situation: Situation) -> Iterator[Obstacle]:
 def _accept_faults(situation: Situation, traits: Trait, consequence: str) -> Iterator[Obstacle]:
     reports, name = _select_faults(situation, traits), situation.node.name
     if reports:
+        causes = tuple(report.cause.value for report in reports)
         yield Obstacle(
             Refusal.MEMBER_UNHEALTHY,
             f"{' and '.join(report.summary for report in reports)}, so {consequence}",
             member_ids=(reports[0].member_id,),
             kind=ObstacleKind.RISK,
-            acceptance=Acceptance(f"Accept that {name} may fail", f"{name} may fail", name),
+            acceptance=Acceptance(f"Accept that {name} may fail", f"{name} may fail", name, causes),
             diagnosis=reports[0],
         )
 

@@ -2,7 +2,7 @@
 # Arguments: data directory, safety copy, directory of the script's own single copy, file that stays. Safe to
 # repeat: only complete copies get their final name. Files that are not the member's (archives) are moved
 # away, because the restore pod requires an empty directory. The copy of an earlier restore is moved away,
-# because the script would delete it. Data that cannot be copied is renamed to the fifth argument, if given.
+# because the script would delete it. Data that cannot be read is renamed to the fifth argument, if given.
 
 set -eu
 umask 077
@@ -17,8 +17,11 @@ if [ -e "$data/member" ] && [ ! -e "$safe/member" ]; then
   else
     [ -n "${5-}" ] || exit 1
     rm -rf -- "$safe/member.part"
+    # If the data can be read, the fault is elsewhere. On a full disk, the restore would fail too.
+    if find "$data/member" -type f -exec cat {} + >/dev/null; then exit 1; fi
     echo "moving $data/member to $5"
     mv -n -T -- "$data/member" "$5"
+    [ ! -e "$data/member" ] || { echo "$data/member was not moved: $5 already exists" >&2; exit 1; }
   fi
 fi
 for one in "$data"/* "$data"/.[!.]*; do

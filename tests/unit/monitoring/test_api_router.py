@@ -79,13 +79,21 @@ def make_router(login_error, **login):
 def test_host_stands_in_for_a_login_that_the_api_has_not_seen_unless_it_impersonates(error):
     assert make_router(error).get_list("/api/v1/nodes") == []
     with pytest.raises(type(error)):
-        make_router(error, is_impersonating=True).get_list("/api/v1/nodes")
+        make_router(error, is_impersonating=lambda: True).get_list("/api/v1/nodes")
 
 
 @pytest.mark.parametrize("error", [Forbidden("403"), ApiBusy("429")], ids=repr)
 def test_host_does_not_stand_in_for_a_login_that_the_api_limits(error):
     with pytest.raises(type(error)):
         make_router(error).get_list("/api/v1/nodes")
+
+
+def test_host_does_not_stand_in_for_a_kubeconfig_that_began_to_impersonate_after_the_start():
+    user = {}
+    router = make_router(AuthFailed("401"), is_impersonating=lambda: "as" in user)
+    user["as"] = "viewer"
+    with pytest.raises(AuthFailed):
+        router.get_list("/api/v1/nodes")
 
 
 def test_login_that_never_answered_is_matched_with_the_hosts_by_the_name_of_its_server():

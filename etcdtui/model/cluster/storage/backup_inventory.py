@@ -103,26 +103,27 @@ def find_newest_backup_if_only_on(view: ClusterView, hosts: Collection[str]) -> 
     newest = next(candidates, None)
     if newest is None:
         return None
-    locations = (copy.location for copy in newest.copies if copy.is_usable)
-    return newest if all(location.is_host and location.name in hosts for location in locations) else None
+    locations = {copy.location for copy in newest.copies if copy.is_usable}
+    lost = {location for location in locations if location.is_host and location.name in hosts}
+    return newest if lost and locations <= lost | find_unavailable_locations(view) else None
 
 
 def is_from_before_restore(view: ClusterView, backup: Backup) -> bool:
-    """Return whether the working cluster shows that a restore or an undo has changed its data since."""
+    """Return whether a member shows that a restore or an undo has changed its data since."""
     member_list = view.members.value
     statuses = (endpoint.status.get_if_fresh(view.now, endpoint.max_age) for endpoint in view.endpoints)
-    leader = next((status for status in statuses if status and status.is_leader), None)
-    if member_list is None or leader is None or backup.revision is None:
+    newest = max(filter(None, statuses), key=lambda status: (status.is_leader, status.revision), default=None)
+    if member_list is None or newest is None or backup.revision is None:
         return False
     member_ids = {member.id for member in member_list.members if member.listed}
-    if leader.member_id not in member_ids:
+    if newest.member_id not in member_ids:
         return False  # the list is outdated
-    has_same_etcd_id = backup.manifest is not None and backup.manifest.cluster_id == f"{leader.cluster_id:x}"
+    has_same_etcd_id = backup.manifest is not None and backup.manifest.cluster_id == f"{newest.cluster_id:x}"
     if backup.member_ids and member_ids.isdisjoint(backup.member_ids) and not has_same_etcd_id:
         return True  # a restore from a snapshot changes every ID
     # A quorum restore keeps one member and raises the revision, whereas a write takes a raft entry.
     is_last_of_its_members = len(member_ids) == 1 and len(backup.member_ids) >= MIN_MEMBERS_WITH_SPARE
-    return is_last_of_its_members or leader.revision - backup.revision > leader.raft_index
+    return is_last_of_its_members or newest.revision - backup.revision > newest.raft_index
 
 
 def find_pending_uploads(view: ClusterView, stores: Iterable[str]) -> tuple[tuple[Backup, str], ...]:

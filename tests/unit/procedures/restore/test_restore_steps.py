@@ -407,7 +407,7 @@ def test_dropped_connection_while_comparing_the_copy_raises_an_error(
         sandbox.check_goal("safe")
 
 
-def test_data_that_cannot_be_copied_is_renamed_and_no_partial_copy_stays(
+def test_data_that_cannot_be_copied_is_renamed_only_if_it_cannot_be_read(
     sandbox: RestoreSandbox, tmp_path
 ) -> None:
     sandbox.set_running()
@@ -419,7 +419,13 @@ def test_data_that_cannot_be_copied_is_renamed_and_no_partial_copy_stays(
         sandbox.decision, renames_unreadable_data=True, beside=(sandbox.decision.recovery.host,)
     )
     _, step = make_safety_copy_steps(decision)
+    assert subprocess.run(step.argv, capture_output=True).returncode == 1
+    assert Path(decision.recovery.member_directory).exists()
+    failing_cat = tmp_path / "bin/cat"
+    failing_cat.write_text("#!/bin/sh\nexit 1\n")
+    failing_cat.chmod(0o755)
     subprocess.run(step.argv, check=True, capture_output=True)
+    failing_cat.unlink()
     assert Path(decision.unreadable_data, "snap/db").read_bytes() == REAL_SNAPSHOTS["3.5.1"][:-32]
     assert not list(Path(decision.safety_copy).iterdir())
     result = step.goal.check(sandbox.context)

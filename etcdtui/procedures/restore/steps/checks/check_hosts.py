@@ -10,6 +10,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.obstacles.obstacle import find_blocker
 from etcdtui.openshift.restore_scripts import HostReport, can_restore_quorum
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Step, StepContext
 from etcdtui.procedures.obstacle_checks import probe_members
@@ -91,16 +92,22 @@ def check_no_new_host_fault(context: StepContext, decision: RestoreTargets) -> C
     stopped_hosts = [
         host for host in view.hosts if host.name in {node.host for node in decision.stopped_nodes}
     ]
-    member_ids = [member.id for host in stopped_hosts if (member := find_member_on_host(view, host))]
-    view = probe_members(context, member_ids)
+    hosts = {member.id: host.name for host in stopped_hosts if (member := find_member_on_host(view, host))}
+    view = probe_members(context, hosts)
     obstacles = list_restore_obstacles(view, decision.recovery.host)
     if blocker := find_blocker(obstacles):
         return CheckResult(False, f"{blocker.sentence} Nothing was stopped. Fix that, then try again.")
-    accepted_phrases = {risk.phrase for risk in decision.accept}
+    accepted_causes = {risk.phrase: set(risk.causes) for risk in decision.accept}
     for risk in list_risks(obstacles):
-        if risk.phrase not in accepted_phrases:
+        if not accepted_causes.get(risk.phrase, set()).issuperset(risk.causes):
             advice = "Fix that and try again, or abandon this run and accept it in a new plan."
             return CheckResult(False, f"{risk.sentence} Nothing was stopped. {advice}")
+    for member_id, name in hosts.items():
+        if member_id not in view.probes or view.probes[member_id].own_host is None:
+            return refuse_as_unknown(
+                f"{name} could not be checked for faults. Nothing was stopped. Try again, or power it off "
+                "and plan again."
+            )
     return CheckResult(True, "No host has a new fault.")
 
 
