@@ -24,6 +24,7 @@ from etcdtui.monitoring.state_directory.verification_records import list_local_f
 from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 from etcdtui.procedures.backup.prune_steps import list_removable_backups
 from etcdtui.procedures.backup.verification import verify_backup
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.change_report import NO_CHANGES_MESSAGE
 from etcdtui.procedures.states import Ending, StepState
 from etcdtui.remote import upload
@@ -424,3 +425,15 @@ def test_replacement_names_the_newest_backup_if_only_the_replaced_host_has_it(si
     etcdtui.complete(plan, user)
     questions = " ".join(format_gate(question.gate) for question in user.questions if question.gate)
     assert (f"the newest, {stamp}, is only on {NODE_3}" in questions) is is_named
+
+
+@CI
+def test_removal_without_a_backup_says_that_the_unreachable_host_may_have_one(simulate):
+    cluster, etcdtui = simulate()
+    inject(cluster, "machine gone", NODE_3)
+    etcdtui.kill()
+    etcdtui.start()
+    etcdtui.wait(400)
+    user = User(takes_backup=False).leave_at("remove", StepState.WAITING)
+    etcdtui.run(etcdtui.plan(ReplaceRequest(0xA3)), user)
+    assert f"{NODE_3} could not be searched" in format_gate(user.questions[-1].gate)

@@ -82,6 +82,7 @@ def test_undo_names_a_backup_that_is_newer_than_the_old_data(simulate):
     etcdtui.run(restore, leave_after("etcd"))
     undo = plan_undo(etcdtui, restore)
     assert any("the later writes that the backup" in step.gate.prompt for step in undo.steps)
+    assert "since the restore" not in dict(undo.summary)["Lost"]
 
 
 @CI
@@ -248,6 +249,16 @@ def test_kubelet_that_stops_during_the_question_ends_the_run_before_any_change(s
     finished = etcdtui.run(etcdtui.plan_restore(host=NODE_1), user)
     assert finished.ending is not Ending.DONE and "kubelet" in finished.message
     assert len(cluster.voting_hosts) == 3 and not list_host_changes(cluster)
+
+
+@CI
+def test_stopped_kubelet_of_a_host_without_a_member_ends_the_run_before_any_change(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    cluster.hosts[NODE_3].kubelet = "inactive"
+    inject(cluster, "removed", NODE_3)
+    etcdtui.wait(60)
+    finished = etcdtui.run(etcdtui.plan_restore(host=NODE_1))
+    assert finished.code is Refusal.NO_HOST and not list_host_changes(cluster)
 
 
 @CI

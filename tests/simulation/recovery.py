@@ -19,7 +19,7 @@ from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
-from etcdtui.procedures.replace.guard_reminder import GuardRequest
+from etcdtui.procedures.replace.guard_reminder import GuardRequest, find_external_reminders
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
@@ -364,7 +364,15 @@ def _enable_guard(world):
     for _ in range(3):
         if not truth.read_facts(cluster).is_guard_off:
             return
-        for reminder in world.etcdtui.operations.list_guard_reminders()[:1]:
+        reminders = world.etcdtui.operations.list_guard_reminders()
+        if not reminders and not _has_turned_guard_off(world.etcdtui.journal):  # as :guard does
+            reminders = find_external_reminders(world.etcdtui.monitor.refresh_view(10))
+        for reminder in reminders[:1]:
             _try_request(world, GuardRequest(reminder))
         cluster.advance(30)
     raise Violation(Property.NEXT_STEP, "the reminder does not turn the quorum guard on")
+
+
+def _has_turned_guard_off(journal):
+    entries = (entry for run in journal.list_runs() for entry in run.entries)
+    return any(entry.kind == "work" and entry.step.startswith("guard off") for entry in entries)

@@ -17,12 +17,14 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import assess_member_removal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.backups.locations import Location, LocationKind
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.storage.backup_inventory import (
     find_latest_current_backup,
     find_newest_backup_if_only_on,
 )
+from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
@@ -433,7 +435,12 @@ def _describe_newest_backup(view: ClusterView, now: float) -> str:
 def _describe_sole_copy(view: ClusterView, decision: ReplaceDecision) -> str:
     host = decision.target.name
     backup = find_newest_backup_if_only_on(view, (host,))
-    return f" · the newest, {backup.stamp}, is only on {host}" if backup else ""
+    if backup:
+        return f" · the newest, {backup.stamp}, is only on {host}"
+    is_unlisted = Location(LocationKind.HOST, host) in find_unlisted_locations(view)
+    if is_unlisted and find_latest_current_backup(view, off_cluster=True) is None:
+        return f" · {host} could not be searched, and may have the only one"
+    return ""
 
 
 def make_removal_error_explainer(decision: ReplaceDecision) -> Callable[[int, str], str]:

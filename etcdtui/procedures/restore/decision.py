@@ -150,6 +150,7 @@ class OldData:
     had_quorum: bool
     unread_hosts: tuple[str, ...] = ()  # they may have newer data
     later_backup: str = ""  # the label of a backup of that cluster that has newer data
+    last_write_time: float | None = None  # of the best database
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)

@@ -97,9 +97,10 @@ def find_old_data(
         raise _make_unreadable_data_error(restore, unreadable_hosts)
     if not databases:
         raise _make_missing_data_error(restore, nodes.values())
+    databases.sort(key=lambda entry: (entry.cannot_start, -entry.revision))
     files = tuple(
         OldFile(entry.host, entry.path, entry.size, entry.revision, (entry.host, entry.path) in snapshots)
-        for entry in sorted(databases, key=lambda entry: (entry.cannot_start, -entry.revision))
+        for entry in databases
     )
     archives = (OldFile(restore.recovery.host, restore.saved_resources), *(archive for _, archive in backups))
     return OldData(
@@ -109,6 +110,7 @@ def find_old_data(
         had_quorum=restore.had_quorum,
         unread_hosts=_list_unread_hosts(restore, (*kept, *strays), databases),
         later_backup=_find_later_backup(survey, old_ids, files[0].revision),
+        last_write_time=databases[0].last_write_time,
     )
 
 
@@ -226,6 +228,9 @@ def decide_second_restore(
     )
     require_client_url(decision.recovery)
     lost = f"everything written since the restore at {backup.when}"
+    if old_data.later_backup and old_data.last_write_time:  # the restore may have brought those writes back
+        last_write = time.strftime("%Y-%m-%d %H:%M", time.localtime(old_data.last_write_time))
+        lost = f"everything written since {last_write}"
     decision = replace(decision, old_data=old_data, lost=lost, counted=False)
     return decision, (*reasons, decision.raising)
 
