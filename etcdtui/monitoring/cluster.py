@@ -14,6 +14,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.model.sources.wait_limits import SOURCES_TIMEOUT
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog, CommandRecord
@@ -176,18 +177,23 @@ class Cluster:
             if watcher.name not in unreachable_watchers
         }
 
-    def refresh_view(self, timeout: float) -> ClusterView:
-        """Poll every source except the backup locations, and wait up to ``timeout`` seconds for them.
+    def refresh_view(self, timeout: float, scope: PollScope = PollScope.EVERYTHING) -> ClusterView:
+        """Poll the sources, never the backup locations, and wait up to ``timeout`` seconds for them.
 
         The API is not waited for if it is already failing and the members have just confirmed that there is
         no quorum. Its request would only run into a timeout.
         """
         from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
+        from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
+        from etcdtui.monitoring.watchers.host_watchers import LinkWatcher
 
         deadline = time.monotonic() + timeout
         self._watchers.wait_for_host_names(min(HOST_NAMES_TIMEOUT, timeout / 2))
         self.wait(is_startup_finished, timeout / 2)
-        requested_at = self._trigger_polls(lambda watcher: not self._backup_watchers.includes(watcher))
+        types = (Watcher,) if scope is PollScope.EVERYTHING else (EndpointWatcher, LinkWatcher)
+        requested_at = self._trigger_polls(
+            lambda watcher: isinstance(watcher, types) and not self._backup_watchers.includes(watcher)
+        )
         without_api = {
             source: at for source, at in requested_at.items() if not isinstance(source, ApiWatcher)
         }

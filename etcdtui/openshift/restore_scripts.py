@@ -178,16 +178,6 @@ def recognise_restore_script(host: str, script: str, tools: str) -> InstalledRes
     return InstalledRestoreScript(traits, stopped_directory, old_data_directory)
 
 
-def find_disabled_manifest_directory(report: HostReport) -> str:
-    """Return the directory to which the host's disable-etcd.sh moves etcd's manifest, or "" without that
-    script.
-    """
-    variables = dict(_ASSIGNMENT_PATTERN.findall(report.tools))
-    directory = _expand_variable(variables, "MANIFEST_STOPPED_DIR")
-    has_script = releases.DISABLE_SCRIPT_NAME in report.related_files
-    return directory if has_script and directory.startswith("/") else ""
-
-
 def has_pacemaker(report: HostReport) -> bool:
     """Return whether Pacemaker, which would interfere with a restore, is set up on the host."""
     return COROSYNC_CONFIG_PATH.rpartition("/")[2] in report.related_files

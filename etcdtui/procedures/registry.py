@@ -104,7 +104,10 @@ def rebuild_for_resume(run: RunRecord) -> Procedure:
     for step in procedure.steps:
         if step.replaces in recorded_keys:
             exempt_keys |= {step.key, step.replaces}
-    if _outline_steps(steps, exempt_keys) != _outline_steps(run.steps, exempt_keys):
+    outline, recorded_outline = _outline_steps(steps, exempt_keys), _outline_steps(run.steps, exempt_keys)
+    if procedure.was_reordered:
+        outline, recorded_outline = sorted(outline), sorted(recorded_outline)
+    if outline != recorded_outline:
         message = f"“{run.title}” was planned by etcdtui {run.version}, which used different steps."
         raise NotAllowed(message, _OTHER_VERSION_HINT, code=Refusal.UNREADABLE_RECORD)
     return replace(procedure, steps=steps)

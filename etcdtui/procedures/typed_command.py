@@ -64,8 +64,7 @@ def _format_data_move(sudo: str, args: Sequence[str]) -> str:
 
 def _format_manifest_copies(sudo: str, args: Sequence[str]) -> str:
     source, target, *names = map(shlex.quote, args)
-    files = names[0] if len(names) == 1 else f"{{{','.join(names)}}}"
-    return f"{sudo}cp -n {source}/{files} {target}"
+    return "; ".join(f"{sudo}cp -n {source}/{name} {target}/{name.partition('.')[0]}.yaml" for name in names)
 
 
 def _format_forced_backup(sudo: str, args: Sequence[str]) -> str:

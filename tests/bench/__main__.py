@@ -24,6 +24,7 @@ from tests.bench import (
     logs,
     many_backups,
     must_gather,
+    outage,
     refresh,
     space,
     startup,
@@ -57,6 +58,7 @@ PARTS = (
     "growth",
     "logs",
     "must-gather",
+    "outage",
 )
 
 
@@ -124,6 +126,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
             yield from explorer.run_benchmark(directory, quick)
         if "extract" in parts:
             yield from extract.run_benchmark(options.keep or directory / "snapshots", quick)
+        if "outage" in parts:
+            yield from outage.run_benchmark(directory, quick)
         if "growth" in parts:
             yield from growth.run_benchmark(directory, quick)
 

@@ -64,15 +64,7 @@ def read_revision():
 
 
 def run_until(last_step, monitor, plan, journal):
-    def restart_kubelet():
-        """Through an old connection it may wait six minutes for an API server, before it starts the pod."""
-        host = plan.get_step("restore").host
-        run_as_root(next(node for node in NODES if node.name == host), "systemctl restart kubelet")
-
-    hooks = {
-        ("restore", StepState.DONE): restart_kubelet,
-        (last_step, StepState.DONE): lambda: run.engine.leave(),
-    }
+    hooks = {(last_step, StepState.DONE): lambda: run.engine.leave()}
     run = AutoAnsweredRun(monitor, plan, journal, hooks)
     return run, run.run()
 

@@ -154,7 +154,7 @@ def test_learner_is_never_the_survivor(simulate, is_running):
 def test_restore_that_is_confirmed_again_does_not_blame_others_for_its_own_move(simulate):
     _, etcdtui = simulate(back_up)
     plan = etcdtui.plan_restore(host=NODE_1)
-    etcdtui.run(plan, leave_after(f"aside {NODE_2}"))
+    etcdtui.run(plan, leave_after(f"stop etcd {NODE_2}"))
     user = leave_after("restore")
     etcdtui.resume(plan, user)
     assert get_last_gate(user, "begin") and ("restore", StepState.DONE) in user.states

@@ -32,7 +32,7 @@ from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK
 from etcdtui.procedures.restore.steps import etcd_only, rollout, running_rollout
 from etcdtui.procedures.restore.steps.checks import final_checks
-from etcdtui.procedures.restore.steps.stop_hosts import make_stop_pod_step
+from etcdtui.procedures.restore.steps.stop_hosts import make_stop_pods_steps
 from etcdtui.procedures.restore.undo import undo_steps
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
@@ -334,7 +334,7 @@ def test_restore_resumed_after_a_host_rebuild_keeps_the_quorum_guard_on_and_dele
 def test_stopping_a_host_waits_for_a_rollout_that_started_after_planning(restored):
     cluster, etcdtui, decision = restored(is_run=False)
     wait = running_rollout.make_wait_for_rollout_step(decision).goal.check
-    *_, precheck = make_stop_pod_step(decision, decision.reachable_others[0], "etcd").prechecks
+    *_, precheck = make_stop_pods_steps(decision)[0].prechecks
     facts = wait(etcdtui.monitor).facts
     etcdtui.monitor.get_fact = lambda step, name: facts.get(name)
     assert precheck(etcdtui.monitor).allowed

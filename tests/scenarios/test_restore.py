@@ -11,7 +11,7 @@ from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION
-from tests.sim.files import MANIFESTS, OLD_DATA_DIRECTORY, STATIC_PODS, STOPPED_MANIFESTS, Manifest
+from tests.sim.files import MANIFESTS, OLD_DATA_DIRECTORY, STATIC_PODS, Manifest
 from tests.sim.jobs import HostLock
 from tests.sim.sweeps import SEEDED_RELEASES
 from tests.sim.user import User
@@ -67,7 +67,7 @@ def test_restore_keeps_the_old_data_and_moves_only_what_its_steps_declare(simula
     plan = etcdtui.prepared.plan
     declared = {(c.host, "mv", c.path, c.moved_to) for step in plan.steps for c in step.changes or ()}
     moved = set(cluster.list_changes("mv"))
-    assert len(moved) == 11 and moved <= declared
+    assert len(moved) == 14 and moved <= declared
     kept = {node.host: plan.decision.get_moved_data_path(node) for node in plan.decision.others}
     kept[NODE_1] = f"{plan.decision.safety_copy}/member"
     assert [cluster.hosts[name].files[kept[name]].state.origin for name in ALL_NODES] == [INSTALLATION] * 3
@@ -109,7 +109,8 @@ def test_manifests_that_the_script_forgets_are_copied_back(simulate):
     etcdtui.resume(etcdtui.prepared.plan, leave_after("api"))
     assert "manifests" in list_asked_steps(etcdtui.user)
     assert cluster.list_changes("cp")[1:] == [
-        (NODE_1, "cp", f"{STOPPED_MANIFESTS}/{pod}-pod.yaml", MANIFESTS[pod]) for pod in STATIC_PODS[1:]
+        (NODE_1, "cp", etcdtui.prepared.plan.decision.get_old_manifest_path(pod), MANIFESTS[pod])
+        for pod in STATIC_PODS[1:]
     ]
     assert_backup_runs_alone(cluster)
 

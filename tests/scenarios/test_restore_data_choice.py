@@ -255,7 +255,7 @@ def test_kubelet_that_stops_during_the_question_ends_the_run_before_any_change(s
 def test_stopped_kubelet_of_a_host_without_a_member_ends_the_run_before_any_change(simulate):
     cluster, etcdtui = simulate(back_up, release="4.19")
     cluster.hosts[NODE_3].kubelet = "inactive"
-    inject(cluster, "removed", NODE_3)
+    cluster.remove_member(NODE_3)
     etcdtui.wait(60)
     finished = etcdtui.run(etcdtui.plan_restore(host=NODE_1))
     assert finished.code is Refusal.NO_HOST and not list_host_changes(cluster)

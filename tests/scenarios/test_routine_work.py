@@ -13,7 +13,7 @@ from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring.diagnoses import diagnose_members
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject, start_node_update, start_rollout
-from tests.sim.hosts import ETCD_STOP_SECONDS
+from tests.sim.hosts import STOP_SECONDS
 from tests.simulation import by_hand
 
 SAMPLE_INTERVAL = 4.0
@@ -33,8 +33,8 @@ def reboot(cluster, name):
     cluster.store.patch(NODES, name, {"spec": {"unschedulable": True}})
     cluster.advance(DRAIN_SECONDS)
     host.kubelet, host.etcd.signalled_at = "inactive", cluster.now
-    host.pods["etcd"].stops_at = cluster.now + ETCD_STOP_SECONDS
-    cluster.advance(ETCD_STOP_SECONDS + 5)
+    host.pods["etcd"].stops_at = cluster.now + STOP_SECONDS["etcd"]
+    cluster.advance(STOP_SECONDS["etcd"] + 5)
     host.power_off()
     cluster.advance(POWER_OFF_SECONDS)
     host.power_on()

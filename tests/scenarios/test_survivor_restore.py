@@ -1,6 +1,7 @@
 """Continuing from a survivor's database with cluster-restore.sh, as before OpenShift 4.18."""
 
 from dataclasses import replace
+from functools import partial
 
 import pytest
 
@@ -10,11 +11,10 @@ from etcdtui.procedures.backup.adopt import adopt_backup
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.steps import database_copies
 from etcdtui.procedures.states import Ending, StepState, UserChoice
-from etcdtui.shell import load_script
 from tests.sim import host_scripts
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
-from tests.sim.files import DATA, LAYOUT, MANIFESTS
+from tests.sim.files import LAYOUT, MANIFESTS
 from tests.sim.fixtures import SHORT_DELAYS
 from tests.sim.shell import SCRIPTS
 from tests.sim.sweeps import complete_with_kills
@@ -60,13 +60,13 @@ def apply_write(host, key):
     data.modified += 1
 
 
-def damage_database(monkeypatch, directory):
+def damage_database(monkeypatch, path):
     """Only a full read shows the damage."""
     download = database_copies.download_from_host
 
     def download_damaged(runner, sources, *args, **options):
         files = download(runner, sources, *args, **options)
-        if sources[0].path == f"{directory}/snap/db":
+        if sources[0].path == path:
             files[0].path.write_bytes(files[0].path.read_bytes()[:8192].ljust(files[0].size, b"\xff"))
         return files
 
@@ -104,25 +104,26 @@ def test_write_that_is_applied_after_the_first_copy_is_restored_too(simulate):
 
 
 @CI
-@pytest.mark.parametrize(("writes", "state"), [(2, StepState.DONE), (3, StepState.FAILED)])
-def test_database_that_changes_during_its_download_is_downloaded_again(simulate, monkeypatch, writes, state):
-    cluster, etcdtui = simulate(lose_two_hosts)
-    keys = [f"/wanted/{number}" for number in range(writes)]
+def test_database_is_downloaded_once_and_never_uploaded(simulate, monkeypatch):
+    _, etcdtui = simulate(lose_two_hosts)
+    plan, paths = etcdtui.plan_quorum_restore(), []
 
-    def send_while_writing(shell, path, *args):
-        if keys and path == f"{DATA}/snap/db":
-            apply_write(shell.host, keys.pop())
-        return host_scripts.send_file(shell, path, *args)
+    def record_transfer(script, shell, path, *args):
+        paths.append(path)
+        return script(shell, path, *args)
 
-    monkeypatch.setitem(SCRIPTS, load_script("backup/send"), send_while_writing)
-    etcdtui.run(etcdtui.plan_quorum_restore(), User().leave_at("prove", state))
-    assert not keys and not list_host_changes(cluster)
+    for text, script in SCRIPTS.items():
+        if script in (host_scripts.send_file, host_scripts.append_to_upload):
+            monkeypatch.setitem(SCRIPTS, text, partial(record_transfer, script))
+    etcdtui.run(plan, leave_after("keys"))
+    assert [path for path in paths if not path.endswith(".tar.gz")] == [plan.decision.first_database_copy]
 
 
 def test_damaged_database_is_refused_before_anything_is_stopped(simulate, monkeypatch):
     cluster, etcdtui = simulate(lose_host_and_peer)
-    damage_database(monkeypatch, DATA)
-    finished = etcdtui.run(etcdtui.plan_quorum_restore(host=NODE_1))
+    plan = etcdtui.plan_quorum_restore(host=NODE_1)
+    damage_database(monkeypatch, plan.decision.first_database_copy)
+    finished = etcdtui.run(plan)
     assert finished.ending is Ending.FAILED and "Nothing was stopped" in finished.message
     assert not list_host_changes(cluster)
 
@@ -133,7 +134,7 @@ def test_database_that_is_damaged_once_stopped_is_not_restored_and_its_first_cop
 ):
     cluster, etcdtui = simulate(lose_two_hosts)
     plan = etcdtui.plan_quorum_restore()
-    damage_database(monkeypatch, plan.decision.copied_data)
+    damage_database(monkeypatch, f"{plan.decision.copied_data}/snap/db")
     user = User().at("begin", StepState.DONE, lambda: apply_write(cluster.hosts[NODE_1], "/wanted/late"))
     finished = etcdtui.run(plan, user)
     assert finished.ending is Ending.FAILED and not cluster.list_changes("cluster-restore.sh")
@@ -239,14 +240,14 @@ def test_run_that_is_killed_at_each_step_resumes_to_three_members(simulate, rele
 
 
 @CI
-@pytest.mark.parametrize("until", ["deliver", "api"])
+@pytest.mark.parametrize("until", ["prove stopped", "api"])
 def test_undo_returns_to_the_survivors_data_without_a_failed_step(simulate, until):
     cluster, etcdtui = simulate(lose_host_and_peer)
     plan = etcdtui.plan_quorum_restore(host=NODE_1)
     etcdtui.run(plan, leave_after(until))
     undo = plan_undo(etcdtui, plan)
     assert undo.title == "Undo the quorum restore on masternode1"
-    if until == "deliver":
+    if until == "prove stopped":
         etcdtui.complete(undo)
         assert_old_files_are_in_place(cluster)
         return

@@ -274,6 +274,33 @@ def raise_snapshot(shell, path, target, amount, *tools):
     return 0
 
 
+@imitates("restore/copy_database")
+def copy_database(shell, source, target):
+    content = _read(shell, source)
+    if content is None or _is_unreadable(shell, source):
+        return _fail_to_read(shell, source)
+    shell.sleep(COPY_SECONDS)
+    if _read(shell, source) != content:
+        return 3
+    if _read(shell, target) != content:
+        shell.print("new")
+    shell.files[target] = File(content, shell.cluster.now)
+    return 0
+
+
+@imitates("restore/make_snapshot")
+def make_snapshot(shell, source, target, size, sha256):
+    content = _read(shell, source)
+    if content is None or _is_unreadable(shell, source):
+        return _fail_to_read(shell, source)
+    content = content.ljust(int(size) - 32, b"\0")
+    content += hashlib.sha256(content).digest()
+    if hashlib.sha256(content).hexdigest() != sha256:
+        return shell.fail(f"{source} is not the verified database")
+    shell.files[target] = File(content, shell.cluster.now)
+    return 0
+
+
 @imitates("restore/pack_resources")
 def pack_resources(shell, archive, resources, *manifests):
     files, revisions = shell.files, []
@@ -406,9 +433,10 @@ def make_safety_copy(shell, data, safety_copy, old_data, remaining_file, new_nam
 @imitates("restore/start_pods")
 def copy_missing_manifests(shell, source, target, *names):
     for name in names:
-        if shell.files.exists(f"{source}/{name}") and not shell.files.exists(f"{target}/{name}"):
-            shell.print(f"copying {name} to {target}")
-            copy_manifest(shell, f"{source}/{name}", f"{target}/{name}")
+        manifest = f"{name.partition('.')[0]}.yaml"
+        if shell.files.exists(f"{source}/{name}") and not shell.files.exists(f"{target}/{manifest}"):
+            shell.print(f"copying {manifest} to {target}")
+            copy_manifest(shell, f"{source}/{name}", f"{target}/{manifest}")
 
 
 @imitates(move_back._PATH_STATE_SCRIPT)

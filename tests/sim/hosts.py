@@ -11,8 +11,13 @@ from etcdtui.model.cluster.platform import DiskSpace, TimeSource
 from tests.sim.data import MemberData
 from tests.sim.files import DATA, LAYOUT, MANIFESTS, RESTORE_PODS, HostFiles, Manifest
 
-ETCD_STOP_SECONDS = 30.0  # etcd closes its client port at once, but uses its whole grace period
-POD_STOP_SECONDS = 5.0
+# etcd closes its client port at once, but its pod uses the whole grace period, even if etcd is dead.
+STOP_SECONDS = {
+    "etcd": 30.0,
+    "kube-apiserver": 130.0,
+    "kube-controller-manager": 15.0,
+    "kube-scheduler": 15.0,
+}
 FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS = 10.0, 300.0
 SHORT_RUN_SECONDS = 60.0  # of an etcd that is stopped again and again
 KEPT_REVISIONS = 5
@@ -196,10 +201,9 @@ class Host:
                 if now >= pod.stops_at:
                     self._remove_pod(name)
             elif pod.manifest is not manifest and pod.manifest != manifest and can_start_pods:
-                is_slow_to_stop = name == "etcd" and self.is_etcd_listening
-                pod.stops_at = now + (ETCD_STOP_SECONDS if is_slow_to_stop else POD_STOP_SECONDS)
-                if is_slow_to_stop and not self.etcd.stall:
+                if name == "etcd" and self.is_etcd_working:
                     self.etcd.signalled_at = now
+                pod.stops_at = now + STOP_SECONDS[name]
         if can_start_pods and "etcd" in self.pods and self.pods["etcd"].stops_at is None:
             if self.restart_exit_code is not None:
                 self._end_short_run(now)

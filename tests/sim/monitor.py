@@ -26,6 +26,7 @@ from etcdtui.model.cluster.storage.database_usage import KeyGroup, SpaceUsage
 from etcdtui.model.cluster.view import EndpointTransport
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import get_seen
@@ -128,7 +129,7 @@ class Monitor:
         self._view = self._state.view()
         return self._view
 
-    def refresh_view(self, timeout):
+    def refresh_view(self, timeout, scope=PollScope.EVERYTHING):
         deadline = self.now() + timeout
         for name, transport in self._transports.items():
             transport.reconnect()
@@ -140,7 +141,9 @@ class Monitor:
             for name, request in self._ping_requests.items()
         ):
             self.runtime.sleep(1.0)
-        self._due_at.clear()
+        self._due_at.pop(self._read_endpoints, None)
+        if scope is PollScope.EVERYTHING:
+            self._due_at.clear()
         return self.view()
 
     def refresh_backup_listings(self, timeout=0.0):

@@ -22,6 +22,7 @@ _NEED_DISK_SPACE = (
     *(host_scripts.make_safety_copy, host_scripts.write_manifest, host_scripts.append_to_upload),
     *(host_scripts.copy_manifest, host_scripts.copy_missing_manifests, host_scripts.set_pod_label),
     *(host_scripts.set_raft_index, host_scripts.raise_snapshot, host_scripts.pack_resources),
+    *(host_scripts.copy_database, host_scripts.make_snapshot),
 )
 _OVN_RESET = ovn.build_reset_command(LAYOUT)[-1]
 

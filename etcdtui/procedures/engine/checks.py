@@ -6,6 +6,7 @@ from typing import Any
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.conditions import CheckState, evaluate_check, get_check_state
 from etcdtui.procedures.engine.history import RunHistory, StepHistory
 from etcdtui.procedures.engine.invariant_watch import InvariantWatch
@@ -73,7 +74,7 @@ class Checker:
         """Return the result if the step's goal is known to be reached already, and None otherwise."""
         if step.already_done is None:
             return None
-        self.refresh_view(step)
+        self.refresh_view(step, step.polls)
         self._last_refresh = (step.key, Stopwatch(self._session.runtime))
         return self._run_already_done(step, step.already_done)
 
@@ -128,7 +129,7 @@ class Checker:
 
     def ensure_fresh_view(self, step: Step, awaiting: str) -> None:
         if not self._consume_recent_refresh(step):
-            self.refresh_view(step, awaiting)
+            self.refresh_view(step, step.polls, awaiting)
 
     def _consume_recent_refresh(self, step: Step) -> bool:
         """Return whether the prechecks can reuse the poll that ``check_already_done`` has just made.
@@ -178,14 +179,19 @@ class Checker:
             return None
         return _GoalWaiter(self, self._session, step, step.goal).wait()
 
-    def refresh_view(self, step: Step, awaiting: str = READING_CLUSTER_MESSAGE) -> None:
-        """Poll all sources while showing ``awaiting``. An error is recorded in the journal, not raised."""
+    def refresh_view(self, step: Step, scope: PollScope, awaiting: str = READING_CLUSTER_MESSAGE) -> None:
+        """Poll the sources while showing ``awaiting``. An error is recorded in the journal, not raised."""
         session = self._session
         timeout = session.intervals.refresh_timeout
         # Report progress immediately, because the step's question can be read and answered from now on.
         session.report_progress(step, awaiting)
+        if scope is PollScope.NOTHING:
+            self.invariants.observe(self.context.view())
+            return
         try:
-            view = session.run_with_progress(step, lambda: self.context.refresh_view(timeout), awaiting)
+            view = session.run_with_progress(
+                step, lambda: self.context.refresh_view(timeout, scope), awaiting
+            )
         except EtcdTuiError as exc:
             # Carry on: the checks take the age of their data into account.
             session.write_entry("trouble", step, sentence=str(exc))
@@ -230,7 +236,7 @@ class _GoalWaiter:
         self._start_waiting()
         while True:
             # The last result stays on the screen during the next query.
-            self._checker.refresh_view(self._step, self._describe_progress())
+            self._checker.refresh_view(self._step, self._goal.polls, self._describe_progress())
             result = self._checker.run_check(self._step, self._goal.check, self._describe_progress())
             if not result.allowed:
                 result = self._checker.invariants.refusal or result
@@ -308,7 +314,7 @@ class _GoalWaiter:
         session, step = self._session, self._step
         now = session.runtime.monotonic()
         uses_host_api = bool(self._checker.context.view().api_route.host)
-        waited = now - self._wait_started
+        waited = 0.0 if self._goal.polls is PollScope.NOTHING else now - self._wait_started  # it is cheap
         deadline = now + choose_goal_pause(session.intervals, waited, uses_host_api=uses_host_api)
         while (remaining := deadline - session.runtime.monotonic()) > 0:
             session.report_progress(step, self._describe_progress())

@@ -174,6 +174,7 @@ class _StepSequence:
         finally:
             # Even after a crash. Otherwise the locks would look active for as long as this process lives.
             self._locks.stop_refreshing()
+            self._guard.close_watches()
         return self._locks.release(finished)
 
     def _append_changes(self, finished: Finished) -> Finished:

@@ -19,6 +19,7 @@ from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.unread_sources import SourceKind
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.model.sources.unknown import describe_unknown
 from etcdtui.openshift.oc_command import build_oc_command
 from etcdtui.openshift.paths import Layout
@@ -69,8 +70,8 @@ class ClusterAccess(Protocol):
     def view(self) -> ClusterView:
         """Return the newest view. Never blocks."""
 
-    def refresh_view(self, timeout: float) -> ClusterView:
-        """Poll every source, wait at most ``timeout`` seconds for the answers, and return the new view."""
+    def refresh_view(self, timeout: float, scope: PollScope = PollScope.EVERYTHING) -> ClusterView:
+        """Poll the sources, wait at most ``timeout`` seconds for the answers, and return the new view."""
 
     @property
     def backup_locations(self) -> BackupLocations:
@@ -370,6 +371,7 @@ class Goal:
     timeout: float = 30.0
     usual_seconds: float = 0.0
     alternatives: str = ""  # a sentence about what to do instead of waiting longer
+    polls: PollScope = PollScope.EVERYTHING  # before each check
 
 
 @dataclass(frozen=True, slots=True)
@@ -390,6 +392,7 @@ class Step:
     reconfirm_until: str = ""
     # What only this step needs in order to start. Whatever must stay true for longer is a Condition.
     prechecks: tuple[Check, ...] = ()
+    polls: PollScope = PollScope.EVERYTHING  # for its conditions and prechecks
     # It makes the cluster safer in every state, so only another run's lock and its prechecks can block it.
     is_protective: bool = False
     already_done: Check | None = None
@@ -472,6 +475,8 @@ class Condition:
     may_recover: bool = False  # a brief fault can break it, so the engine waits as it does for an outage
     # For what the user confirmed: the question to ask once it is broken. The check reads ``get_accepted``.
     reconfirm: GateFactory | None = None
+    # For a slow check: the steps that may use a recent result, while it is repeated in the background.
+    watched_steps: frozenset[str] = frozenset()
 
 
 @dataclass(frozen=True, slots=True)
@@ -488,6 +493,7 @@ class Procedure:
     summary: LabelledLines = ()  # the decisive facts, at most five lines above the steps
     conditions: tuple[Condition, ...] = field(default=(), compare=False)  # besides the lock
     lockless: bool = False  # its kind normally locks the hosts, but none can be locked
+    was_reordered: bool = False  # a run of an earlier release resumes in today's order of its steps
     retired_hosts: tuple[str, ...] = ()  # gone once it is done, so that their locks do not matter
     planned_size: PlannedSize | None = None  # remembered before each step that has effects
     debug_pods: Mapping[str, str] = field(default_factory=dict)  # host -> node

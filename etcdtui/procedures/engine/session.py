@@ -89,6 +89,7 @@ class RunSession:
         self.mailbox = mailbox
         self.runtime = runtime
         self.intervals = intervals
+        self.answer_count = 0
         self._emit, self._now = emit, now
         self._output_chars = 0
         self._step_started = self.runtime.monotonic()
@@ -290,4 +291,5 @@ class RunSession:
             self.show_prompt(step, state, f"To {action}, give a short reason for the journal.", choices)
             return False
         self.write_entry("answer", step, choice=answer.choice.value, text=answer.text)
+        self.answer_count += 1
         return True

@@ -13,6 +13,7 @@ from functools import partial
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.checks import READING_CLUSTER_MESSAGE, Checker
+from etcdtui.procedures.engine.condition_watch import ConditionWatch
 from etcdtui.procedures.engine.conditions import (
     CheckState,
     evaluate_check,
@@ -24,6 +25,7 @@ from etcdtui.procedures.engine.gates import confirm_gate
 from etcdtui.procedures.engine.locking.locks import RunLocks
 from etcdtui.procedures.engine.procedure import (
     TEMPORARY_REFUSAL_FACT,
+    Check,
     Condition,
     GateFactory,
     Procedure,
@@ -51,6 +53,8 @@ class StepGuard:
     def __init__(self, procedure: Procedure, session: RunSession, checker: Checker, locks: RunLocks) -> None:
         self._procedure, self._session, self._checker, self._locks = procedure, session, checker, locks
         self._since_check = Stopwatch(session.runtime)
+        self._watches: dict[str, ConditionWatch] = {}  # by the name of the condition
+        self._answer_count = 0
         # combined result of the last prechecks that all passed
         self.precheck_result = CheckResult(True, "")
 
@@ -98,11 +102,30 @@ class StepGuard:
         if not self._locks.are_still_held(step):
             return False
         if conditions := self._procedure.list_conditions(step):
-            context.refresh_view(intervals.refresh_timeout)
-            if not all(evaluate_check(condition.check, context).allowed for condition in conditions):
+            context.refresh_view(intervals.refresh_timeout, step.polls)
+            checks = (self._choose_check(step, condition) for condition in conditions)
+            if not all(evaluate_check(check, context).allowed for check in checks):
                 return False
         self._since_check = Stopwatch(self._session.runtime)
         return checking.seconds <= intervals.max_check_seconds
+
+    def close_watches(self) -> None:
+        for watch in self._watches.values():
+            watch.close()
+        self._watches = {}
+
+    def _choose_check(self, step: Step, condition: Condition) -> Check:
+        """Use the condition's watch if the step may. The user may have changed anything before an answer."""
+        if not condition.watched_steps:
+            return condition.check
+        is_watched = step.key in condition.watched_steps
+        if not is_watched or self._answer_count != self._session.answer_count:
+            self.close_watches()
+        self._answer_count = self._session.answer_count
+        if not is_watched:
+            return condition.check
+        watch = ConditionWatch(condition.check, self._checker.context)
+        return self._watches.setdefault(condition.name, watch).check
 
     def _check_once(self, step: Step, waiting_for: str) -> list[_Verdict]:
         """Run the checks up to the first refusal. ``waiting_for`` stays on the screen meanwhile."""
@@ -121,7 +144,7 @@ class StepGuard:
         return verdicts
 
     def _check_conditions(self, step: Step, waiting_for: str) -> list[_Verdict]:
-        """Confirm the locks, poll all sources, and check the conditions up to the first refusal."""
+        """Confirm the locks, poll the sources, and check the conditions up to the first refusal."""
         checker, checking = self._checker, Stopwatch(self._session.runtime)
         # Lock first, because until then another run could change what is being checked.
         lock_result = self._locks.acquire(step, on_new_lock=checker.invalidate_refresh)
@@ -132,7 +155,9 @@ class StepGuard:
             return [_Verdict("lock", lock_result)]
         verdicts: list[_Verdict] = []
         for condition in conditions:
-            result = checker.run_check(step, condition.check, waiting_for or CHECKING_MESSAGE)
+            result = checker.run_check(
+                step, self._choose_check(step, condition), waiting_for or CHECKING_MESSAGE
+            )
             verdicts.append(_Verdict(f"condition “{condition.name}”", result, condition))
             if not result.allowed:
                 return verdicts

@@ -11,7 +11,11 @@ from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.storage.surviving_data import Survivor
 from etcdtui.procedures.restore.host_obstacles import find_common_obstacle
 from etcdtui.procedures.restore.surveying.survey import Survey
-from etcdtui.procedures.restore.survivor_choice import assess_survivor_loss, list_continuable_data
+from etcdtui.procedures.restore.survivor_choice import (
+    assess_survivor_loss,
+    list_continuable_data,
+    require_no_later_restore,
+)
 from etcdtui.procedures.restore.survivor_route import choose_survivor_route
 
 
@@ -30,9 +34,19 @@ def advise_on_survey(survey: Survey, backups: Sequence[Backup] | None = None) ->
     advice = advise_restore(
         view, survey.data.databases, view.known_backups if backups is None else backups, offer
     )
+    if survivor is not None and advice.survivor_offer and _has_later_restore(survey, survivor):
+        advice = replace(advice, prefers_survivor=True)  # its plan asks which cluster is to go on
     if not advice.prefers_survivor:
         obstacle = find_common_obstacle(view)
     return advice if obstacle is None else add_first_repair(advice, obstacle.message, obstacle.next_step)
+
+
+def _has_later_restore(survey: Survey, survivor: Survivor) -> bool:
+    try:
+        require_no_later_restore(survey, survivor)
+    except NotAllowed:
+        return True
+    return False
 
 
 def _make_offer(survey: Survey, survivor: Survivor) -> SurvivorOffer:

@@ -33,6 +33,7 @@ from etcdtui.procedures.restore.steps.checks.check_hosts import (
     check_recovery_host_ready,
 )
 from etcdtui.procedures.restore.steps.checks.larger_loss import check_loss_accepted, make_larger_loss_gate
+from etcdtui.procedures.restore.steps.pod_start import POD_START_STEP_KEYS, check_etcd_manifest_exists
 from etcdtui.procedures.restore.steps.quorum_script import check_survivor_has_data
 from etcdtui.procedures.restore.steps.run_script import DELIVER_STEP_KEY, check_restore_directory
 from etcdtui.procedures.restore.surveying.host_state import check_hosts_as_left, read_restore_host_state
@@ -57,7 +58,8 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
     if decision.powered_off_others:
         first_question = f"off {decision.powered_off_others[0].host}"
         from_question = select_steps(steps, first=first_question, last=SCRIPT_STEP_KEY)
-        yield Condition("hosts off", check_hosts_are_off(decision), from_question)
+        reversible = from_question - {SCRIPT_STEP_KEY}
+        yield Condition("hosts off", check_hosts_are_off(decision), from_question, watched_steps=reversible)
     yield Condition("hosts as left", check_hosts_as_left(decision), stopping)
     yield Condition("data in place", _check_data_in_place(decision), frozenset({"begin"}))
     yield Condition("no new host fault", check_no_new_host_fault(decision), frozenset({"begin"}))
@@ -77,6 +79,9 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
             "loss", check_loss_accepted(decision), frozenset({SCRIPT_STEP_KEY}), reconfirm=reconfirm
         )
     after_script = select_steps(steps, after=SCRIPT_STEP_KEY)
+    pod_starts = after_script.intersection(POD_START_STEP_KEYS)
+    yield Condition("manifest in place", check_etcd_manifest_exists(decision), pod_starts)
+    after_script -= pod_starts
     yield Condition("restored etcd runs", check_restored_etcd_runs(decision), after_script, may_recover=True)
     yield Condition("one cluster", _check_no_second_cluster(decision), after_script, may_recover=True)
 

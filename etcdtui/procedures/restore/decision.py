@@ -42,7 +42,7 @@ class ControlPlaneNode:
     """A control plane host. ``node`` is its name in etcd and Kubernetes.
 
     ``reached`` is False if it did not respond at planning time; it must then be powered off. ``disabled`` is
-    the directory to which its disable-etcd.sh moves etcd's manifest, or empty if it lacks that script.
+    set in older runs, which stop etcd with disable-etcd.sh: the directory to which that moves the manifest.
     """
 
     host: str
@@ -58,7 +58,7 @@ class ControlPlaneNode:
 
     @property
     def disabled_manifest(self) -> str:
-        """The path to which disable-etcd.sh moves etcd's manifest, or empty if the host lacks that script."""
+        """The path to which disable-etcd.sh moves etcd's manifest, if this run uses that script."""
         return f"{self.disabled}/etcd-pod.yaml" if self.disabled else ""
 
     def get_manifest_path(self, pod: str) -> str:
@@ -185,6 +185,7 @@ class RestoreTargets:
     beside: tuple[str, ...] = ()
     hosts_with_data: tuple[str, ...] = ()  # seen in etcd's directory at planning time
     merges_questions: bool = False  # older runs keep a question for each change
+    stops_all_pods_first: bool = False  # older runs leave the recovery host's other pods to the script
 
     @property
     def continues_from_survivor(self) -> bool:
@@ -267,6 +268,11 @@ class RestoreTargets:
         return f"{self.safety_copy}/static-pod-resources.tar.gz"
 
     @property
+    def first_database_copy(self) -> str:
+        """The path of the survivor's copy that is verified before the stop, until it becomes the snapshot."""
+        return f"{self.safety_copy}/first-copy"
+
+    @property
     def unreadable_data(self) -> str:
         """Where the recovery host's data is renamed to if it cannot be copied, or "" if it must stay."""
         return ""
@@ -314,6 +320,10 @@ class RestoreTargets:
         """The phrase to type at the gate."""
         return self.cluster_label
 
+    def list_stopped_pods(self, node: ControlPlaneNode) -> tuple[str, ...]:
+        """List the pods that the run stops on a host before the script."""
+        return self.pods_to_stop if self.stops_all_pods_first or node != self.recovery else ("etcd",)
+
     def get_moved_manifest_path(self, node: ControlPlaneNode, pod: str) -> str:
         """Return where a pod's manifest is moved: next to the kubelet's directory, on the same filesystem."""
         directory = posixpath.dirname(node.layout.resolve(node.layout.manifests))
@@ -323,8 +333,10 @@ class RestoreTargets:
         """Return where any other file is moved: next to itself, so that it is renamed and never copied."""
         return f"{path}.restore-{self.stamp}"
 
-    def get_script_manifest_path(self, pod: str) -> str:
-        """Return where cluster-restore.sh moves a pod's manifest on the recovery host."""
+    def get_old_manifest_path(self, pod: str) -> str:
+        """Return where the recovery host's manifest of a pod other than etcd is once the script has run."""
+        if self.stops_all_pods_first:
+            return self.get_moved_manifest_path(self.recovery, pod)
         return f"{self.moved_manifests}/{pod}-pod.yaml"
 
     def get_moved_data_path(self, node: ControlPlaneNode) -> str:

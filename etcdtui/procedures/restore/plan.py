@@ -18,7 +18,6 @@ from etcdtui.model.cluster.topology import PACEMAKER, find_external_manager
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.openshift import releases
 from etcdtui.openshift.paths import Layout
-from etcdtui.openshift.restore_scripts import HostReport, find_disabled_manifest_directory
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.move_aside import can_move_data_out
@@ -166,7 +165,7 @@ def make_restore_decision(
         stamp=stamp,
         recovery=make_control_plane_node(survey, candidate.host, layout_of),
         others=tuple(
-            make_control_plane_node(survey, host_view, layout_of, use_disable_script=stops_only_etcd)
+            make_control_plane_node(survey, host_view, layout_of)
             for host_view in view.hosts
             if host_view.name != candidate.host.name
         ),
@@ -192,6 +191,7 @@ def make_restore_decision(
         ovn=releases.choose_ovn_cleanup(version, candidate.script.traits.variant) or "",
         beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
         merges_questions=True,
+        stops_all_pods_first=True,
         accept=candidate.risks,
         renames_unreadable_data=True,
     )
@@ -238,26 +238,15 @@ def refuse_if_managed_elsewhere(view: ClusterView, pacemaker: bool) -> None:
         )
 
 
-def make_control_plane_node(
-    survey: Survey, host: HostView, layout_of: LayoutLookup, *, use_disable_script: bool = False
-) -> ControlPlaneNode:
-    """Return the host as it is recorded in a plan.
-
-    With ``use_disable_script``, etcd is stopped by the host's disable-etcd.sh, if it has one.
-    """
+def make_control_plane_node(survey: Survey, host: HostView, layout_of: LayoutLookup) -> ControlPlaneNode:
+    """Return the host as it is recorded in a plan."""
     view = survey.view
-    host_report = survey.reports.get(host.name, "")
-    disabled_manifest_directory = ""
-    # The script runs as a job. Where none can start, the manifest is moved instead.
-    if use_disable_script and isinstance(host_report, HostReport) and not host_report.job_directory_fault:
-        disabled_manifest_directory = find_disabled_manifest_directory(host_report)
     return ControlPlaneNode(
         host=host.name,
         node=find_node_name(view, host),
         layout=layout_of(host.name),
         client_url=find_client_url(view, host) or survey.former_client_urls.get(host.name, ""),
         reached=is_host_reachable(host),
-        disabled=disabled_manifest_directory,
     )
 
 

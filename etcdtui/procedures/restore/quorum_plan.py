@@ -204,7 +204,7 @@ def _decide_quorum_script(
         stamp=stamp,
         recovery=make_control_plane_node(survey, candidate.host, layout_of),
         others=tuple(
-            make_control_plane_node(survey, host_view, layout_of, use_disable_script=True)
+            make_control_plane_node(survey, host_view, layout_of)
             for host_view in view.hosts
             if host_view.name != candidate.host.name
         ),

@@ -13,12 +13,23 @@ from etcdtui.openshift.containers import list_foreign_pods
 from etcdtui.procedures.engine.procedure import JobStatus, JobWatch, StepContext
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.script_output import ScriptProgress, advise_undo, parse_script_progress
-from etcdtui.procedures.restore.steps.stop_hosts import SLOW_STOP_ADVICE, get_usual_stop_seconds
 from etcdtui.procedures.restore.surveying.foreign_pods import describe_pods
 from etcdtui.procedures.restore.surveying.host_state import format_crictl_lines, read_restore_host_state
 from etcdtui.text import format_duration
 
 MAX_SILENCE_SECONDS = 120.0  # Longer silence is unusual, unless the script is waiting for a container.
+USUAL_STOP_SECONDS_BY_CONTAINER = {"etcd": 40.0, "etcdctl": 40.0, "kube-apiserver": 150.0}
+"""The usual seconds until a container has stopped. etcd took about 30 on a busy host."""
+DEFAULT_USUAL_STOP_SECONDS = 40.0
+SLOW_STOP_ADVICE = (
+    "Keep waiting, read its log on {host} (sudo crictl logs ID), or stop it there (sudo crictl stop ID), "
+    "which loses no data."
+)
+
+
+def get_usual_stop_seconds(container: str) -> float:
+    """Return how many seconds a container usually takes to stop."""
+    return USUAL_STOP_SECONDS_BY_CONTAINER.get(container, DEFAULT_USUAL_STOP_SECONDS)
 
 
 def make_script_watcher(

@@ -6,7 +6,7 @@ those declarations. With ``added_later``, a restore that was started without the
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 from itertools import chain
 
 from etcdtui.procedures.accept_steps import make_accept_risk_step
@@ -14,6 +14,7 @@ from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.restore.change_report import add_change_report
 from etcdtui.procedures.restore.conditions import iter_restore_conditions
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.outage import describe_expected_outage
 from etcdtui.procedures.restore.phases import (
     BRING_UP_PHASE,
     CHECK_PHASE,
@@ -34,17 +35,23 @@ from etcdtui.procedures.restore.steps.checks.final_checks import (
     describe_missing_nodes,
     make_final_check_steps,
 )
+from etcdtui.procedures.restore.steps.pod_label import make_pod_label_steps
+from etcdtui.procedures.restore.steps.pod_start import make_pod_start_step
 from etcdtui.procedures.restore.steps.quorum_script import make_quorum_script_steps
+from etcdtui.procedures.restore.steps.raise_revision import make_read_caches_step
 from etcdtui.procedures.restore.steps.report import make_backup_and_report_steps
 from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps, summarize_ovn_restart
 from etcdtui.procedures.restore.steps.rollout import make_rollout_steps
 from etcdtui.procedures.restore.steps.run_script import make_copy_to_host_steps, make_restore_script_steps
 from etcdtui.procedures.restore.steps.running_rollout import make_wait_for_rollout_step
 from etcdtui.procedures.restore.steps.safety_backup import make_fresh_backup_steps
+from etcdtui.procedures.restore.steps.save_resources import make_save_resources_step
 from etcdtui.procedures.restore.steps.stop_hosts import (
     make_confirm_off_steps,
-    make_stop_other_hosts_steps,
-    make_stop_pod_step,
+    make_confirm_stop_step,
+    make_move_data_step,
+    make_stop_pods_steps,
+    make_wait_for_stop_step,
 )
 from etcdtui.procedures.restore.steps.survivor_data import (
     make_survivor_script_steps,
@@ -59,11 +66,9 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
     """
     recovery_host = decision.recovery.host
     if decision.etcd_only:
-        stop_steps = etcd_only.make_stop_etcd_steps(decision)
         bring_up_steps = etcd_only.make_etcd_and_api_steps(decision)
         rollout_steps = etcd_only.make_etcd_rollout_steps(decision)
     else:
-        stop_steps = make_stop_other_hosts_steps(decision)
         bring_up_steps = make_bring_up_steps(decision)
         rollout_steps = make_rollout_steps(decision)
     if decision.from_survivor:  # its data is the current state, so there is no fresh backup
@@ -85,8 +90,8 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
             *map(make_accept_risk_step, decision.early_risks),
         ),
         preparation,
-        _make_stop_phase(decision, stop_steps),
-        assign_phase(f"Restore etcd on {recovery_host}", *script_steps),
+        _make_stop_phase(decision),
+        assign_phase(f"Restore etcd on {recovery_host}", *script_steps, make_pod_start_step(decision)),
         assign_phase(BRING_UP_PHASE, *bring_up_steps, *make_ovn_restart_steps(decision)),
         assign_phase(format_redeploy_phase(decision), *rollout_steps),
         assign_phase(
@@ -106,7 +111,7 @@ def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
             make_host_check_step(decision),
             *map(make_accept_risk_step, decision.extra_risks),
         ),
-        _make_stop_phase(decision, etcd_only.make_stop_etcd_steps(decision)),
+        _make_stop_phase(decision),
         assign_phase(f"Restore the quorum on {decision.recovery.host}", *make_quorum_script_steps(decision)),
         assign_phase(BRING_UP_PHASE, *etcd_only.make_api_and_node_steps(decision)),
         assign_phase(format_redeploy_phase(decision), *etcd_only.make_etcd_rollout_steps(decision)),
@@ -115,13 +120,21 @@ def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
     return merge_questions(decision, chain.from_iterable(phases))
 
 
-def _make_stop_phase(decision: RestoreTargets, other_hosts_steps: Iterable[Step]) -> Iterator[Step]:
+def _make_stop_phase(decision: RestoreTargets) -> Iterator[Step]:
+    """What need not wait for the pods is done while they stop, or before if it needs them."""
+    read_caches = (make_read_caches_step(decision),)
     return assign_phase(
         format_stop_phase(decision),
+        *(() if decision.etcd_only else read_caches),
         *make_confirm_off_steps(decision),
         make_wait_for_rollout_step(decision),
-        *other_hosts_steps,
-        make_stop_pod_step(decision, decision.recovery, "etcd"),
+        make_confirm_stop_step(decision),
+        make_save_resources_step(decision),
+        *make_stop_pods_steps(decision),
+        *make_pod_label_steps(decision),
+        *(read_caches if decision.etcd_only else ()),
+        make_wait_for_stop_step(decision, "safe"),
+        *(make_move_data_step(decision, node) for node in decision.reachable_others),
     )
 
 
@@ -143,7 +156,6 @@ def make_restore_procedure(
     reasons: tuple[str, ...],
 ) -> Procedure:
     """Return the procedure with these steps. ``source_row`` is the summary row that says what is restored."""
-    downtime_text = f"etcd and the API of {decision.cluster}, until {decision.recovery.host} responds"
     skipped = decision.backup.skipped if isinstance(decision, RestoreDecision) else ""
     return add_change_report(
         Procedure(
@@ -158,12 +170,13 @@ def make_restore_procedure(
                 ("Lost", decision.lost),
                 source_row,
                 *((("Skipped", skipped),) if skipped else ()),
-                ("Down", downtime_text),
+                ("Down", describe_expected_outage(decision, steps)),
                 *summarize_ovn_restart(decision),
                 *summarize_client_restarts(decision),
             ),
             conditions=tuple(iter_restore_conditions(decision, steps)),
             incomplete=describe_missing_nodes(decision),
+            was_reordered=True,
             action="Start",
             noun="restore",
         )

@@ -20,19 +20,21 @@ done
 shift
 . ../common/runtime.sh
 
-# Arguments: the name of a container of the control plane, then options. Other pods may use the same name.
-list_running() {
-  container=$1; shift
-  case $container in etcd* | installer) namespace=openshift-etcd;; *) namespace=openshift-$container;; esac
-  timeout -k 1 10 crictl ps "$@" --state Running --label "io.kubernetes.pod.namespace=$namespace" \
-    --label "io.kubernetes.container.name=$container" 2>/dev/null
-}
-for name in "$@" installer; do
-  ids=$(list_running "$name" -q) || { echo no-runtime; echo end; exit 0; }
-  [ -n "$ids" ] || continue
-  if [ "$name" = installer ]; then echo installer; continue; fi
-  printf 'running %s\n' "$name"
-  list_running "$name" | tail -n +2 | sed 's/^/seen /'
-done
-. ../common/containers.sh
+# One call serves all names. Other pods may use the same ones, so the namespace must match too.
+listing=$(timeout -k 1 10 crictl ps --state Running -o json 2>/dev/null) || listing=
+case $listing in '{'*'}') ;; *) echo no-runtime; echo end; exit 0;; esac
+printf '%s\n' "$listing" | tr '{,' '[\n*]' | awk -F '"' -v wanted=" $* " '
+  $2 == "id" { id = substr($4, 1, 16) }
+  $2 == "labels" { name = space = pod = "" }
+  $2 == "io.kubernetes.container.name" { name = $4 }
+  $2 == "io.kubernetes.pod.namespace" { space = $4 }
+  $2 == "io.kubernetes.pod.name" { pod = $4 }
+  name != "" && space != "" && pod != "" {
+    print "container", name, space, pod
+    if (space == "openshift-" (name ~ /^(etcd|installer$)/ ? "etcd" : name)) {
+      if (name == "installer") print "installer"
+      else if (index(wanted, " " name " ")) { print "running", name; print "seen", id, "Running", name }
+    }
+    name = ""
+  }' || exit 1
 . ../common/end.sh

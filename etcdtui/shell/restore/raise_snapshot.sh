@@ -4,7 +4,7 @@
 # code 3 if the host's etcd cannot do that, or 4 if its tools cannot and could not be refreshed. Safe to
 # repeat: only a complete copy gets its final name.
 
-. ../common/digest.sh
+. ./append_digest.sh
 
 umask 077
 snapshot=$1 raised=$2 amount=$3 work=${2%/*}.raising-$$
@@ -27,7 +27,6 @@ rm -rf -- "${work%-*}"-*
 trap 'rm -rf -- "$work"' EXIT
 "$tool" snapshot restore "$snapshot" --data-dir "$work" --bump-revision "$amount" --mark-compacted >&2
 database=$work/member/snap/db
-digest=$(sum <"$database")
-bash -c 'printf %b "$1"' bash "$(printf '%.64s\n' "$digest" | sed 's/../\\x&/g')" >>"$database"
+append_digest "$database"
 sync
 mv -f -- "$database" "$raised"

@@ -4,10 +4,11 @@
 # only complete manifests. Nothing is overwritten.
 
 from=$1 to=$2; shift 2
-for pod; do
-  [ -e "$to/$pod" ] || [ ! -e "$from/$pod" ] || {
+for name; do
+  pod=${name%%.*}.yaml
+  [ -e "$to/$pod" ] || [ ! -e "$from/$name" ] || {
     echo "copying $pod to $to"
     part=$to/.$pod.etcdtui-part
-    cp -p -- "$from/$pod" "$part" && mv -n -T -- "$part" "$to/$pod" && rm -f -- "$part" || exit 1
+    cp -p -- "$from/$name" "$part" && mv -n -T -- "$part" "$to/$pod" && rm -f -- "$part" || exit 1
   }
 done

@@ -169,7 +169,7 @@ class FakeListingContext(FakeContext):
     def get_layout(self, host: str) -> Layout:
         return self.sandbox.get_layout(host)
 
-    def refresh_view(self, timeout: float) -> ClusterView:
+    def refresh_view(self, timeout: float, scope=None) -> ClusterView:
         super().refresh_view(timeout)
         return self.refresh_backup_listings(timeout)
 

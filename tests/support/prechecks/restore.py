@@ -23,6 +23,7 @@ from tests.sim.files import (
     OLD_DATA_DIRECTORY,
     RESTORE_PODS,
     STATIC_PODS,
+    STOPPED_MANIFESTS,
     File,
     Manifest,
 )
@@ -75,6 +76,10 @@ def start_installer(situation):
 
 def delete_data(situation):
     situation.host.files.remove(DATA)
+
+
+def delete_manifest(situation):
+    situation.host.files.remove(MANIFESTS["etcd"])
 
 
 def prune_all_revisions(situation):
@@ -260,6 +265,7 @@ COMMON_FAULTS = {
     "stop etcd *": (swap_machine, regain_quorum, start_installer),
     "aside *": (swap_machine, restart_etcd, silence_crictl, mount_data_directory),
     "safe": (swap_machine, restart_etcd),
+    "start * pod": (swap_machine, delete_manifest),
     "label": (swap_machine,),
     "restore": (
         swap_machine,
@@ -344,10 +350,10 @@ def forget_manifest(user, cluster):
 
 
 def restore_etcd_only(cluster, etcdtui):
-    """masternode2 has disable-etcd.sh, and masternode4 does not."""
+    """masternode2 is stopped with disable-etcd.sh, as in earlier releases."""
     plan = restore(cluster, etcdtui)
-    *others, last = plan.decision.others
-    decision = replace(plan.decision, others=(*others, replace(last, disabled="")))
+    first, *others = plan.decision.others
+    decision = replace(plan.decision, others=(replace(first, disabled=STOPPED_MANIFESTS), *others))
     return build(plan.id, plan.cluster, decision)
 
 

@@ -130,7 +130,7 @@ class FakeContext:
     def view(self) -> ClusterView:
         return self.current_view
 
-    def refresh_view(self, timeout: float) -> ClusterView:
+    def refresh_view(self, timeout: float, scope=None) -> ClusterView:
         self.refresh_count += 1
         return self.current_view
 

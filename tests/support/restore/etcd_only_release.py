@@ -12,6 +12,7 @@ from etcdtui.lab.releases import LAB_RELEASES
 from etcdtui.procedures.engine.procedure import (
     Procedure,
 )
+from etcdtui.procedures.restore.plan import build
 from etcdtui.procedures.restore.surveying.survey import Survey
 from tests.support.restore.builders import (
     make_backup_copy,
@@ -38,6 +39,13 @@ def make_etcd_only_survey(*, related_files: frozenset[str] = RELATED_FILES, **ch
 
 def make_etcd_only_plan() -> Procedure:
     return make_restore_plan(make_etcd_only_survey())
+
+
+def rebuild_as_released(plan: Procedure) -> Procedure:
+    """Up to 0.5.0, OpenShift's scripts moved some of the manifests."""
+    directory = plan.decision.moved_manifests if plan.decision.etcd_only else ""
+    others = tuple(replace(node, disabled=directory) for node in plan.decision.others)
+    return build(plan.id, plan.cluster, replace(plan.decision, others=others, stops_all_pods_first=False))
 
 
 @pytest.fixture

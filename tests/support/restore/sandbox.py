@@ -17,22 +17,20 @@ from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.engine.procedure import Step, StepContext
 from etcdtui.procedures.restore.decision import STATIC_PODS, ChosenBackup, ControlPlaneNode, RestoreDecision
-from etcdtui.procedures.restore.steps.run_script import (
-    make_copy_to_host_steps,
-    make_restore_script_steps,
-)
-from etcdtui.procedures.restore.steps.stop_hosts import make_stop_other_hosts_steps, make_stop_pod_step
+from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.remote.local import LocalRunner
 from tests.support.backups.snapshot_files import REAL_SNAPSHOTS
 from tests.support.clusters.views import make_healthy_view
 from tests.support.procedures.fakes import FakeContext
 
 CRICTL = """#!/bin/sh
-for word; do case $word in io.kubernetes.container.name=*) name=${word#*=};; esac; done
-grep -qx "$name" "{running}" 2>/dev/null || exit 0
-case " $* " in *" -q "*) echo 0123456789abcdef; exit 0;; esac
-echo CONTAINER
-echo "0123456789abcdef  Running  $name"
+echo '{"containers": ['
+for name in $(cat "{running}" 2>/dev/null); do
+  case $name in etcd* | installer) pod=etcd;; *) pod=$name;; esac
+  printf '{"id": "0123456789abcdef", "labels": {"io.kubernetes.container.name": "%s", ' "$name"
+  printf '"io.kubernetes.pod.name": "%s", "io.kubernetes.pod.namespace": "openshift-%s"}},' "$pod" "$pod"
+done | sed 's/,$//'
+echo ']}'
 """
 
 
@@ -108,12 +106,7 @@ class RestoreSandbox:
         self.running_file.write_text("".join(f"{name}\n" for name in names))
 
     def get_step(self, key: str) -> Step:
-        steps = (
-            *make_copy_to_host_steps(self.decision),
-            *make_stop_other_hosts_steps(self.decision),
-            make_stop_pod_step(self.decision, self.decision.recovery, "etcd"),
-            *make_restore_script_steps(self.decision),
-        )
+        steps = make_steps_for_decision(self.decision)
         return next(step for step in steps if step.key == key)
 
     def run_command(self, key: str) -> None:
@@ -128,6 +121,7 @@ class RestoreSandbox:
         for key in (*(f"stop {pod} masternode2" for pod in STATIC_PODS), "aside masternode2"):
             self.run_command(key)
             self.fake_context.step_results[key] = CheckResult(True, "")
+        self.fake_context.step_results["stopped"] = CheckResult(True, "")
 
 
 @pytest.fixture

@@ -16,7 +16,6 @@ from etcdtui.openshift.releases import RestoreScriptVariant, RevisionBump
 from etcdtui.openshift.restore_scripts import (
     build_report_script,
     can_restore_quorum,
-    find_disabled_manifest_directory,
     list_missing_script_inputs,
     parse_report,
     recognise_restore_script,
@@ -112,10 +111,7 @@ def test_host_report_lists_scripts_data_and_disk_space(tmp_path):
     report = parse_report(output)
     assert recognise_restore_script("here", report.script, report.tools).traits.stops_all_pods
     assert report.related_files == {"quorum-restore.sh", "disable-etcd.sh", "quorum-restore-pod.yaml"}
-    assert (
-        can_restore_quorum(report)
-        and find_disabled_manifest_directory(report) == "/home/core/assets/manifests-stopped"
-    )
+    assert can_restore_quorum(report)
     assert set(report.entries) == {"member", "revision.json", "member-replaced-1", ".hidden"}
     assert 1_000_000 <= report.other_files_size < 1_400_000 and 500_000 <= report.old_data_size < 700_000
     assert report.data_size is not None and report.data_size >= 300_000
@@ -149,11 +145,7 @@ def test_custom_scripts_with_openshift_names_are_ignored(tmp_path):
         build_report_script(layout, "masternode1", "127.0.0.1"), capture_output=True, text=True, check=True
     ).stdout
     report = parse_report(output)
-    assert (
-        not report.related_files
-        and not can_restore_quorum(report)
-        and find_disabled_manifest_directory(report) == ""
-    )
+    assert not report.related_files and not can_restore_quorum(report)
 
 
 def test_truncated_report_raises_unexpected_output():

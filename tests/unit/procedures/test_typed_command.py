@@ -30,7 +30,7 @@ TYPED_FORMS = {
     "sudo cp -a /data/member /safe/  # and moves the rest there": run_script(
         "restore/safety_copy", "/data", "/safe", "/kept", ""
     ),
-    "sudo cp -n /from/{a,b} /to": run_script("restore/start_pods", "/from", "/to", "a", "b"),
+    "sudo cp -n /from/a.old.yaml /to/a.yaml": run_script("restore/start_pods", "/from", "/to", "a.old.yaml"),
     """echo '{"maxRaftIndex":7}' | sudo tee /f""": run_script("restore/set_raft_index", "/f", "7"),
     "sudo /backup.sh --force /dir": (
         *(*SUDO, "timeout", "-k", "10", "900"),

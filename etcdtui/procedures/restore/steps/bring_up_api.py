@@ -10,17 +10,21 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, Goal, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.outage import API_SEEN_AT_FACT, API_STEP_KEY
 from etcdtui.procedures.restore.steps.api_address import describe_address_fault, make_check_address_step
 from etcdtui.procedures.restore.steps.checks.check_etcd import REQUEST_TIMEOUT, check_backup_restored
 from etcdtui.procedures.restore.steps.checks.check_keys import make_compare_keys_step
 from etcdtui.procedures.restore.steps.missing_manifests import list_unstarted_pods, make_start_pods_step
 from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
-from etcdtui.procedures.restore.steps.pod_start import USUAL_START_SECONDS, make_etcd_start_goal
+from etcdtui.procedures.restore.steps.pod_start import (
+    KUBELET_RESTART_TIMEOUT,
+    USUAL_START_SECONDS,
+    make_etcd_start_goal,
+)
 from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check, read_restore_host_state
 from etcdtui.text import sanitize
 
 API_START_TIMEOUT = 900.0  # seconds
-KUBELET_RESTART_TIMEOUT = 120.0
 
 # oc login needs the router and the OAuth pods, which may only work after the remaining steps.
 _LOGIN_ADVICE = (
@@ -60,7 +64,7 @@ def make_wait_for_etcd_step(decision: RestoreDecision) -> Step:
 def make_wait_for_api_step(decision: RestoreTargets, explanation: str) -> Step:
     host = decision.recovery.host
     return Step(
-        key="api",
+        key=API_STEP_KEY,
         title="Wait for the API",
         explanation=explanation,
         host=host,
@@ -70,7 +74,7 @@ def make_wait_for_api_step(decision: RestoreTargets, explanation: str) -> Step:
             usual_seconds=300.0,
             alternatives=f"Keep waiting, or read the log of kube-apiserver on {host} (sudo crictl logs ID).",
         ),
-        estimate=180.0,
+        estimate=60.0 if decision.etcd_only else 120.0,
     )
 
 
@@ -99,7 +103,9 @@ def _check_api_is_up(context: StepContext, decision: RestoreTargets) -> CheckRes
         return CheckResult(False, message, {OBSTACLES_FACT: ["login"]})
     except Forbidden as error:
         return CheckResult(False, f"{error.message} {_PERMISSION_ADVICE}", {OBSTACLES_FACT: ["permission"]})
-    return CheckResult(True, f"The API is responding and lists {len(nodes)} nodes.")
+    return CheckResult(
+        True, f"The API is responding and lists {len(nodes)} nodes.", {API_SEEN_AT_FACT: context.now()}
+    )
 
 
 def _describe_login_failure(error: AuthFailed | ConfigError, route: ApiRoute) -> str:

@@ -111,7 +111,7 @@ def _use_first_intact(
             report.log(f"The old data in etcd's directory on {file.host} is gone.")
             continue
         try:
-            result, _ = database_copies.download_and_convert(
+            result = database_copies.download_and_convert(
                 context, report, file, target, convert, download_name=str(number)
             )
         except NotFound as error:

@@ -1,4 +1,4 @@
-"""Turns a database and a resources archive on a host into the two files of a backup on this machine."""
+"""Turns a database and a resources archive on a host into the two files of a backup."""
 
 from __future__ import annotations
 
@@ -19,11 +19,14 @@ from etcdtui.model.backups.origin import RunningCluster, identify_origin
 from etcdtui.model.backups.verification import FileKind, SnapshotFacts
 from etcdtui.procedures.backup.adopt import copy_backup_file
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
-from etcdtui.procedures.restore.decision import ChosenBackup, OldFile
+from etcdtui.procedures.restore.decision import ChosenBackup, OldFile, RestoreDecision
 from etcdtui.remote.etcd_data import stat_file
 from etcdtui.remote.host_download import HostFileSpec, download_from_host
+from etcdtui.remote.runner import CommandResult
+from etcdtui.shell import load_script
 
 T = TypeVar("T")
+HOST_COPY_TIMEOUT = 900.0  # seconds
 
 
 def download_and_convert(
@@ -34,8 +37,8 @@ def download_and_convert(
     convert: Callable[[Path, Path], T],
     *,
     download_name: str,
-) -> tuple[T, str]:
-    """Let ``convert`` make ``target`` from the file. Return its result, and the SHA-256 of the host's file.
+) -> T:
+    """Let ``convert`` make ``target`` from the file, and return its result.
 
     An interrupted download with the same ``download_name`` is continued. Raises NotFound, and the errors of
     the download and of ``convert``, which leave an earlier ``target`` as it is.
@@ -55,7 +58,7 @@ def download_and_convert(
         clock=context.runtime.monotonic,
     )
     try:
-        return convert(downloaded.path, target), downloaded.sha256
+        return convert(downloaded.path, target)
     finally:
         shutil.rmtree(download_directory, ignore_errors=True)
 
@@ -82,6 +85,16 @@ def make_snapshot(context: StepContext, report: Reporter, database: Path, target
     padding = facts.page_size if verification.kind is FileKind.COPY_OR_TRUNCATED else 0
     _replace_with_copy(database, target, append_digest=verification.lacks_only_digest, padding=padding)
     return facts
+
+
+def make_snapshot_on_host(
+    context: StepContext, decision: RestoreDecision, database: str, snapshot: ManifestFile
+) -> CommandResult:
+    """Make the same snapshot from the recovery host's own file, so that it need not be uploaded."""
+    node, target = decision.recovery, f"{decision.restore_directory}/{snapshot.name}"
+    script = ("sh", "-c", load_script("restore/make_snapshot"), "etcdtui-make-snapshot")
+    argv = (*node.layout.sudo, *script, database, target, str(snapshot.size), snapshot.sha256)
+    return context.runner(node.host).run(argv, timeout=HOST_COPY_TIMEOUT)
 
 
 def copy_archive(archive: Path, target: Path) -> None:

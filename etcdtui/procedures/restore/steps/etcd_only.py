@@ -1,11 +1,10 @@
-"""The steps of a restore that stops only etcd, using each host's disable-etcd.sh (OpenShift 4.18 and later).
+"""The steps after the script in a restore that stops only etcd (OpenShift 4.18 and later).
 
-For earlier releases, see stop_hosts, bring_up_api and rollout.
+For earlier releases, see bring_up_api and rollout.
 """
 
 from __future__ import annotations
 
-import posixpath
 from collections.abc import Mapping
 from functools import partial
 from typing import Any
@@ -16,12 +15,9 @@ from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.openshift import oc_command, operators
 from etcdtui.openshift.api_objects import ETCD_PATH, OPERATORS_PATH, parse_operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
-from etcdtui.openshift.releases import DISABLE_SCRIPT_NAME
 from etcdtui.procedures.engine.api_writes import send_writes
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import (
-    Goal,
-    HostJob,
     LocalWork,
     Reporter,
     Step,
@@ -31,12 +27,10 @@ from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.joining_pods import watch_joining_pods
 from etcdtui.procedures.operator.wait import ROLLOUT_TIMEOUT, OperatorWait
 from etcdtui.procedures.replace.checks import do_nothing
-from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.script_progress import make_script_watcher
+from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps.api_address import make_check_address_step
 from etcdtui.procedures.restore.steps.bring_up_api import make_wait_for_api_step, make_wait_for_etcd_step
 from etcdtui.procedures.restore.steps.checks.check_keys import make_compare_keys_step
-from etcdtui.procedures.restore.steps.moved_files import make_disable_etcd_reporter, make_manifest_move_change
 from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
 from etcdtui.procedures.restore.steps.rollout import (
     OPERATOR_CONTINUES_NOTE,
@@ -49,83 +43,16 @@ from etcdtui.procedures.restore.steps.rollout import (
     replace_manual_rollout,
     wrap_with_guard_steps,
 )
-from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
-from etcdtui.procedures.restore.steps.stop_hosts import (
-    ESTIMATED_STOP_SECONDS_BY_POD,
-    SLOW_STOP_ADVICE,
-    get_usual_stop_seconds,
-    make_confirm_stop_step,
-    make_move_data_step,
-    make_stop_pod_step,
-)
-from etcdtui.procedures.restore.surveying.host_state import check_pod_stopped, make_host_identity_check
 from etcdtui.text import format_duration, join_with_and, sanitize
 
-ETCD_STOP_TIMEOUT = 120.0  # seconds
 # A redeployment is requested after this long without a new revision.
 ROLLOUT_STALL_SECONDS = 300.0
 POLL_INTERVAL_SECONDS = 2.0
 MAX_REPORTED_OPERATORS = 4
 
 
-# -- the other hosts
-
-
-def make_stop_etcd_steps(decision: RestoreTargets) -> tuple[Step, ...]:
-    """Return the steps that stop only etcd on all other hosts, one at a time."""
-    steps = [make_confirm_stop_step(decision, "etcd, and with it the API,")]
-    for node in decision.reachable_others:
-        steps += [_make_stop_etcd_step(decision, node), make_move_data_step(decision, node)]
-    return tuple(steps)
-
-
-def _make_stop_etcd_step(decision: RestoreTargets, node: ControlPlaneNode) -> Step:
-    """Return the step that stops etcd with the host's script, or else by moving the manifest."""
-    if not node.disabled:
-        return make_stop_pod_step(decision, node, "etcd")
-    stopped_check = check_pod_stopped(decision, node, "etcd")
-    moved_manifest = decision.get_moved_manifest_path(node, "etcd")
-    layout = node.layout
-    script = posixpath.join(posixpath.dirname(layout.resolve(layout.restore_script)), DISABLE_SCRIPT_NAME)
-    undo_command = f"sudo mv {node.disabled_manifest} {node.get_manifest_path('etcd')}"
-    return Step(
-        key=f"stop etcd {node.host}",
-        title=f"Stop etcd on {node.host}",
-        explanation="OpenShift's own script waits until every etcd container has stopped.",
-        action=HostJob(
-            (*layout.sudo, script),
-            directory=layout.resolve(layout.jobs),
-            watch=make_script_watcher(decision, node, DISABLE_SCRIPT_NAME, f"To undo it: {undo_command}"),
-        ),
-        host=node.host,
-        prechecks=(make_host_identity_check(node), check_no_installer(decision, node)),
-        already_done=stopped_check,
-        goal=Goal(
-            stopped_check,
-            ETCD_STOP_TIMEOUT,
-            usual_seconds=get_usual_stop_seconds("etcd"),
-            alternatives=SLOW_STOP_ADVICE.format(host=node.host),
-        ),
-        cancel_note=f"The script stops. To undo it: {undo_command}",
-        skippable=False,
-        estimate=ESTIMATED_STOP_SECONDS_BY_POD["etcd"],
-        changes=(
-            make_manifest_move_change(
-                node, "etcd", node.disabled_manifest, earlier_destination=moved_manifest
-            ),
-        ),
-        derive_changes=make_disable_etcd_reporter(node, moved_manifest),
-    )
-
-
-# -- after the script
-
-
 def make_etcd_and_api_steps(decision: RestoreDecision) -> tuple[Step, ...]:
-    """Return the steps that wait for etcd and the API.
-
-    The API servers were never stopped, so no kubelet has to be restarted.
-    """
+    """Return the steps that wait for etcd and the API, whose servers were never stopped."""
     return (
         make_wait_for_etcd_step(decision),
         make_compare_keys_step(decision),

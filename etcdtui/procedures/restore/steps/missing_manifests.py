@@ -6,6 +6,8 @@ then, and the API stays down.
 
 from __future__ import annotations
 
+import posixpath
+
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
@@ -32,21 +34,22 @@ def make_start_pods_step(decision: RestoreTargets) -> Step:
     recovery = decision.recovery
     host = recovery.host
     manifests_directory = recovery.layout.resolve(recovery.layout.manifests)
-    manifest_names = [f"{pod}-pod.yaml" for pod in decision.non_etcd_pods_to_stop]
+    old_paths = [decision.get_old_manifest_path(pod) for pod in decision.non_etcd_pods_to_stop]
+    old_directory = posixpath.dirname(old_paths[0])
     copy_command = (
         *recovery.layout.sudo,
         "sh",
         "-c",
         _START_PODS_SCRIPT,
         "etcdtui-start",
-        decision.moved_manifests,
+        old_directory,
         manifests_directory,
-        *manifest_names,
+        *map(posixpath.basename, old_paths),
     )
     return Step(
         key="manifests",
         title="Start the other pods",
-        explanation=f"Some releases of the script leave their manifests in {decision.moved_manifests}.",
+        explanation="Some releases of the script start only etcd.",
         action=HostCommand(copy_command),
         host=host,
         # The plan shows ``gate``. When the step is reached, ``make_gate`` names the missing manifests.
@@ -60,7 +63,7 @@ def make_start_pods_step(decision: RestoreTargets) -> Step:
         goal=Goal(
             check_manifests_present(decision),
             MANIFEST_CHECK_TIMEOUT,
-            alternatives=f"Compare {manifests_directory} with {decision.moved_manifests} on {host}, "
+            alternatives=f"Compare {manifests_directory} with {old_directory} on {host}, "
             "and copy what is missing.",
         ),
         estimate=5.0,
@@ -103,18 +106,15 @@ def check_manifests_present(context: StepContext, decision: RestoreTargets) -> C
         return CheckResult(
             True, f"The manifests of {join_with_and(decision.non_etcd_pods_to_stop)} are present on {host}."
         )
-    lost_pods = [
-        pod for pod in missing if decision.get_script_manifest_path(pod) not in state.moved_manifests
-    ]
+    old_directory = posixpath.dirname(decision.get_old_manifest_path(missing[0]))
+    lost_pods = [pod for pod in missing if decision.get_old_manifest_path(pod) not in state.moved_manifests]
     if lost_pods:
         return CheckResult(
             False,
-            f"On {host}, there is no manifest for {join_with_and(lost_pods)}, "
-            f"not even in {decision.moved_manifests}.",
+            f"On {host}, there is no manifest for {join_with_and(lost_pods)}, not even in {old_directory}.",
         )
     verb, location_text = ("has", "it is") if len(missing) == 1 else ("have", "they are")
     return CheckResult(
         False,
-        f"On {host}, {join_with_and(missing)} {verb} no manifest; "
-        f"{location_text} still in {decision.moved_manifests}.",
+        f"On {host}, {join_with_and(missing)} {verb} no manifest; {location_text} still in {old_directory}.",
     )

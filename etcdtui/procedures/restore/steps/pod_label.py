@@ -11,6 +11,7 @@ from typing import Final
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
@@ -40,7 +41,8 @@ def make_pod_label_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         prechecks=(make_host_identity_check(node),),
         skip_if=check_script_started(),
         already_done=check_pod_label(decision),
-        goal=Goal(check_pod_label(decision), timeout=10.0),
+        goal=Goal(check_pod_label(decision), timeout=10.0, polls=PollScope.NOTHING),
+        polls=PollScope.MEMBERS,
         estimate=5.0,
         skippable=False,
         # Only the script reads that file, and the next installer writes it again.

@@ -1,35 +1,77 @@
-"""Waits for the restored etcd, and says so if the kubelet has not started its pod yet.
+"""Gets the kubelet to start etcd's new pod, and waits for that etcd.
 
-The kubelet first tries to delete the old mirror pod, through API servers that hang without etcd.
+The kubelet first tries to delete the old mirror pod, through API servers that hang without etcd. That can
+take minutes. After a restart it knows no mirror pod, and running containers are not affected.
 """
 
 from __future__ import annotations
 
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.openshift.containers import ETCD_POD_FILTER
 from etcdtui.openshift.host.printed_values import group_by_keyword
 from etcdtui.openshift.json_values import parse_timestamp
-from etcdtui.procedures.engine.procedure import Check, Goal, StepContext
+from etcdtui.procedures.engine.changes import StepChange
+from etcdtui.procedures.engine.deferred import deferred, precheck
+from etcdtui.procedures.engine.procedure import Check, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.host_query import query_host_state
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
-from etcdtui.procedures.restore.script_output import advise_undo
-from etcdtui.procedures.restore.surveying.host_state import HOST_QUERY_TIMEOUT
+from etcdtui.procedures.restore.script_output import advise_new_plan, advise_undo
+from etcdtui.procedures.restore.surveying.host_state import (
+    HOST_QUERY_TIMEOUT,
+    make_host_identity_check,
+    read_restore_host_state,
+)
 from etcdtui.shell import load_script
 
 ETCD_START_TIMEOUT = 300.0  # seconds
-USUAL_START_SECONDS = 180.0  # most of it is the kubelet's wait
-RESTART_KUBELET_COMMAND = "sudo systemctl restart kubelet"
+USUAL_START_SECONDS = 60.0
+KUBELET_RESTART_TIMEOUT = 120.0
+RESTORE_POD_STEP_KEY, USUAL_POD_STEP_KEY = POD_START_STEP_KEYS = ("start restore pod", "start usual pod")
+
+
+def make_pod_start_step(decision: RestoreTargets, key: str = RESTORE_POD_STEP_KEY) -> Step:
+    node = decision.recovery
+    argv = (*node.layout.sudo, "systemctl", "restart", "kubelet.service")
+    return Step(
+        key=key,
+        title=f"Restart the kubelet on {node.host}",
+        explanation="It would wait minutes for the API, which is down, before it starts etcd's pod.",
+        action=HostCommand(argv, KUBELET_RESTART_TIMEOUT, repeatable=True),
+        host=node.host,
+        skip_if=_check_restart_unneeded(node),
+        prechecks=(make_host_identity_check(node),),
+        polls=PollScope.NOTHING,
+        estimate=5.0,
+        changes=(
+            StepChange("its kubelet was restarted", host=node.host, planned="the kubelet is restarted"),
+        ),
+        added_on_resume=True,
+    )
+
+
+@deferred
+def _check_restart_unneeded(context: StepContext, node: ControlPlaneNode) -> CheckResult:
+    if _is_pod_unstarted(context, node):
+        return CheckResult(False, f"The kubelet on {node.host} has not started etcd's pod yet.")
+    return CheckResult(True, "the kubelet was not found waiting.")
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_etcd_manifest_exists(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    node = decision.recovery
+    path = node.get_manifest_path("etcd")
+    if path in read_restore_host_state(decision, node, context).manifests:
+        return CheckResult(True, f"{path} is on {node.host}.")
+    return CheckResult(False, f"Somebody has moved {path} on {node.host} away. {advise_new_plan()}")
 
 
 def make_etcd_start_goal(decision: RestoreTargets, check_etcd: Check) -> Goal:
     """Return the goal that ``check_etcd`` passes on the recovery host."""
     node = decision.recovery
-    waiting = CheckResult(
-        False,
-        f"The kubelet on {node.host} has not started the restore pod yet. It can wait minutes for the API, "
-        f"which is down. To end that wait, run on {node.host}: {RESTART_KUBELET_COMMAND}",
-    )
+    waiting = CheckResult(False, f"The kubelet on {node.host} has not started etcd's pod yet.")
 
     def check(context: StepContext) -> CheckResult:
         try:
@@ -44,8 +86,9 @@ def make_etcd_start_goal(decision: RestoreTargets, check_etcd: Check) -> Goal:
         check,
         ETCD_START_TIMEOUT,
         usual_seconds=USUAL_START_SECONDS,
-        alternatives=f"Keep waiting, or read etcd's log on {node.host} once it has a container "
-        f"(sudo crictl ps -a {ETCD_POD_FILTER}, sudo crictl logs ID). {advise_undo(decision)}",
+        alternatives=f"Keep waiting, or read the logs on {node.host} (sudo journalctl -u kubelet, "
+        f"sudo crictl ps -a {ETCD_POD_FILTER}, sudo crictl logs ID). {advise_undo(decision)}",
+        polls=PollScope.NOTHING,
     )
 
 

@@ -8,6 +8,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.openshift import releases
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
@@ -25,13 +26,16 @@ from etcdtui.procedures.restore.steps.failed_script import (
     make_failure_diagnoser,
     report_state_after_cancel,
 )
-from etcdtui.procedures.restore.steps.pod_label import make_pod_label_steps
-from etcdtui.procedures.restore.steps.pod_start import USUAL_START_SECONDS, make_etcd_start_goal
+from etcdtui.procedures.restore.steps.pod_start import (
+    USUAL_START_SECONDS,
+    make_etcd_start_goal,
+    make_pod_start_step,
+)
 from etcdtui.procedures.restore.steps.raise_revision import make_raise_revision_step
 from etcdtui.procedures.restore.steps.run_script import (
     check_script_completed,
     list_script_checks,
-    make_safety_copy_steps,
+    make_safety_copy_step,
 )
 from etcdtui.procedures.restore.steps.script_changes import (
     describe_script_cancellation,
@@ -39,7 +43,7 @@ from etcdtui.procedures.restore.steps.script_changes import (
     list_script_changes,
     make_script_change_reporter,
 )
-from etcdtui.procedures.restore.steps.usual_pod import make_usual_pod_step
+from etcdtui.procedures.restore.steps.usual_pod import make_usual_pod_steps
 from etcdtui.procedures.restore.surveying.host_state import (
     read_restore_host_state,
 )
@@ -51,12 +55,12 @@ from etcdtui.text import format_number
 
 def make_quorum_script_steps(decision: QuorumDecision) -> tuple[Step, ...]:
     return (
-        *make_safety_copy_steps(decision),
+        make_safety_copy_step(decision),
         make_raise_revision_step(decision),
-        *make_pod_label_steps(decision),
         _make_run_script_step(decision),
+        make_pod_start_step(decision),
         _make_wait_for_etcd_step(decision),
-        make_usual_pod_step(decision),
+        *make_usual_pod_steps(decision),
     )
 
 
@@ -77,7 +81,12 @@ def _make_run_script_step(decision: QuorumDecision) -> Step:
         gate=_make_script_gate(decision, decision.lost),
         make_gate=lambda context: _make_script_gate(decision, describe_accepted_loss(decision, context)),
         prechecks=(*list_script_checks(decision), _check_survivor_revision(decision)),
-        goal=Goal(check_script_completed(decision, releases.QUORUM_RESTORE_SCRIPT_NAME), timeout=1.0),
+        goal=Goal(
+            check_script_completed(decision, releases.QUORUM_RESTORE_SCRIPT_NAME),
+            timeout=1.0,
+            polls=PollScope.NOTHING,
+        ),
+        polls=PollScope.MEMBERS,
         already_done=check_restored_etcd_started(decision),
         cancel_note=describe_script_cancellation(),
         skippable=False,

@@ -16,10 +16,18 @@ from etcdtui.model.advice.data_inventory import DataInventory, list_hosts
 from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
 from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.monitoring.api_servers import read_cached_revisions
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
-from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
+from etcdtui.procedures.engine.procedure import (
+    Goal,
+    LocalWork,
+    Reporter,
+    Step,
+    StepContext,
+    pass_with_warnings,
+)
 from etcdtui.procedures.restore import revision_bump
 from etcdtui.procedures.restore.chosen_backup import get_backup
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
@@ -31,6 +39,7 @@ from etcdtui.shell import load_script
 from etcdtui.text import format_number, join_with_and
 
 RAISE_STEP_KEY: Final = "raise"
+CACHES_STEP_KEY: Final = "caches"
 HIGHEST_FACT: Final = "highest"  # the highest revision that was found
 START_FACT: Final = "start"  # the revision at which etcd is set to start
 RAISED_DIGEST_FACT: Final = "sha256"  # of the raised snapshot, if there is one
@@ -61,8 +70,27 @@ def make_raise_revision_step(decision: RestoreTargets) -> Step:
         action=LocalWork(_raise_revision(decision), argv=argv),
         host=host,
         skip_if=check_script_started(),
+        polls=PollScope.MEMBERS,
         estimate=10.0,
         changes=(StepChange(change, host=host),),
+        added_on_resume=True,
+    )
+
+
+def make_read_caches_step(decision: RestoreTargets) -> Step:
+    def read_caches(context: StepContext) -> CheckResult:
+        servers = read_cached_revisions(context, list_api_server_hosts(decision, context))
+        if revision := max((server.value or 0 for server in servers), default=0):
+            message = f"The API servers have seen revision {format_number(revision)}."
+            return CheckResult(True, message, {HIGHEST_FACT: revision})
+        return CheckResult(True, "No API server's cache could be read.")
+
+    return Step(
+        key=CACHES_STEP_KEY,
+        title="Check the API servers' revision",
+        explanation="The restored etcd must start above it, even if no database has it any more.",
+        goal=Goal(read_caches, polls=PollScope.NOTHING),
+        skip_if=check_script_started(),
         added_on_resume=True,
     )
 
@@ -99,7 +127,11 @@ def check_script_started(context: StepContext) -> CheckResult:
 
 def get_highest_seen_revision(decision: RestoreTargets, context: StepContext) -> int:
     """Return the highest revision that this run knows a client may have seen."""
-    recorded = (context.get_fact(RAISE_STEP_KEY, HIGHEST_FACT), context.get_fact("safe", "revision"))
+    recorded = (
+        context.get_fact(RAISE_STEP_KEY, HIGHEST_FACT),
+        context.get_fact("safe", "revision"),
+        context.get_fact(CACHES_STEP_KEY, HIGHEST_FACT),
+    )
     return max(
         decision.highest_revision, decision.earlier_revision, *(revision or 0 for revision in recorded)
     )
@@ -112,13 +144,6 @@ def list_api_server_hosts(decision: RestoreTargets, context: StepContext) -> lis
     return sorted({node.host for node in decision.stopped_nodes} - arbiters)
 
 
-def _find_highest_revision(decision: RestoreTargets, context: StepContext, data: DataInventory) -> int:
-    """Return the highest revision in the journal, in the stopped databases and in the API servers' caches."""
-    servers = read_cached_revisions(context, list_api_server_hosts(decision, context))
-    cached = [server.value or 0 for server in servers]
-    return max([get_highest_seen_revision(decision, context), data.highest_revision_of_any_cluster, *cached])
-
-
 def _get_restored_revision(decision: RestoreTargets, context: StepContext) -> int:
     if isinstance(decision, RestoreDecision):
         return get_backup(decision, context).revision
@@ -129,7 +154,8 @@ def _get_restored_revision(decision: RestoreTargets, context: StepContext) -> in
 @deferred_work
 def _raise_revision(context: StepContext, report: Reporter, decision: RestoreTargets) -> CheckResult:
     data = read_stopped_data(context, decision)
-    result = _set_start_revision(context, report, decision, _find_highest_revision(decision, context, data))
+    highest = max(get_highest_seen_revision(decision, context), data.highest_revision_of_any_cluster)
+    result = _set_start_revision(context, report, decision, highest)
     hosts = _list_hosts_with_unknown_revision(decision, data)
     if not result.allowed or not hosts:
         return result

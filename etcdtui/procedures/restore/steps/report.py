@@ -20,6 +20,7 @@ from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.replace.steps import backup_steps
 from etcdtui.procedures.restore.chosen_backup import get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision
+from etcdtui.procedures.restore.outage import describe_measured_outage
 from etcdtui.procedures.restore.steps.checks.final_checks import list_remaining_tasks, report_remaining_tasks
 from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_watches, describe_current_loss
@@ -128,6 +129,7 @@ def _write_report(context: StepContext, report: Reporter, decision: RestoreDecis
         lost_writes = "just before quorum was lost"
     owner_advice = f"Have application owners check what was written {lost_writes}. {saved_message}"
     message = f"{decision.cluster} {result}. {assess_cluster(view).health.summary}"
+    message = f"{message} {describe_measured_outage(decision, context)}".strip()
     advice = [owner_advice]
     if decision.makes_backup:
         directory = locate_local_backup(decision, context)
@@ -159,6 +161,8 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     yield f"- on {recovery.host}, using its own cluster-restore.sh"
     describe_loss = describe_accepted_loss if decision.from_survivor else describe_current_loss
     yield f"- lost: {describe_loss(decision, context)}"
+    if outage := describe_measured_outage(decision, context):
+        yield f"- {outage}"
     for risk in decision.accept:
         phrase = risk.phrase if risk in decision.extra_risks else decision.phrase
         yield f"- accepted by typing “{phrase}”: {sanitize(risk.sentence, 1000)}"
@@ -178,9 +182,7 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
             f"- {decision.fresh.host}: {decision.fresh_backup_directory}, the backup taken before the restore"
         )
     yield f"- {recovery.host}: {decision.safety_copy}, a copy of its old data"
-    yield (
-        f"- {recovery.host}: {decision.moved_data} and {decision.moved_manifests}, what the script moved away"
-    )
+    yield (f"- {recovery.host}: {decision.moved_data}, what the script moved away")
     for node in decision.reachable_others:
         yield f"- {node.host}: {decision.get_moved_data_path(node)}, its old data"
     yield ""

@@ -26,6 +26,7 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
     Write,
+    pass_with_warnings,
 )
 from etcdtui.procedures.operator.joining_pods import watch_joining_pods
 from etcdtui.procedures.operator.wait import OperatorWait
@@ -41,18 +42,36 @@ _PREVIOUS_REVISION_PATTERN = re.compile(r"-from-(\d{1,9})\Z")
 
 
 def make_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
-    """Return the steps that redeploy etcd, and then the other three static pods.
+    """Return the steps that redeploy etcd, and then the other three static pods at the same time.
 
     The quorum guard is turned on again in between, once etcd's members have joined.
     """
-    other_rollouts = (
-        _make_redeploy_step(decision, name) for name in operators.OPERATOR_PATHS if name != "etcd"
-    )
+    others = {
+        name: _make_redeploy_step(decision, name) for name in operators.OPERATOR_PATHS if name != "etcd"
+    }
     return replace_manual_rollout(
         *wrap_with_guard_steps(
             decision, _make_redeploy_step(decision, "etcd"), make_wait_for_members_step(decision)
         ),
-        *other_rollouts,
+        *(replace(step, goal=None, estimate=0.0) for step in others.values()),
+        *(_make_wait_for_redeployment_step(name, step, len(others)) for name, step in others.items()),
+    )
+
+
+def _make_wait_for_redeployment_step(name: str, request: Step, rollout_count: int) -> Step:
+    def check_skipped(context: StepContext) -> CheckResult:
+        if context.get_fact(request.key, "skipped"):
+            return CheckResult(True, "its redeployment was skipped.")
+        return CheckResult(False, "Its redeployment was requested.")
+
+    return Step(
+        key=f"redeployed {name}",
+        title=f"Wait for the new {name}",
+        explanation="Each operator restarts its pod on one host at a time.",
+        skip_if=check_skipped,
+        goal=request.goal,
+        estimate=request.estimate / rollout_count,
+        added_on_resume=True,
     )
 
 
@@ -150,7 +169,8 @@ def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
     path = operators.OPERATOR_PATHS[operator_name]
     # The redeployment reason contains the previous revision, so that a resumed run knows it.
     displayed_patch = operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-REVISION")
-    goal = OperatorWait(partial(_check_redeployed, decision), path=path).as_goal()
+    check = _check_redeployed if operator_name == "etcd" else _check_redeployed_or_blocked
+    goal = OperatorWait(partial(check, decision), path=path).as_goal()
     verb = "Start redeploying" if decision.powered_off_others else "Redeploy"  # it waits for those hosts
     return Step(
         key=f"redeploy {operator_name}",
@@ -232,6 +252,18 @@ def _check_redeployed(
     updated = {node.name for node in rollout.nodes if node.current > previous_revision}
     stopped_names = {reached_node.node for reached_node in decision.reachable_others}
     return CheckResult(stopped_names <= updated, rollout.description)
+
+
+def _check_redeployed_or_blocked(
+    decision: RestoreTargets, context: StepContext, resource: Mapping[str, Any]
+) -> CheckResult:
+    """The installer may begin with a host that is off, and then waits until its Node is deleted."""
+    result = _check_redeployed(decision, context, resource)
+    off_names = {node.node for node in decision.powered_off_others}
+    awaited = [node.name for node in operators.parse_rollout(resource).nodes if node.target]
+    if result.allowed or off_names.isdisjoint(awaited):
+        return result
+    return pass_with_warnings(result.reason, f"It continues once {join_with_and(awaited)} is replaced.")
 
 
 def check_installed(

@@ -11,6 +11,7 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.time_taken import compute_backup_age
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -37,13 +38,14 @@ from etcdtui.procedures.restore.script_progress import make_script_watcher
 from etcdtui.procedures.restore.steps.checks.stale_watches import describe_current_loss, describe_loss
 from etcdtui.procedures.restore.steps.checks.verify_backup import make_verify_backup_steps
 from etcdtui.procedures.restore.steps.collect_old_data import make_collect_old_data_step
+from etcdtui.procedures.restore.steps.database_copies import HOST_COPY_TIMEOUT, make_snapshot_on_host
 from etcdtui.procedures.restore.steps.failed_script import (
     check_restored_etcd_started,
     make_failure_diagnoser,
     report_state_after_cancel,
 )
 from etcdtui.procedures.restore.steps.moved_files import make_data_move_change
-from etcdtui.procedures.restore.steps.pod_label import check_pod_label, make_pod_label_steps
+from etcdtui.procedures.restore.steps.pod_label import check_pod_label
 from etcdtui.procedures.restore.steps.raise_revision import (
     RAISE_STEP_KEY,
     RAISED_DIGEST_FACT,
@@ -51,7 +53,6 @@ from etcdtui.procedures.restore.steps.raise_revision import (
     make_raise_revision_step,
 )
 from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
-from etcdtui.procedures.restore.steps.save_resources import make_save_resources_step
 from etcdtui.procedures.restore.steps.script_changes import (
     COPY_BYTES_PER_SECOND,
     describe_script_cancellation,
@@ -72,7 +73,6 @@ from etcdtui.text import format_duration, format_number, format_size, join_with_
 
 DELIVER_STEP_KEY = "deliver"
 HOST_COMMAND_TIMEOUT = 60.0  # seconds
-HOST_COPY_TIMEOUT = 900.0
 UPLOAD_BYTES_PER_SECOND = 20 << 20  # for time estimates
 READ_BYTES_PER_SECOND = 200 << 20
 
@@ -100,7 +100,7 @@ def make_deliver_step(decision: RestoreDecision) -> Step:
     host, noun = decision.recovery.host, decision.source_noun
     return Step(
         key=DELIVER_STEP_KEY,
-        title=f"Copy the {noun} to {host}",
+        title=f"Write the {noun} on {host}" if decision.from_survivor else f"Copy the {noun} to {host}",
         explanation="The script restores from a directory that holds only these two files.",
         action=LocalWork(_copy_backup_to_recovery_host(decision)),
         host=host,
@@ -112,8 +112,8 @@ def make_deliver_step(decision: RestoreDecision) -> Step:
     )
 
 
-def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
-    """Return the steps that copy the data of the recovery host, once its etcd has stopped."""
+def make_safety_copy_step(decision: RestoreTargets) -> Step:
+    """Return the step that copies the data of the recovery host, once its etcd has stopped."""
     recovery, host = decision.recovery, decision.recovery.host
     data_directory = recovery.layout.resolve(recovery.layout.data)
     safety_copy_path, new_name = decision.safety_copy, decision.unreadable_data
@@ -129,32 +129,30 @@ def make_safety_copy_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         *filter(None, [new_name]),
     )
     rename = make_data_move_change(recovery, new_name, "etcd's data, if it cannot be copied")
-    return (
-        make_save_resources_step(decision),
-        Step(
-            key="safe",
-            title=f"Copy the data of {host}",
-            explanation="If the restore fails, this copy is used to undo it "
-            f"({format_size(decision.data_size)}).",
-            action=HostJob(
-                (*recovery.layout.sudo, *args),
-                directory=recovery.layout.resolve(recovery.layout.jobs),
-                progress_files=ProgressFiles(safety_copy_path, "member.part"),
-                expected_bytes=decision.data_size or None,
-            ),
-            host=host,
-            prechecks=(make_host_identity_check(recovery),),
-            already_done=check_safety_copy(decision),
-            goal=Goal(check_safety_copy(decision), timeout=10.0),
-            cancel_note=f"The copy stops; {data_directory} stays as it is.",
-            skippable=False,
-            estimate=5.0 + decision.data_size / COPY_BYTES_PER_SECOND,
-            changes=(
-                StepChange(f"a copy of its data is in {safety_copy_path}", host=host),
-                *([rename] if new_name else []),
-            ),
-            derive_changes=_make_safety_copy_reporter(decision),
+    return Step(
+        key="safe",
+        title=f"Copy the data of {host}",
+        explanation="If the restore fails, this copy is used to undo it "
+        f"({format_size(decision.data_size)}).",
+        action=HostJob(
+            (*recovery.layout.sudo, *args),
+            directory=recovery.layout.resolve(recovery.layout.jobs),
+            progress_files=ProgressFiles(safety_copy_path, "member.part"),
+            expected_bytes=decision.data_size or None,
         ),
+        host=host,
+        prechecks=(make_host_identity_check(recovery),),
+        already_done=check_safety_copy(decision),
+        polls=PollScope.MEMBERS,
+        goal=Goal(check_safety_copy(decision), timeout=10.0, polls=PollScope.NOTHING),
+        cancel_note=f"The copy stops; {data_directory} stays as it is.",
+        skippable=False,
+        estimate=5.0 + decision.data_size / COPY_BYTES_PER_SECOND,
+        changes=(
+            StepChange(f"a copy of its data is in {safety_copy_path}", host=host),
+            *([rename] if new_name else []),
+        ),
+        derive_changes=_make_safety_copy_reporter(decision),
     )
 
 
@@ -173,10 +171,9 @@ def make_restore_script_steps(decision: RestoreDecision, *after_copy: Step) -> t
     """Return the steps that run once etcd has been stopped, with ``after_copy`` among them."""
     recovery, host = decision.recovery, decision.recovery.host
     return (
-        *make_safety_copy_steps(decision),
+        make_safety_copy_step(decision),
         *after_copy,
         make_raise_revision_step(decision),
-        *make_pod_label_steps(decision),
         Step(
             key=SCRIPT_STEP_KEY,
             title=f"Restore etcd on {host}",
@@ -194,7 +191,10 @@ def make_restore_script_steps(decision: RestoreDecision, *after_copy: Step) -> t
             prechecks=(*list_script_checks(decision), check_backup_digests(decision)),
             already_done=check_restored_etcd_started(decision),
             cancel_note=describe_script_cancellation(),
-            goal=Goal(check_script_completed(decision, "cluster-restore.sh"), timeout=1.0),
+            goal=Goal(
+                check_script_completed(decision, "cluster-restore.sh"), timeout=1.0, polls=PollScope.NOTHING
+            ),
+            polls=PollScope.MEMBERS,
             skippable=False,
             estimate=estimate_script_seconds(decision),
             changes=list_script_changes(decision),
@@ -262,6 +262,10 @@ def _copy_backup_to_recovery_host(
                 decision.restore_directory,
             )
             runner.run((*sudo, *args), timeout=HOST_COPY_TIMEOUT)
+    if decision.from_survivor:  # if that fails, the verified copy is uploaded
+        database = decision.moved_database or decision.first_database_copy
+        make_snapshot_on_host(context, decision, database, backup.snapshot)
+        runner.run((*sudo, "rm", "-f", "--", decision.first_database_copy), timeout=HOST_COMMAND_TIMEOUT)
     copy_to_host(runner, sudo, backup.files, directory, decision.restore_directory, report)
     return check_backup_digests(decision)(context)
 

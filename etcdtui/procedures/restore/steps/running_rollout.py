@@ -23,7 +23,7 @@ from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Goal, Step, StepContext, refuse_during_rollout
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.surveying.host_state import read_restore_host_state
+from etcdtui.procedures.restore.surveying.host_state import read_host_states
 from etcdtui.text import join_with_and, sanitize
 
 WAIT_STEP_KEY = "no rollout"
@@ -152,7 +152,7 @@ def _describe_installers(
     context: StepContext, decision: RestoreTargets, hosts: Sequence[ControlPlaneNode]
 ) -> str:
     busy_hosts = [
-        host.host for host in hosts if read_restore_host_state(decision, host, context).installer_running
+        node.host for node, state in read_host_states(decision, hosts, context) if state.installer_running
     ]
     return (
         f"An installer of the etcd operator is running on {join_with_and(busy_hosts)}." if busy_hosts else ""

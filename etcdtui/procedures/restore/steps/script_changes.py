@@ -21,8 +21,8 @@ COPY_BYTES_PER_SECOND = 100 << 20  # for a copy within one host; used for time e
 
 
 def estimate_script_seconds(decision: RestoreTargets) -> float:
-    """Return how long the script usually takes, in seconds."""
-    return 180.0 + decision.data_size / COPY_BYTES_PER_SECOND
+    """Return how long the script usually takes once the pods have stopped, in seconds."""
+    return 15.0 + decision.data_size / COPY_BYTES_PER_SECOND
 
 
 def list_script_changes(decision: RestoreTargets) -> tuple[StepChange, ...]:
@@ -44,10 +44,14 @@ def list_script_changes(decision: RestoreTargets) -> tuple[StepChange, ...]:
                 undo_sources=locations,
             ),
         )
-    manifest_changes = [_make_old_manifest_change(decision, pod) for pod in decision.non_etcd_pods_to_stop]
+    manifest_changes = [_make_old_manifest_change(decision, pod) for pod in _list_pods_of_script(decision)]
     # Once the script has completed, moving files back by hand would make the revision go backwards.
     changes = (_make_old_data_change(decision), *manifest_changes)
     return tuple(replace(change, undo=format_key(WriteKey.UNDO_RESTORE)) for change in changes)
+
+
+def _list_pods_of_script(decision: RestoreTargets) -> tuple[str, ...]:
+    return () if decision.stops_all_pods_first else decision.non_etcd_pods_to_stop
 
 
 def _make_old_data_change(decision: RestoreTargets) -> StepChange:
@@ -59,7 +63,7 @@ def _make_old_data_change(decision: RestoreTargets) -> StepChange:
 
 def _make_old_manifest_change(decision: RestoreTargets, pod: str) -> StepChange:
     """Declare the script's move of a pod's manifest. etcd's manifest is moved before the script runs."""
-    destination = decision.get_script_manifest_path(pod)
+    destination = decision.get_old_manifest_path(pod)
     return make_manifest_move_change(decision.recovery, pod, destination, f"the old manifest of {pod}")
 
 
@@ -112,7 +116,7 @@ def _iter_moves_from_progress(
         return
     if succeeded or progress.old_data_moved:
         yield replace(_make_old_data_change(decision), is_certain=progress.old_data_moved)
-    for pod in decision.non_etcd_pods_to_stop:
+    for pod in _list_pods_of_script(decision):
         # The script moves the old data only after it has moved all manifests.
         is_certain = progress.old_data_moved or pod in progress.moved_manifests
         yield replace(_make_old_manifest_change(decision, pod), is_certain=is_certain)

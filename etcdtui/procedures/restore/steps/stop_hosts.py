@@ -1,45 +1,50 @@
-"""Stops the other hosts and moves their data away; an unreachable host must be confirmed as off."""
+"""Stops the pods of all hosts and moves their data away; an unreachable host must be confirmed as off.
+
+All manifests are moved before any pod is waited for. OpenShift's scripts need no order among the pods, and
+skip a manifest that is gone. They only require that all have stopped before any data is moved.
+"""
 
 from __future__ import annotations
 
-from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step
+import posixpath
+from dataclasses import replace
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.sources.poll_scope import PollScope
+from etcdtui.openshift.releases import DISABLE_SCRIPT_NAME
+from etcdtui.procedures.engine.deferred import deferred
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, HostJob, Step, StepContext
 from etcdtui.procedures.move_aside import build_move_command, describe_mounted_data
 from etcdtui.procedures.restore.decision import (
     ControlPlaneNode,
     RestoreTargets,
 )
-from etcdtui.procedures.restore.steps.moved_files import make_data_move_change, make_manifest_move_change
+from etcdtui.procedures.restore.script_progress import (
+    SLOW_STOP_ADVICE,
+    get_usual_stop_seconds,
+    make_script_watcher,
+)
+from etcdtui.procedures.restore.steps.moved_files import (
+    make_data_move_change,
+    make_disable_etcd_reporter,
+    make_manifest_move_change,
+)
 from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
 from etcdtui.procedures.restore.surveying.host_state import (
-    check_pod_stopped,
+    STOPPED_STEP_KEY,
+    check_manifest_moved,
+    check_pods_stopped,
     check_same_filesystem,
-    list_pod_containers,
     make_data_moved_check,
     make_host_identity_check,
 )
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and
 
-STOP_TIMEOUT_BY_POD = {"etcd": 120.0, "kube-apiserver": 300.0}
-"""Seconds for the kubelet to stop a pod. etcdctl takes half a minute, and the API server two minutes."""
-DEFAULT_STOP_TIMEOUT = 90.0
-USUAL_STOP_SECONDS_BY_CONTAINER = {"etcd": 40.0, "etcdctl": 40.0, "kube-apiserver": 150.0}
-"""The usual seconds until a container has stopped. etcd took about 30 on a busy host."""
-DEFAULT_USUAL_STOP_SECONDS = 40.0
+# etcd uses its whole grace period, and so does an API server without etcd. The other pods are quicker.
 ESTIMATED_STOP_SECONDS_BY_POD = {"etcd": 35.0, "kube-apiserver": 130.0}
-"""Seconds to stop a pod, including the kubelet's delay."""
-DEFAULT_ESTIMATED_STOP_SECONDS = 15.0
+STOP_TIMEOUT_BY_POD = {"etcd": 120.0, "kube-apiserver": 300.0}
 EMPTY_DATA_DIR_REASON = "A new member must start with an empty data directory."
-
-SLOW_STOP_ADVICE = (
-    "Keep waiting, read its log on {host} (sudo crictl logs ID), or stop it there (sudo crictl stop ID), "
-    "which loses no data."
-)
-
-
-def get_usual_stop_seconds(container: str) -> float:
-    """Return how many seconds a container usually takes to stop."""
-    return USUAL_STOP_SECONDS_BY_CONTAINER.get(container, DEFAULT_USUAL_STOP_SECONDS)
 
 
 def make_confirm_off_steps(decision: RestoreTargets) -> tuple[Step, ...]:
@@ -68,14 +73,6 @@ def _make_confirm_off_step(*hosts: str) -> Step:
     )
 
 
-def make_stop_other_hosts_steps(decision: RestoreTargets) -> tuple[Step, ...]:
-    """Return the steps that stop all other hosts, one at a time."""
-    steps = [make_confirm_stop_step(decision, "etcd and the API")]
-    for node in decision.reachable_others:
-        steps += make_stop_host_steps(decision, node)
-    return tuple(steps)
-
-
 def format_affected_hosts(decision: RestoreTargets) -> str:
     """Return the affected hosts as text: the others, then the recovery host."""
     return join_with_and([node.host for node in decision.stopped_nodes])
@@ -89,11 +86,9 @@ def make_start_confirmation_step(title: str, explanation: str, gate: Gate) -> St
     return Step(key="begin", title=title, explanation=explanation, gate=gate, skippable=False)
 
 
-def make_confirm_stop_step(decision: RestoreTargets, components: str) -> Step:
-    """Return the confirmation before anything is stopped, even if only on the recovery host.
-
-    ``components`` names what is stopped.
-    """
+def make_confirm_stop_step(decision: RestoreTargets) -> Step:
+    """Return the confirmation before anything is stopped, even if only on the recovery host."""
+    components = "etcd, and with it the API," if decision.etcd_only else "etcd and the API"
     cluster_name = decision.cluster
     if decision.may_have_had_quorum:
         explanation = f"{cluster_name} will be down until the restore is complete."
@@ -111,21 +106,49 @@ def make_confirm_stop_step(decision: RestoreTargets, components: str) -> Step:
 
 def estimate_stop_seconds(decision: RestoreTargets) -> float:
     """Return how long it usually takes to stop all hosts."""
-    return len(decision.stopped_nodes) * sum(
-        ESTIMATED_STOP_SECONDS_BY_POD.get(pod, DEFAULT_ESTIMATED_STOP_SECONDS)
+    return ESTIMATED_STOP_SECONDS_BY_POD[_get_slowest_pod(decision)]
+
+
+def _get_slowest_pod(decision: RestoreTargets) -> str:
+    return "etcd" if decision.etcd_only else "kube-apiserver"
+
+
+def make_stop_pods_steps(decision: RestoreTargets) -> tuple[Step, ...]:
+    """Return the steps that move the manifests away, those of the slow pods first."""
+    return tuple(
+        _make_stop_pod_step(decision, node, pod)
         for pod in decision.pods_to_stop
+        for node in decision.stopped_nodes
+        if pod in decision.list_stopped_pods(node)
     )
 
 
-def make_stop_host_steps(
-    decision: RestoreTargets, node: ControlPlaneNode, why: str = EMPTY_DATA_DIR_REASON
-) -> list[Step]:
-    """Return the steps that stop one host's pods in the documented order, then move its data away.
+def make_wait_for_stop_step(decision: RestoreTargets, later_step_key: str) -> Step:
+    """Return the wait for all pods. A run of an earlier release that is past the later step has waited."""
+    pod = _get_slowest_pod(decision)
+    return Step(
+        key=STOPPED_STEP_KEY,
+        title="Wait for the pods to stop",
+        explanation="They stop on all hosts at the same time. No data is moved until then.",
+        skip_if=_check_step_settled(later_step_key),
+        goal=Goal(
+            check_pods_stopped(decision),
+            STOP_TIMEOUT_BY_POD[pod],
+            usual_seconds=get_usual_stop_seconds(pod),
+            alternatives=SLOW_STOP_ADVICE.format(host="that host"),
+            polls=PollScope.NOTHING,
+        ),
+        skippable=False,
+        estimate=estimate_stop_seconds(decision),
+        added_on_resume=True,
+    )
 
-    ``why`` explains why the data is moved.
-    """
-    stop_steps = (make_stop_pod_step(decision, node, pod) for pod in decision.pods_to_stop)
-    return [*stop_steps, make_move_data_step(decision, node, why)]
+
+@deferred
+def _check_step_settled(context: StepContext, key: str) -> CheckResult:
+    if context.get_step_history(key).is_settled:
+        return CheckResult(True, "this run has already waited for each pod.")
+    return CheckResult(False, "The pods may still be running.")
 
 
 def make_move_data_step(
@@ -151,35 +174,49 @@ def make_move_data_step(
             check_same_filesystem(decision, node),
         ),
         already_done=make_data_moved_check(decision, node),
-        goal=Goal(make_data_moved_check(decision, node)),
+        polls=PollScope.MEMBERS,
+        goal=Goal(make_data_moved_check(decision, node), polls=PollScope.NOTHING),
         skippable=False,
         estimate=1.0,
         changes=(make_data_move_change(node, destination, later_destination=later_destination),),
     )
 
 
-def make_stop_pod_step(decision: RestoreTargets, node: ControlPlaneNode, pod: str) -> Step:
+def _make_stop_pod_step(decision: RestoreTargets, node: ControlPlaneNode, pod: str) -> Step:
     """Return the step that stops a pod by moving its manifest away."""
     installer_checks = (check_no_installer(decision, node),) if pod == "etcd" else ()
     destination = decision.get_moved_manifest_path(node, pod)
-    stopped_check = check_pod_stopped(decision, node, pod)
-    return Step(
+    is_moved = check_manifest_moved(decision, node, pod)
+    step = Step(
         key=f"stop {pod} {node.host}",
         title=f"Stop {pod} on {node.host}",
         explanation="The kubelet stops a pod whose manifest is moved away.",
         action=HostCommand(build_move_command(node.layout.sudo, node.get_manifest_path(pod), destination)),
         host=node.host,
         prechecks=(make_host_identity_check(node), *installer_checks),
-        already_done=stopped_check,
-        goal=Goal(
-            stopped_check,
-            STOP_TIMEOUT_BY_POD.get(pod, DEFAULT_STOP_TIMEOUT),
-            usual_seconds=max(
-                get_usual_stop_seconds(name) for name in (pod, *list_pod_containers(decision, pod))
-            ),
-            alternatives=SLOW_STOP_ADVICE.format(host=node.host),
-        ),
+        polls=PollScope.EVERYTHING if installer_checks else PollScope.MEMBERS,
+        already_done=is_moved,
+        goal=Goal(is_moved, polls=PollScope.NOTHING),
         skippable=False,
-        estimate=ESTIMATED_STOP_SECONDS_BY_POD.get(pod, DEFAULT_ESTIMATED_STOP_SECONDS),
+        estimate=1.0,
         changes=(make_manifest_move_change(node, pod, destination),),
+    )
+    return _use_disable_script(step, decision, node) if node.disabled else step
+
+
+def _use_disable_script(step: Step, decision: RestoreTargets, node: ControlPlaneNode) -> Step:
+    """Runs of earlier releases use this script, which moves the manifest and then waits for that one host."""
+    layout, moved_manifest = node.layout, decision.get_moved_manifest_path(node, "etcd")
+    script = posixpath.join(posixpath.dirname(layout.resolve(layout.restore_script)), DISABLE_SCRIPT_NAME)
+    undo_advice = f"To undo it: sudo mv {node.disabled_manifest} {node.get_manifest_path('etcd')}"
+    watch = make_script_watcher(decision, node, DISABLE_SCRIPT_NAME, undo_advice)
+    change = make_manifest_move_change(
+        node, "etcd", node.disabled_manifest, earlier_destination=moved_manifest
+    )
+    return replace(
+        step,
+        action=HostJob((*layout.sudo, script), directory=layout.resolve(layout.jobs), watch=watch),
+        cancel_note=f"The script stops. {undo_advice}",
+        changes=(change,),
+        derive_changes=make_disable_etcd_reporter(node, moved_manifest),
     )

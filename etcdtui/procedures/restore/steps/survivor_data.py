@@ -1,7 +1,7 @@
 """The steps that restore a surviving member's own database with cluster-restore.sh.
 
-A first copy is verified before anything is stopped. The member may apply more until it stops, so what is
-restored comes from the safety copy, which the script's prechecks compare with the stopped member's data.
+The database is copied on its host before anything is stopped. That copy is downloaded to verify it, and
+becomes the snapshot where it is. Only if the member applies more until it stops is that done again.
 """
 
 from __future__ import annotations
@@ -20,6 +20,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.local_files import ensure_private_directory
 from etcdtui.model.backups.verification import SnapshotFacts
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import (
     WARNING_FACT,
@@ -37,7 +38,7 @@ from etcdtui.procedures.restore.chosen_backup import (
     get_backup,
     locate_local_backup,
 )
-from etcdtui.procedures.restore.decision import OldFile, RestoreDecision
+from etcdtui.procedures.restore.decision import ChosenBackup, OldFile, RestoreDecision
 from etcdtui.procedures.restore.revision_bump import build_restore_command
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan
 from etcdtui.procedures.restore.steps import database_copies
@@ -48,24 +49,25 @@ from etcdtui.procedures.restore.steps.run_script import (
     make_restore_script_steps,
 )
 from etcdtui.procedures.restore.steps.save_resources import save_resources
-from etcdtui.procedures.restore.surveying.databases import get_database_path
+from etcdtui.procedures.restore.surveying.databases import get_database_path, read_database
 from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.typed_command import format_typed_command
-from etcdtui.remote.host_download import compute_digest_on_host
+from etcdtui.shell import load_script
 from etcdtui.text import format_number
 
-SOURCE_DIGEST_FACT: Final = "source_sha256"  # of the host's file from which the snapshot was made
-MAX_DOWNLOAD_ATTEMPTS = 3  # without quorum, a running member rarely writes
+# Revision, consistent index and members. A digest would not do, because etcd writes at every start and stop.
+POSITION_FACT: Final = "position"
+STILL_WRITING_EXIT_CODE = 3  # of copy_database.sh
 
 
 def make_verify_survivor_steps(decision: RestoreDecision) -> tuple[Step, ...]:
-    """Return the steps before the stop. A database that was moved aside no longer changes."""
+    """Return the steps before the stop."""
     host = decision.recovery.host
     verify_step = Step(
         key=VERIFY_STEP_KEY,
         title=f"Verify the data of {host}",
-        explanation="Its database is downloaded. Nothing is stopped unless every page is intact.",
+        explanation="A copy of its database is downloaded. Nothing is stopped unless every page is intact.",
         action=LocalWork(_verify_current_data(decision)),
         host=host,
         prechecks=(make_host_identity_check(decision.recovery),),
@@ -73,7 +75,7 @@ def make_verify_survivor_steps(decision: RestoreDecision) -> tuple[Step, ...]:
         estimate=estimate_verification_seconds(decision),
         changes=(),
     )
-    return (verify_step, make_deliver_step(decision)) if decision.moved_database else (verify_step,)
+    return verify_step, make_deliver_step(decision)
 
 
 def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
@@ -81,15 +83,16 @@ def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     verify_step = Step(
         key=VERIFY_STOPPED_STEP_KEY,
         title="Verify the stopped member's data",
-        explanation="If it has changed since the first copy, it is downloaded and verified again.",
+        explanation="If it has new writes since the first copy, it is downloaded and verified again.",
         action=LocalWork(_verify_stopped_data(decision)),
         host=decision.recovery.host,
         prechecks=(make_host_identity_check(decision.recovery),),
         skippable=False,
-        estimate=estimate_verification_seconds(decision),
+        polls=PollScope.MEMBERS,
+        estimate=2.0,
         changes=(),
     )
-    after_copy = () if decision.moved_database else (verify_step, make_deliver_step(decision))
+    after_copy = () if decision.moved_database else (verify_step,)
     gate = _make_gate(decision, decision.lost, f"revision {format_number(decision.revision)}")
     return tuple(
         replace(step, gate=gate, make_gate=_make_current_gate(decision))
@@ -131,7 +134,8 @@ def _verify_current_data(context: StepContext, report: Reporter, decision: Resto
         f"{choose_wording('press R, then o or b', other_member)}."
     )
     try:
-        facts, digest = _download_changing_database(context, report, decision, directory)
+        path = decision.moved_database or _copy_database(context, report, decision)
+        facts = _download_database(context, report, decision, path, "current")
     except (NotFound, DamagedDatabase) as error:
         return CheckResult(False, f"The data of {host} cannot be used. {error.message} {advice}")
     packing = save_resources(decision)(context, report)
@@ -147,57 +151,58 @@ def _verify_current_data(context: StepContext, report: Reporter, decision: Resto
     except (NotFound, DamagedDatabase) as error:
         problem = packing.facts.get(WARNING_FACT) or error.message
         return CheckResult(False, f"The restore needs the static pods' files of {host}. {problem} {advice}")
-    return _report_snapshot(decision, directory, facts, digest, decision.revision, advice)
+    backup = database_copies.describe_collected_backup(decision.backup, facts, directory)
+    result = _report_snapshot(backup, directory, facts, decision.revision, advice)
+    return replace(result, facts={**result.facts, POSITION_FACT: _read_position(context, host, path)})
 
 
-def _download_changing_database(
-    context: StepContext, report: Reporter, decision: RestoreDecision, directory: Path
-) -> tuple[SnapshotFacts, str]:
-    """Download the database of a member that may be running. A copy during which it wrote may be torn."""
-    snapshot = directory / decision.backup.snapshot.name
-    source = decision.moved_database or get_database_path(decision.recovery.member_directory)
-    for _ in range(MAX_DOWNLOAD_ATTEMPTS):
-        # The part from an earlier attempt may be of another state of the file.
+def _copy_database(context: StepContext, report: Reporter, decision: RestoreDecision) -> str:
+    """Copy the database of a member that may be running, and return the path of the copy."""
+    node, copy = decision.recovery, decision.first_database_copy
+    script = ("sh", "-c", load_script("restore/copy_database"), "etcdtui-copy-database")
+    argv = (*node.layout.sudo, *script, get_database_path(node.member_directory), copy)
+    report.check_before_change()
+    result = context.runner(node.host).run(argv, timeout=database_copies.HOST_COPY_TIMEOUT)
+    if result.status == STILL_WRITING_EXIT_CODE:
+        raise NotAllowed(
+            f"etcd on {node.host} keeps writing to its database, so no consistent copy could be made. "
+            "Nothing was stopped.",
+            "Check whether quorum has returned. If not, try again in a minute.",
+            code=Refusal.FILE_CHANGED,
+        )
+    if not result.ok:
+        raise NotFound(f"It could not be copied: {result.reason}.")
+    if result.stdout:  # an interrupted download was of another copy
+        snapshot = locate_local_backup(decision, context) / decision.backup.snapshot.name
         shutil.rmtree(database_copies.locate_download(snapshot, "current"), ignore_errors=True)
-        try:
-            return _download_database(context, report, decision, source, snapshot, "current")
-        except NotAllowed as refusal:
-            if refusal.code is not Refusal.FILE_CHANGED:
-                raise
-            report.log(refusal.message)
-    raise NotAllowed(
-        f"etcd on {decision.recovery.host} keeps writing to its database, so no consistent copy could be "
-        "made. Nothing was stopped.",
-        "Check whether quorum has returned. If not, try again in a minute.",
-        code=Refusal.FILE_CHANGED,
-    )
+    return copy
 
 
 def _download_database(
-    context: StepContext,
-    report: Reporter,
-    decision: RestoreDecision,
-    path: str,
-    snapshot: Path,
-    download_name: str,
-) -> tuple[SnapshotFacts, str]:
+    context: StepContext, report: Reporter, decision: RestoreDecision, path: str, download_name: str
+) -> SnapshotFacts:
     file = OldFile(decision.recovery.host, path)
+    snapshot = locate_local_backup(decision, context) / decision.backup.snapshot.name
     convert = partial(database_copies.make_snapshot, context, report)
     return database_copies.download_and_convert(
         context, report, file, snapshot, convert, download_name=download_name
     )
 
 
+def _read_position(context: StepContext, host: str, path: str) -> list[int | None] | None:
+    position = read_database(context, host, path).position
+    return [position.revision, position.index, *sorted(position.members)] if position else None
+
+
 @deferred_work
 def _verify_stopped_data(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
     recovery, first = decision.recovery, get_backup(decision, context)
     path, directory = get_database_path(decision.copied_data), locate_local_backup(decision, context)
-    digest = compute_digest_on_host(context.runner(recovery.host), recovery.layout.sudo, path)
-    if digest == context.get_fact(VERIFY_STEP_KEY, SOURCE_DIGEST_FACT):
+    position = _read_position(context, recovery.host, path)
+    if position and position == context.get_fact(VERIFY_STEP_KEY, POSITION_FACT):
         return CheckResult(True, f"The data of {recovery.host} has not changed since it was verified.")
-    snapshot = directory / first.snapshot.name
     try:
-        facts, digest = _download_database(context, report, decision, path, snapshot, "stopped")
+        facts = _download_database(context, report, decision, path, "stopped")
     except (NotFound, DamagedDatabase) as error:
         return CheckResult(
             False,
@@ -205,19 +210,23 @@ def _verify_stopped_data(context: StepContext, report: Reporter, decision: Resto
             f"copy is intact, at revision {format_number(first.revision)}. To restore that, abandon this "
             f"run, then run: {format_cli_command('restore --dry-run --backup', str(directory))}",
         )
-    return _report_snapshot(decision, directory, facts, digest, first.revision, advise_new_plan())
+    backup = database_copies.describe_collected_backup(decision.backup, facts, directory)
+    result = _report_snapshot(backup, directory, facts, first.revision, advise_new_plan())
+    if not result.allowed:
+        return result
+    report.check_before_change()
+    outcome = database_copies.make_snapshot_on_host(context, decision, path, backup.snapshot)
+    if not outcome.ok:
+        message = f"The snapshot could not be made on {recovery.host}: {outcome.reason}."
+        return CheckResult(False, f"{message} Fix that, then try again.")
+    return result
 
 
 def _report_snapshot(
-    decision: RestoreDecision,
-    directory: Path,
-    facts: SnapshotFacts,
-    source_digest: str,
-    expected_revision: int,
-    advice: str,
+    backup: ChosenBackup, directory: Path, facts: SnapshotFacts, expected_revision: int, advice: str
 ) -> CheckResult:
     """Record the snapshot as the one to restore, unless it lacks writes that the member had before."""
-    host, revision = decision.recovery.host, format_number(facts.revision)
+    host, revision = backup.host, format_number(facts.revision)
     if facts.revision < expected_revision:
         return CheckResult(
             False,
@@ -228,6 +237,4 @@ def _report_snapshot(
         f"The data of {host} is intact, at revision {revision}. It is saved in {directory}.",
         *database_copies.list_alarm_warnings(facts),
     )
-    backup = database_copies.describe_collected_backup(decision.backup, facts, directory)
-    collected = {COLLECTED_BACKUP_FACT: asdict(backup), SOURCE_DIGEST_FACT: source_digest}
-    return replace(result, facts={**result.facts, **collected})
+    return replace(result, facts={**result.facts, COLLECTED_BACKUP_FACT: asdict(backup)})

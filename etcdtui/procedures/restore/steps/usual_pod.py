@@ -6,25 +6,62 @@ replaces it only after the others have joined, and not at all while a node is do
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.obstacles.obstacle import Action, find_blocker
 from etcdtui.model.obstacles.table import list_obstacles
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Goal, HostCommand, Step, StepContext, refuse_during_rollout
 from etcdtui.procedures.restore.decision import QuorumDecision
+from etcdtui.procedures.restore.script_progress import SLOW_STOP_ADVICE
 from etcdtui.procedures.restore.steps.checks.check_etcd import find_recovery_etcd_access, read_restored_status
+from etcdtui.procedures.restore.steps.pod_start import (
+    USUAL_POD_STEP_KEY,
+    USUAL_START_SECONDS,
+    make_etcd_start_goal,
+    make_pod_start_step,
+)
+from etcdtui.procedures.restore.steps.stop_hosts import ESTIMATED_STOP_SECONDS_BY_POD, STOP_TIMEOUT_BY_POD
 from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check, read_restore_host_state
 from etcdtui.shell import load_script
 
-RESTART_TIMEOUT = 600.0  # seconds; without the API, the kubelet can take minutes to start a pod
-USUAL_RESTART_SECONDS = 120.0
+REPLACE_STEP_KEY = "usual pod"
 
 
-def make_usual_pod_step(decision: QuorumDecision) -> Step:
+def make_usual_pod_steps(decision: QuorumDecision) -> tuple[Step, ...]:
+    host = decision.recovery.host
+    goal = replace(
+        make_etcd_start_goal(decision, _check_usual_pod_runs(decision)),
+        alternatives=f"Read the logs of the kubelet and the pod on {host}. Only if no other member has "
+        f"joined, you can run {decision.script_path} there again and skip this step. "
+        "etcd must then not restart until the operator has replaced that pod.",
+    )
+    wait_step = Step(
+        key="usual etcd",
+        title="Wait for etcd's usual pod",
+        explanation="This ends the second outage.",
+        host=host,
+        skip_if=_check_nothing_to_wait_for,
+        goal=goal,
+        estimate=USUAL_START_SECONDS,
+        added_on_resume=True,
+    )
+    return _make_replace_step(decision), make_pod_start_step(decision, USUAL_POD_STEP_KEY), wait_step
+
+
+def _check_nothing_to_wait_for(context: StepContext) -> CheckResult:
+    if context.get_fact(REPLACE_STEP_KEY, "skipped"):
+        return CheckResult(True, "the pod was not replaced.")
+    return CheckResult(False, "The pod was replaced.")
+
+
+def _make_replace_step(decision: QuorumDecision) -> Step:
     node = decision.recovery
     layout, host = node.layout, node.host
     script = ("sh", "-c", load_script("restore/usual_pod"), "etcdtui-usual-pod")
@@ -34,22 +71,21 @@ def make_usual_pod_step(decision: QuorumDecision) -> Step:
         decision.get_moved_manifest_path(node, "etcd"),
     )
     return Step(
-        key="usual pod",
+        key=REPLACE_STEP_KEY,
         title=f"Start etcd's usual pod on {host}",
-        explanation="The script's pod would drop all other members at every restart.",
+        explanation="etcd and the API go down once more. The script's pod would drop all other members "
+        "at every restart.",
         action=HostCommand((*layout.sudo, *script, *paths), repeatable=True),
         host=host,
         prechecks=(make_host_identity_check(node), _check_can_restart(decision)),
         already_done=_check_usual_pod_runs(decision),
         goal=Goal(
-            _check_usual_pod_runs(decision),
-            RESTART_TIMEOUT,
-            usual_seconds=USUAL_RESTART_SECONDS,
-            alternatives=f"Restart the kubelet on {host}, and read the pod's log. Only if no other member "
-            f"has joined, you can run {decision.script_path} there again and skip this step. "
-            "etcd must then not restart until the operator has replaced that pod.",
+            _check_restore_pod_gone(decision),
+            STOP_TIMEOUT_BY_POD["etcd"],
+            alternatives=SLOW_STOP_ADVICE.format(host=host),
+            polls=PollScope.NOTHING,
         ),
-        estimate=USUAL_RESTART_SECONDS,
+        estimate=ESTIMATED_STOP_SECONDS_BY_POD["etcd"],
         changes=(StepChange("etcd runs in its usual pod", host=host),),
         added_on_resume=True,
     )
@@ -66,6 +102,15 @@ def _check_can_restart(context: StepContext, decision: QuorumDecision) -> CheckR
     if obstacle := find_blocker(list_obstacles(view, Action.RESTART_RESTORED, node)):
         return refuse_during_rollout(obstacle.message)
     return CheckResult(True, f"etcd on {host} can be restarted.")
+
+
+@deferred
+def _check_restore_pod_gone(context: StepContext, decision: QuorumDecision) -> CheckResult:
+    host = decision.recovery.host
+    state = read_restore_host_state(decision, decision.recovery, context)
+    if "etcdctl" in state.running_containers or (state.runtime_responded and not state.running_containers):
+        return CheckResult(True, f"The script's pod has stopped on {host}.")
+    return CheckResult(False, f"The script's pod has not stopped on {host} yet.")
 
 
 @deferred

@@ -1,7 +1,6 @@
 """Warnings about unrelated pods that OpenShift's scripts would wait for. No I/O.
 
-cluster-restore.sh, quorum-restore.sh and disable-etcd.sh find containers by name alone, and wait indefinitely
-until none is running.
+They find containers by name alone, and wait indefinitely until none is running.
 """
 
 from __future__ import annotations
@@ -18,14 +17,11 @@ MAX_NAMED_PODS = 3
 
 
 def warn_about_foreign_pods(survey: Survey, decision: RestoreTargets) -> str:
-    """Return the warning for a plan, or "" if no host that runs one of the scripts has such a pod."""
-    pods: list[str] = []
-    nodes_with_disable_script = [node for node in decision.reachable_others if node.disabled]
-    for node in (decision.recovery, *nodes_with_disable_script):
-        report = survey.reports.get(node.host)
-        if isinstance(report, HostReport):
-            host_pods = list_foreign_pods(report.containers, decision.waiting_pods)
-            pods += [f"{pod} on {node.host}" for pod in host_pods]
+    """Return the warning for a plan, or "" if the recovery host has no such pod."""
+    host = decision.recovery.host
+    report = survey.reports.get(host)
+    containers = report.containers if isinstance(report, HostReport) else ()
+    pods = [f"{pod} on {host}" for pod in list_foreign_pods(containers, decision.waiting_pods)]
     if not pods:
         return ""
     return (

@@ -10,6 +10,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift.containers import RunningContainer, parse_containers
 from etcdtui.openshift.host.printed_values import group_by_keyword
+from etcdtui.parallel import Failure, Value, call_for_each
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state, refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, StepContext
@@ -19,8 +20,10 @@ from etcdtui.procedures.restore.decision import STATIC_PODS, ControlPlaneNode, R
 from etcdtui.shell import load_script
 from etcdtui.text import join_with_and, sanitize
 
+STOPPED_STEP_KEY = "stopped"
 HOST_QUERY_TIMEOUT = 20.0  # seconds for one request to a host
 NO_MANIFEST_CLAUSE = "there was no manifest to be moved."
+_LOST_HOST_ADVICE = "If it does not come back, abandon this run and plan again."
 _HOST_STATE_SCRIPT = load_script("restore/host_state")
 
 
@@ -62,7 +65,7 @@ def read_restore_host_state(
         manifest_path_pairs += [node.get_manifest_path(pod), decision.get_moved_manifest_path(node, pod)]
     if node == decision.recovery:  # cluster-restore.sh moves these manifests itself
         for pod in decision.non_etcd_pods_to_stop:
-            manifest_path_pairs += ["", decision.get_script_manifest_path(pod)]
+            manifest_path_pairs += ["", decision.get_old_manifest_path(pod)]
     if node.disabled_manifest:
         manifest_path_pairs += ["", node.disabled_manifest]
     argv = (
@@ -91,13 +94,33 @@ def read_restore_host_state(
         stray_files=tuple(sections.get("stray", [])),
         manifests=frozenset(sections.get("manifest", [])),
         moved_manifests=frozenset(sections.get("aside", [])),
-        running_containers=tuple(sections.get("running", [])),
+        running_containers=tuple(
+            name for name in decision.waiting_pods if name in sections.get("running", [])
+        ),
         runtime_responded="no-runtime" not in sections,
         crictl_lines=tuple(sections.get("seen", [])),
         crosses_filesystems="apart" in sections,
         installer_running="installer" in sections,
         containers=parse_containers(sections.get("container", [])),
     )
+
+
+def read_host_states(
+    decision: RestoreTargets, nodes: Sequence[ControlPlaneNode], context: StepContext
+) -> list[tuple[ControlPlaneNode, RestoreHostState]]:
+    """Query the hosts at the same time. Raises the error of the first one that fails."""
+    outcomes = call_for_each(
+        "reading a host",
+        lambda node: read_restore_host_state(decision, node, context),
+        nodes,
+        runtime=context.runtime,
+    )
+    states = []
+    for node, outcome in outcomes.items():
+        if not isinstance(outcome, Value):
+            raise outcome.error if isinstance(outcome, Failure) else Unreachable(f"{node.host} is silent.")
+        states.append((node, outcome.value))
+    return states
 
 
 def list_pod_containers(decision: RestoreTargets, pod: str) -> tuple[str, ...]:
@@ -118,14 +141,15 @@ def make_host_identity_check(node: ControlPlaneNode) -> Check:
 
 
 @precheck(Refusal.CLUSTER_RUNS)
-def check_pod_stopped(
+def check_manifest_moved(
     context: StepContext, decision: RestoreTargets, node: ControlPlaneNode, pod: str
 ) -> CheckResult:
-    """Check that the pod's manifest has been moved away and that none of its containers is running."""
-    return _check_pod_stopped_in_state(decision, node, pod, read_restore_host_state(decision, node, context))
+    return _check_manifest_moved_in_state(
+        decision, node, pod, read_restore_host_state(decision, node, context)
+    )
 
 
-def _check_pod_stopped_in_state(
+def _check_manifest_moved_in_state(
     decision: RestoreTargets, node: ControlPlaneNode, pod: str, state: RestoreHostState
 ) -> CheckResult:
     if node.get_manifest_path(pod) in state.manifests:
@@ -134,6 +158,29 @@ def _check_pod_stopped_in_state(
         if moved_path in state.moved_manifests:
             restored_note = f", and so is {moved_path}: someone put it back. Move it out again"
         return CheckResult(False, f"{node.get_manifest_path(pod)} is still on {node.host}{restored_note}.")
+    manifest_path = decision.get_moved_manifest_path(node, pod)
+    # etcd's manifest may have been moved by disable-etcd.sh instead, which uses its own directory.
+    if (
+        pod == "etcd"
+        and manifest_path not in state.moved_manifests
+        and node.disabled_manifest in state.moved_manifests
+    ):
+        manifest_path = node.disabled_manifest
+    has_manifest = manifest_path in state.moved_manifests
+    manifest_note = f"its manifest is {manifest_path}." if has_manifest else NO_MANIFEST_CLAUSE
+    return CheckResult(
+        True,
+        f"{pod} on {node.host} is set to stop; {manifest_note}",
+        {"paths": [manifest_path] if has_manifest else []},
+    )
+
+
+def _check_pod_stopped_in_state(
+    decision: RestoreTargets, node: ControlPlaneNode, pod: str, state: RestoreHostState
+) -> CheckResult:
+    moved = _check_manifest_moved_in_state(decision, node, pod, state)
+    if not moved.allowed:
+        return moved
     if not state.runtime_responded:
         return CheckResult(
             False,
@@ -148,21 +195,21 @@ def _check_pod_stopped_in_state(
             f"{node.host}{format_crictl_lines(state, still_running)}."
         )
         return CheckResult(False, message)
-    manifest_path = decision.get_moved_manifest_path(node, pod)
-    # etcd's manifest may have been moved by disable-etcd.sh instead, which uses its own directory.
-    if (
-        pod == "etcd"
-        and manifest_path not in state.moved_manifests
-        and node.disabled_manifest in state.moved_manifests
-    ):
-        manifest_path = node.disabled_manifest
-    has_manifest = manifest_path in state.moved_manifests
-    manifest_note = f"its manifest is {manifest_path}." if has_manifest else NO_MANIFEST_CLAUSE
-    return CheckResult(
-        True,
-        f"{pod} on {node.host} is stopped; {manifest_note}",
-        {"paths": [manifest_path] if has_manifest else []},
-    )
+    return moved
+
+
+@precheck(Refusal.CLUSTER_RUNS)
+def check_pods_stopped(context: StepContext, decision: RestoreTargets) -> CheckResult:
+    """Check on every host that the manifests are gone, and that none of their containers is running."""
+    try:
+        states = read_host_states(decision, decision.stopped_nodes, context)
+    except Unreachable as error:
+        return refuse_as_unknown(f"{error.message} {_LOST_HOST_ADVICE}")
+    for node, state in states:
+        for pod in decision.list_stopped_pods(node):
+            if not (result := _check_pod_stopped_in_state(decision, node, pod, state)).allowed:
+                return result
+    return CheckResult(True, f"The pods have stopped on {join_with_and([node.host for node, _ in states])}.")
 
 
 @precheck(Refusal.CLUSTER_RUNS)
@@ -173,16 +220,15 @@ def check_hosts_as_left(
 
     A run that moves the data back itself turns ``with_data`` off.
     """
-    for node in decision.stopped_nodes:
-        # Query the host only once, so that all facts are from the same moment.
-        try:
-            state = read_restore_host_state(decision, node, context)
-        except Unreachable as error:
-            return refuse_as_unknown(
-                f"{error.message} If it does not come back, abandon this run and plan again."
-            )
+    try:
+        states = read_host_states(decision, decision.stopped_nodes, context)
+    except Unreachable as error:
+        return refuse_as_unknown(f"{error.message} {_LOST_HOST_ADVICE}")
+    has_waited = context.get_step_history(STOPPED_STEP_KEY).is_settled
+    check_pod = _check_pod_stopped_in_state if has_waited else _check_manifest_moved_in_state
+    for node, state in states:
         verdicts = [
-            _check_pod_stopped_in_state(decision, node, pod, state)
+            check_pod(decision, node, pod, state)
             for pod in decision.pods_to_stop
             if context.get_step_history(f"stop {pod} {node.host}").is_settled
         ]

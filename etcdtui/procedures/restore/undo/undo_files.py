@@ -110,7 +110,10 @@ def locate_moved_files(restore: RestoreTargets, undo: UndoParameters) -> MovedFi
             if change.path:
                 host_and_path = (change.host, change.path)
                 locations[host_and_path] = (*locations.get(host_and_path, ()), *change.undo_sources)
-    targets = replace(restore, stamp=undo.stamp, beside=undo.beside or ())
+    others = tuple(replace(node, disabled="") for node in restore.others)
+    targets = replace(
+        restore, stamp=undo.stamp, beside=undo.beside or (), others=others, stops_all_pods_first=True
+    )
     return MovedFiles(restore, undo, targets, locations)
 
 

@@ -310,6 +310,7 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         conditions=conditions,
         incomplete=describe_missing_nodes(second_restore) if second_restore else "",
         warning=outlook.warning,
+        was_reordered=True,
         noun="undo",
     )
     return add_change_report(procedure)

@@ -38,7 +38,12 @@ from etcdtui.procedures.restore.steps.move_back import (
     make_return_file_step,
 )
 from etcdtui.procedures.restore.steps.running_rollout import make_wait_for_rollout_step
-from etcdtui.procedures.restore.steps.stop_hosts import make_start_confirmation_step, make_stop_host_steps
+from etcdtui.procedures.restore.steps.stop_hosts import (
+    make_move_data_step,
+    make_start_confirmation_step,
+    make_stop_pods_steps,
+    make_wait_for_stop_step,
+)
 from etcdtui.procedures.restore.surveying.host_state import (
     check_hosts_as_left,
     make_host_identity_check,
@@ -70,11 +75,9 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
             f"Stop {restore.cluster_label}",
             make_wait_for_rollout_step(targets),
             replace(confirm_step, make_gate=make_current_undo_gate(restore, outlook)),
-            *(
-                step
-                for node in nodes
-                for step in make_stop_host_steps(targets, node, MOVE_RESTORED_DATA_REASON)
-            ),
+            *make_stop_pods_steps(targets),
+            make_wait_for_stop_step(targets, f"aside {restore.recovery.host}"),
+            *(make_move_data_step(targets, node, MOVE_RESTORED_DATA_REASON) for node in nodes),
         ),
         assign_phase(
             "Move the old data back",

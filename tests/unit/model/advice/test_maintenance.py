@@ -713,7 +713,7 @@ class FakeScriptedContext(FakeContext):
         super().__init__(views[0], runner or FakeRunner())
         self.script = list(views[1:])
 
-    def refresh_view(self, timeout: float) -> ClusterView:
+    def refresh_view(self, timeout: float, scope=None) -> ClusterView:
         super().refresh_view(timeout)
         if self.script:
             self.current_view = self.script.pop(0)

@@ -429,7 +429,7 @@ class TestVerify:
         count = iter(range(9))
         context = make_context()
 
-        def refresh_slowly(timeout: float) -> ClusterView:
+        def refresh_slowly(timeout: float, scope) -> ClusterView:
             time.sleep(0.05)
             return context.view()
 

@@ -40,6 +40,7 @@ from tests.support.restore.builders import (
     make_restore_survey,
     make_survivors,
 )
+from tests.support.restore.etcd_only_release import rebuild_as_released
 from tests.support.restore.journaled_restore import (
     MOVED_MANIFEST,
     make_command_entries,
@@ -217,7 +218,12 @@ def test_changes_of_the_script_are_derived_from_its_output(
     stopped = make_command_entries(
         "stop etcd masternode3", f"etcd on masternode3 is stopped; its manifest is {aside}."
     )
-    run = make_run(tmp_path, *stopped, *make_command_entries("restore", "So.", status=status, stdout=output))
+    run = make_run(
+        tmp_path,
+        *stopped,
+        *make_command_entries("restore", "So.", status=status, stdout=output),
+        procedure=rebuild_as_released(make_plan_for_third_node()),
+    )
     etcd, script, *moved = list_changes(run)
     assert script.description.startswith("the script cluster-restore.sh ") and script.description.endswith(
         expected
@@ -357,7 +363,7 @@ def test_completed_restore_suggests_the_undo_command_instead_of_manual_moves(tmp
 def test_manifest_moved_by_disable_etcd_sh_is_reported_at_the_scripts_path(
     tmp_path: Path,
 ) -> None:
-    restore_plan = etcd_only_release.make_etcd_only_plan()
+    restore_plan = rebuild_as_released(etcd_only_release.make_etcd_only_plan())
     message = (
         "etcd on masternode1 is stopped; its manifest is /home/core/assets/manifests-stopped/etcd-pod.yaml."
     )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -86,7 +87,7 @@ def test_restore_recorded_by_a_released_version_can_be_undone(record, tmp_path):
 
 def test_undo_ignores_the_scripts_directories_if_the_script_never_ran():
     """They may hold the files of an earlier restore."""
-    decision = make_decision_for_first_node()
+    decision = replace(make_decision_for_first_node(), stops_all_pods_first=False)
     before = collect_undo_moves(decision, ran=False)
     after = collect_undo_moves(decision)
     for path in (decision.recovery.member_directory, decision.recovery.get_manifest_path("kube-apiserver")):

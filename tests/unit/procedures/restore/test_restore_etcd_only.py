@@ -7,12 +7,9 @@ from pathlib import Path
 
 from etcdtui.procedures.engine.procedure import (
     HostCommand,
-    HostJob,
-    Step,
 )
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.script_output import parse_script_progress
-from etcdtui.procedures.restore.steps import etcd_only
 from tests.support.records import rebuild_from_record
 from tests.support.restore.builders import (
     get_plan_step,
@@ -45,21 +42,20 @@ def make_etcd_only_decision() -> RestoreDecision:
 # -- the plan
 
 
-def test_plan_stops_only_etcd_and_uses_disable_etcd_sh() -> None:
+def test_plan_stops_only_etcd_on_all_hosts_before_it_waits() -> None:
     steps = [key for key in list_step_keys(make_etcd_only_plan()) if not key.startswith("accept")]
     assert steps[:5] == ["check", "prove", "deliver", "fresh", "without"]
     assert steps[5:] == [
-        *("no rollout", "begin"),
-        *("stop etcd masternode1", "aside masternode1", "stop etcd masternode2", "aside masternode2"),
-        *("stop etcd masternode3", "resources", "safe", "raise", "label", "restore", "etcd", "keys", "api"),
+        *("no rollout", "begin", "resources"),
+        *("stop etcd masternode1", "stop etcd masternode2", "stop etcd masternode3", "label", "caches"),
+        *("stopped", "aside masternode1", "aside masternode2"),
+        *("safe", "raise", "restore", "start restore pod", "etcd", "keys", "api"),
         *("api address", "asking", "approve client", "nodes", "approve serving"),
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),
         *("take", "verify", "bring", "prove anew", "manifest", "report"),
     ]
     stop = get_plan_step(make_etcd_only_plan(), "stop etcd masternode1")
-    assert isinstance(stop.action, HostJob) and stop.argv == ("sudo", "-n", "/usr/local/bin/disable-etcd.sh")
-    assert "/home/core/assets/manifests-stopped/etcd-pod.yaml" in stop.cancel_note
     assert not stop.skippable and not get_plan_step(make_etcd_only_plan(), "aside masternode1").skippable
 
 
@@ -79,10 +75,7 @@ def test_restore_method_is_chosen_by_the_recovery_hosts_script_not_by_an_updated
     decision = make_restore_plan(
         make_restore_survey(make_backup_copy(), reports=reports, surviving=surviving), host="masternode3"
     ).decision
-    assert not decision.etcd_only and not any(m.disabled for m in decision.others)
-    assert not make_etcd_only_decision().recovery.disabled and all(
-        m.disabled for m in make_etcd_only_decision().others
-    )
+    assert not decision.etcd_only
 
 
 def test_etcd_only_plan_is_rebuilt_identically_from_the_journal() -> None:
@@ -116,14 +109,8 @@ def test_completion_banner_and_nonempty_directory_error_are_parsed() -> None:
     assert "contains other files" in full.error and full.old_data_moved and not full.completed
 
 
-def get_stop_step(sandbox: RestoreSandbox) -> Step:
-    return next(
-        s for s in etcd_only.make_stop_etcd_steps(sandbox.decision) if s.key == "stop etcd masternode2"
-    )
-
-
 def test_disable_etcd_sh_stops_etcd_and_leaves_the_other_pods(etcd_only_sandbox: RestoreSandbox) -> None:
-    stop = get_stop_step(etcd_only_sandbox)
+    stop = etcd_only_sandbox.get_step("stop etcd masternode2")
     assert stop.goal is not None
     assert not stop.goal.check(etcd_only_sandbox.context).allowed
     etcd_only_sandbox.set_running()
@@ -144,7 +131,7 @@ def test_disable_etcd_sh_stops_etcd_and_leaves_the_other_pods(etcd_only_sandbox:
     )
     subprocess.run(stop.argv, capture_output=True, check=True)  # running it twice is harmless
     etcd_only_sandbox.set_running("etcd-rev")
-    assert "etcd-rev is still running" in stop.goal.check(etcd_only_sandbox.context).reason
+    assert "etcd-rev is still running" in etcd_only_sandbox.check_goal("stopped")[1]
     etcd_only_sandbox.set_running()
     etcd_only_sandbox.run_command("aside masternode2")
     assert etcd_only_sandbox.check_goal("aside masternode2")[0]

@@ -62,7 +62,6 @@ def test_warning_names_the_unrelated_pod_that_the_restore_script_waits_for(host,
     assert "crictl stop" not in status.alarm
 
 
-@pytest.mark.parametrize("name", ["masternode1", "masternode3"])
 @pytest.mark.parametrize(
     ("survey", "make_plan"),
     [
@@ -71,7 +70,8 @@ def test_warning_names_the_unrelated_pod_that_the_restore_script_waits_for(host,
     ],
     ids=["backup", "quorum"],
 )
-def test_plan_warns_about_an_unrelated_etcd_container_on_any_host_that_runs_a_script(survey, make_plan, name):
+def test_plan_warns_about_an_unrelated_etcd_container_on_the_recovery_host(survey, make_plan):
+    name = make_plan(survey()).decision.recovery.host
     containers = (
         RunningContainer("etcd", "openshift-etcd", "etcd-master-0"),
         RunningContainer("kube-apiserver", "hosted", "kube-apiserver-0"),  # these scripts do not wait for it

@@ -14,6 +14,7 @@ from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor
 from etcdtui.model.cluster.view import HostView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
+from etcdtui.procedures.restore.decision import STATIC_PODS
 from etcdtui.procedures.restore.host_choice import estimate_required_bytes
 from etcdtui.procedures.states import GateKind
 from tests.support.clusters.api_facts import (
@@ -373,19 +374,13 @@ def test_steps_are_ordered_so_that_no_data_is_lost() -> None:
     )
     order = [k for k in list_step_keys(restore_plan) if not k.startswith("accept")]
     assert order[:5] == ["check", "prove", "deliver", "fresh", "without"]
-    first = [f"{action} masternode1" for action in ("stop etcd", "stop kube-apiserver")]
-    assert order[5:9] == ["no rollout", "begin", *first]
-    assert order.index("aside masternode1") > order.index("stop kube-scheduler masternode1")
-    assert order.index("stop etcd masternode3") > order.index("aside masternode2")
-    assert order[order.index("stop etcd masternode3") :][:7] == [
-        "stop etcd masternode3",
-        "resources",
-        "safe",
-        "raise",
-        "label",
-        "restore",
-        "etcd",
+    assert order[5 : order.index("keys")] == [
+        *("caches", "no rollout", "begin", "resources"),
+        *(f"stop {pod} masternode{number}" for pod in STATIC_PODS for number in (1, 2, 3)),
+        *("label", "stopped", "aside masternode1", "aside masternode2"),
+        *("safe", "raise", "restore", "start restore pod", "etcd"),
     ]
+    assert order.index("redeploy kubescheduler") < order.index("redeployed kubeapiserver")
     assert order.index("guard off") < order.index("redeploy etcd") < order.index("members")
     assert order.index("members") < order.index("guard on") < order.index("redeploy kubeapiserver")
     assert order.index("approve client") < order.index("nodes") < order.index("approve serving")
@@ -419,7 +414,7 @@ def test_no_step_deletes_or_overwrites_a_file() -> None:
     )
     for step in restore_plan.steps:
         args = step.argv[2:] if step.argv[:2] == ("sudo", "-n") else step.argv
-        if args[:1] == ("mv",) or step.key.startswith("stop"):
+        if args[:1] == ("mv",) or step.key.startswith("stop "):
             assert "mv -n" in " ".join(args), step.argv
         assert "rm" not in args
         if step.key.startswith("aside"):

@@ -45,26 +45,13 @@ def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
     assert decision.lost == "nothing: masternode2 has the newest data"
     assert restore_plan.kind == "quorum-restore" and restore_plan.needs_locks
     assert [k for k in list_step_keys(restore_plan) if not k.startswith(("stop", "aside"))] == [
-        *(
-            "check",
-            "no rollout",
-            "begin",
-            "resources",
-            "safe",
-            "raise",
-            "label",
-            "restore",
-            "etcd",
-            "usual pod",
-            "api",
-        ),
+        *("check", "no rollout", "begin", "resources", "label", "caches", "safe", "raise", "restore"),
+        *("start restore pod", "etcd", "usual pod", "start usual pod", "usual etcd", "api"),
         *("api address", "asking", "approve client", "nodes", "approve serving"),
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),
     ]
-    assert list_step_keys(restore_plan).index("aside masternode3") < list_step_keys(restore_plan).index(
-        "stop etcd masternode2"
-    )
+    assert "two outages" in dict(restore_plan.summary)["Down"]
     run = restore_plan.get_step("restore")
     assert isinstance(run.action, HostJob) and run.argv == ("sudo", "-n", "/usr/local/bin/quorum-restore.sh")
     gate = restore_plan.get_step("begin").gate
@@ -173,11 +160,11 @@ def test_survivor_without_the_script_has_its_database_restored(running: set[int]
     keys = list_step_keys(plan)
     ordered = [
         "prove",
+        "deliver",
         "begin",
         "stop etcd masternode2",
         "safe",
         "prove stopped",
-        "deliver",
         "raise",
         "restore",
     ]

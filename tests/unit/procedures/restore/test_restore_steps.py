@@ -28,11 +28,13 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter
 from etcdtui.procedures.restore.off_hosts import check_hosts_are_off
 from etcdtui.procedures.restore.steps import run_script
+from etcdtui.procedures.restore.steps.database_copies import make_snapshot_on_host
 from etcdtui.procedures.restore.steps.run_script import (
     check_restore_directory,
-    make_safety_copy_steps,
+    make_safety_copy_step,
 )
 from etcdtui.procedures.restore.surveying import host_state
+from etcdtui.shell import load_script
 from tests.support.backups.local_backups import make_reproducible_resources_archive
 from tests.support.backups.snapshot_files import OPENSHIFT_SNAPSHOT, REAL_SNAPSHOTS, SNAPSHOT_OPENSHIFT_ID
 from tests.support.clusters.views import (
@@ -140,7 +142,7 @@ def test_host_state_check_raises_an_error_if_its_script_fails_or_the_output_is_t
     sandbox.fake_context.runners = {"masternode2": runner}
     runner.on("etcdtui-restore-state", out=output, status=status)
     with pytest.raises(Unreachable, match="could not be read"):
-        host_state.check_pod_stopped(sandbox.decision, sandbox.other_node, "etcd")(sandbox.context)
+        host_state.check_manifest_moved(sandbox.decision, sandbox.other_node, "etcd")(sandbox.context)
 
 
 def test_host_does_not_count_as_stopped_if_its_runtime_does_not_respond(
@@ -418,7 +420,7 @@ def test_data_that_cannot_be_copied_is_renamed_only_if_it_cannot_be_read(
     decision = replace(
         sandbox.decision, renames_unreadable_data=True, beside=(sandbox.decision.recovery.host,)
     )
-    _, step = make_safety_copy_steps(decision)
+    step = make_safety_copy_step(decision)
     assert subprocess.run(step.argv, capture_output=True).returncode == 1
     assert Path(decision.recovery.member_directory).exists()
     failing_cat = tmp_path / "bin/cat"
@@ -430,3 +432,24 @@ def test_data_that_cannot_be_copied_is_renamed_only_if_it_cannot_be_read(
     assert not list(Path(decision.safety_copy).iterdir())
     result = step.goal.check(sandbox.context)
     assert result.allowed and decision.unreadable_data in result.reason
+
+
+def test_snapshot_is_made_on_the_host_only_from_the_verified_database(sandbox: RestoreSandbox) -> None:
+    decision, snapshot = sandbox.decision, sandbox.decision.backup.snapshot
+    database, copy = f"{decision.recovery.member_directory}/snap/db", decision.first_database_copy
+    argv = ("sh", "-c", load_script("restore/copy_database"), "sh", database, copy)
+    assert [subprocess.check_output(argv) for _ in range(2)] == [b"new\n", b""]
+    assert make_snapshot_on_host(sandbox.context, decision, copy, snapshot).ok
+    Path(copy).write_bytes(b"another database")
+    assert not make_snapshot_on_host(sandbox.context, decision, copy, snapshot).ok
+    target = Path(decision.restore_directory, snapshot.name)
+    assert target.read_bytes() == REAL_SNAPSHOTS["3.5.1"] and target.stat().st_mode & 0o777 == 0o600
+    assert list(target.parent.parent.iterdir()) == [target.parent]
+
+
+def test_no_copy_is_kept_of_a_database_that_changes_during_each_copy(sandbox, tmp_path) -> None:
+    (tmp_path / "bin/cp").write_text('#!/bin/sh\n/bin/cp "$@"; echo write >>"$3"\n')
+    (tmp_path / "bin/cp").chmod(0o755)
+    database = f"{sandbox.decision.recovery.member_directory}/snap/db"
+    argv = ("sh", "-c", load_script("restore/copy_database"), "sh", database, tmp_path / "copy")
+    assert subprocess.run(argv, capture_output=True).returncode == 3 and not (tmp_path / "copy").exists()

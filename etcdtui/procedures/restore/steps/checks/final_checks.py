@@ -43,6 +43,7 @@ from etcdtui.procedures.operator.goals import (
 )
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.restore.decision import RestoreTargets
+from etcdtui.procedures.restore.outage import describe_measured_outage
 from etcdtui.procedures.restore.steps.api_address import list_address_tasks
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     find_recovery_etcd_access,
@@ -278,6 +279,7 @@ def _report_watch_risk(context: StepContext, decision: RestoreTargets, *, ends_r
     if ends_run:  # No step follows, so lead with the result.
         health_message = assess_cluster(context.view()).health.summary
         message = f"{decision.cluster} continues with the data of {decision.recovery.host}. {health_message}"
+        message = f"{message} {describe_measured_outage(decision, context)}".strip()
         return CheckResult(True, message, report_remaining_tasks(decision, context))
     return CheckResult(True, f"{watch_risk.summary}: {watch_risk.explanation}.")
 

@@ -71,7 +71,7 @@ def test_manifests_are_copied_back_and_the_originals_are_kept_for_undo(sandbox: 
     assert check_manifests(sandbox)[0]
     for pod in COMPANIONS:
         assert get_manifest_path(sandbox, pod).read_text() == pod
-        assert Path(sandbox.decision.get_script_manifest_path(pod)).read_text() == pod
+        assert Path(sandbox.decision.get_old_manifest_path(pod)).read_text() == pod
     directory = get_manifest_path(sandbox, "etcd").parent
     assert sorted(path.name for path in directory.iterdir()) == sorted(
         f"{pod}-pod.yaml" for pod in STATIC_PODS
@@ -90,7 +90,7 @@ def test_existing_manifest_is_never_overwritten(sandbox: RestoreSandbox) -> None
 
 def test_check_fails_if_a_manifest_cannot_be_found_anywhere(sandbox: RestoreSandbox) -> None:
     leave_pods_stopped(sandbox, *COMPANIONS)
-    Path(sandbox.decision.get_script_manifest_path("kube-scheduler")).unlink()
+    Path(sandbox.decision.get_old_manifest_path("kube-scheduler")).unlink()
     run_start_command(sandbox)
     assert check_manifests(sandbox) == (
         False,

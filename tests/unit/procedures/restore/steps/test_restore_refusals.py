@@ -17,10 +17,7 @@ from etcdtui.procedures.engine.conditions import CheckState, get_check_state
 from etcdtui.procedures.engine.procedure import Procedure, StepContext
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.conditions import check_quorum_as_accepted
-from etcdtui.procedures.restore.steps import etcd_only
-from etcdtui.procedures.restore.steps.stop_hosts import (
-    make_stop_other_hosts_steps,
-)
+from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.states import Ending, UserChoice
 from tests.support.clusters.views import make_down_endpoint, make_endpoint, make_healthy_view
 from tests.support.procedures.fakes import (
@@ -147,8 +144,9 @@ def test_typed_confirmation_is_required_even_if_no_other_host_is_reachable(sandb
     silent = replace(sandbox.other_node, reached=False)
     for others in ((), (silent,)):
         decision = replace(sandbox.decision, others=others)
-        for steps in (make_stop_other_hosts_steps(decision), etcd_only.make_stop_etcd_steps(decision)):
-            (first_gate,) = steps
+        for is_etcd_only in (False, True):
+            steps = make_steps_for_decision(replace(decision, etcd_only=is_etcd_only))
+            first_gate = next(step for step in steps if step.key == "begin")
             assert first_gate.key == "begin" and first_gate.gate.phrase == "prod" and not first_gate.skippable
             assert "masternode1" in first_gate.gate.prompt and "masternode2" not in first_gate.gate.prompt
 

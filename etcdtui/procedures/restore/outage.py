@@ -1,0 +1,34 @@
+"""How long a restore takes the API down: the plan's estimate, and what the run has measured."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from etcdtui.procedures.engine.conditions import select_steps
+from etcdtui.procedures.engine.procedure import Step, StepContext
+from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
+from etcdtui.text import format_duration
+
+API_STEP_KEY: Final = "api"
+API_SEEN_AT_FACT: Final = "seen_at"  # epoch seconds
+
+
+def describe_expected_outage(decision: RestoreTargets, steps: Sequence[Step]) -> str:
+    keys = select_steps(steps, first=_get_first_stop_key(decision), last=API_STEP_KEY)
+    minutes = round(sum(step.duration for step in steps if step.key in keys) / 60)
+    text = f"etcd and the API, for about {minutes} min"
+    return f"{text} in two outages: etcd restarts once" if isinstance(decision, QuorumDecision) else text
+
+
+def describe_measured_outage(decision: RestoreTargets, context: StepContext) -> str:
+    """Return a sentence, or "" if the run has not seen the API return. It may have returned a bit earlier."""
+    started_at = context.get_step_history(_get_first_stop_key(decision)).reached_at
+    ended_at = context.get_fact(API_STEP_KEY, API_SEEN_AT_FACT)
+    if not started_at or not ended_at or ended_at < started_at:
+        return ""
+    return f"The API was back within {format_duration(ended_at - started_at)} of the first stop."
+
+
+def _get_first_stop_key(decision: RestoreTargets) -> str:
+    return f"stop etcd {decision.stopped_nodes[0].host}"

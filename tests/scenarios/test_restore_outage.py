@@ -1,0 +1,54 @@
+"""A restore waits for all pods at once, and does not wait again for each host that is off."""
+
+import pytest
+
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.states import StepState
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.connections import CONNECT_TIMEOUT
+from tests.sim.faults import inject
+from tests.sim.hosts import STOP_SECONDS
+from tests.sim.user import User
+from tests.support.restore.simulated import back_up, leave_after
+
+CI = pytest.mark.tier("ci")
+
+
+def lose_two_hosts(cluster, etcdtui):
+    back_up(cluster, etcdtui)
+    inject(cluster, "off", NODE_2, NODE_3)
+    etcdtui.wait(60)
+
+
+def measure_until(step, cluster, etcdtui):
+    times = []
+    user = leave_after(step).at("begin", StepState.DONE, lambda: times.append(cluster.now))
+    etcdtui.run(etcdtui.plan_restore(host=NODE_1), user)
+    return cluster.now - times[0]
+
+
+def test_five_hosts_stop_in_little_more_than_the_time_of_their_slowest_pod(simulate):
+    cluster, etcdtui = simulate(back_up, size=5)
+    assert 1 < measure_until("restore", cluster, etcdtui) / STOP_SECONDS["kube-apiserver"] < 1.5
+
+
+@CI
+def test_steps_do_not_wait_for_a_new_timeout_of_the_hosts_that_are_off(simulate):
+    cluster, etcdtui = simulate(lose_two_hosts)
+    assert measure_until("label", cluster, etcdtui) < 2 * CONNECT_TIMEOUT
+
+
+@CI
+@pytest.mark.parametrize(("step", "blocked_step"), [("label", "safe"), ("raise", "restore")])
+def test_host_that_is_switched_on_during_the_outage_blocks_the_next_change(simulate, step, blocked_step):
+    cluster, etcdtui = simulate(lose_two_hosts)
+    user = User().at(step, StepState.DONE, cluster.hosts[NODE_3].power_on)
+    assert etcdtui.run(etcdtui.plan_restore(host=NODE_1), user).code is Refusal.CLUSTER_RUNS
+    assert user.questions[-1].step == blocked_step
+
+
+@CI
+def test_result_and_report_state_the_outage(simulate):
+    _, etcdtui = simulate(lose_two_hosts)
+    sentence = "The API was back within 3 min of the first stop."
+    assert sentence in etcdtui.complete(etcdtui.plan_restore()).message and sentence in etcdtui.user.output
