@@ -390,8 +390,12 @@ class EndpointWatcher(Watcher):
         round_trip = self.state.get_min_round_trip(host) or 0.0
         serializable: float | None = None
         linearizable: float | None = None
+        # On a busy host a read can beat every recent ping. It has succeeded, but its latency is unknown.
+        is_measured = serializable_seconds is None or serializable_seconds >= round_trip
         if serializable_seconds is not None:
             serializable = max(MIN_LATENCY_SECONDS, serializable_seconds - round_trip)
+            if not is_measured and (last := self.state.get_endpoint(self.url)) and last.reads.value:
+                serializable = last.reads.value.serializable or serializable
             if quorum_wait_seconds is not None and not read_problem:
                 # The linearizable read queues behind the other requests, so it cannot be timed directly. It
                 # costs as much as a serializable read plus the wait for the quorum.
@@ -411,6 +415,8 @@ class EndpointWatcher(Watcher):
             elif self._has_pending_read:
                 message = f"No quorum read completed within {self._timeout:.2g} s."
                 reads = reads.with_problem(Problem(Fault.NO_QUORUM_READ, message), now)
+            if linearizable is not None and not is_measured:
+                return replace(endpoint, reads=reads)
             return replace(
                 endpoint,
                 reads=reads,

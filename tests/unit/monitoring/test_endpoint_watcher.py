@@ -225,3 +225,18 @@ def test_consistently_slow_member_is_not_repeatedly_reported_as_down(monkeypatch
     problems = [poll_finds_problem() for _ in range(6)]
     assert problems[0], "the first poll does not know yet that the member is slow"
     assert not any(problems[2:])
+
+
+def test_read_that_beats_the_round_trip_counts_as_a_success_without_a_sample(monkeypatch):
+    now = [NOW]
+    state = make_single_endpoint_state(lambda: now[0])
+    monkeypatch.setattr(state, "get_min_round_trip", lambda host: 0.25)
+    watcher = EndpointWatcher(
+        URL, state, QueryHostSelector(state, lambda: None), lambda *_: None, lambda _: True
+    )
+    for seconds in (0.75, 0.125):
+        now[0] += 1
+        watcher._record_read_times("m1", seconds, 0.0, None)
+    (endpoint,) = state.view().endpoints
+    assert endpoint.linearizable.samples == endpoint.serializable.samples == (0.5,)
+    assert (endpoint.reads.value.linearizable, endpoint.reads.read_at) == (0.5, NOW + 2)
