@@ -135,7 +135,7 @@ PLANNING_REFUSALS = [
     (GONE, distortion(keep_only_failed_member), 0xA3, Refusal.NO_QUORUM, "the cluster has no quorum"),
     (GONE, fail_second_member, 0xA3, Refusal.NO_QUORUM, "has no quorum. Regain quorum first"),
     (GONE, distortion(hide_second_member), 0xA3, Refusal.QUORUM_AT_RISK, "too few members are responding"),
-    (GONE, distortion(age_member_list), 0xA3, Refusal.STALE_DATA, "9 s old; press r to refresh first"),
+    (GONE, distortion(age_member_list), 0xA3, Refusal.STALE_DATA, "the members is 9 s old"),
     (GONE, distortion(lambda view: replace(view, read_only=True)), 0xA3, Refusal.READ_ONLY, "read-only"),
     (GONE, distortion(answer_for_other_cluster), 0xA3, Refusal.MEMBER_ALIVE, "belongs to cluster dd, not c1"),
     (GONE, lose_api, 0xA3, Refusal.NO_API, "Replacing masternode3 requires the API"),
@@ -390,3 +390,9 @@ def test_truncated_or_failed_state_script_gives_no_host_state(simulate, output, 
     runner.on("etcdtui-state", out=output, status=status)
     context = FakeContext(etcdtui.monitor.view(), runner)
     assert read_host_state(etcdtui.prepared.decision.members[0], context) is None
+
+
+def test_stale_view_is_refreshed_instead_of_refusing_the_plan(simulate):
+    _, etcdtui = simulate(planned(GONE))
+    stale_view = age_member_list(etcdtui.wait(60))
+    assert "remove" in list_keys(etcdtui.operations.plan(REQUEST, stale_view))

@@ -168,7 +168,7 @@ async def test_removal_is_refused_when_the_data_of_a_paused_dashboard_is_too_old
         driver.time[0] += 20
         driver.app.update_state()
         await driver.settle()
-        assert "old; press r to refresh" in driver.words
+        assert "the data about the members is" in driver.words
 
 
 async def test_mark_survives_an_unknown_member_list_and_is_dropped_when_its_member_is_removed() -> None:

@@ -12,10 +12,11 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import MemberHealth, MemberState
 from etcdtui.model.cluster.quorum import Quorum, check_member_removal, compute_quorum
 from etcdtui.model.cluster.surplus_member import is_surplus_member
-from etcdtui.model.cluster.view import EndpointTransport
+from etcdtui.model.cluster.view import ClusterView, EndpointTransport
 from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Obstacle, ObstacleKind
 from etcdtui.model.obstacles.quorum_rules import NO_QUORUM_REASON
 from etcdtui.model.obstacles.situation import Situation, describe_states, join_labels, list_ids
@@ -39,15 +40,20 @@ def require_fresh_quorum(situation: Situation) -> Iterator[Obstacle]:
         hint = f"Regain quorum first. Diagnose a failed member ({diagnose}), or restore ({restore})."
         yield Obstacle(Refusal.NO_QUORUM, NO_QUORUM_REASON, hint)
         return
-    list_age = view.members.age(situation.now)
-    if list_age is None or not all(row.member.listed for row in rows):
+    if view.members.read_at is None or not all(row.member.listed for row in rows):
         yield Obstacle.from_missing_data("the member list is still unknown")
         return
-    read_ages = (row.endpoint.reads.age(situation.now) for row in rows if row.is_voting and row.endpoint)
-    age = max([list_age, *filter(None, read_ages)])
+    age = measure_view_age(view, situation.now)
     if age > MAX_VIEW_AGE_SECONDS:
-        refresh = view.hints.choose_wording("press r to refresh", "refresh")
-        yield Obstacle.from_missing_data(f"the data shown is {format_duration(age)} old; {refresh} first")
+        reason = f"the data about the members is {format_duration(age)} old"
+        yield Obstacle.from_missing_data(reason, CONNECTION_ADVICE)
+
+
+def measure_view_age(view: ClusterView, now: float) -> float:
+    """Return the age of the member list or of a voter's last read, whichever is oldest."""
+    rows = assess_cluster_health(view).members
+    read_ages = (row.endpoint.reads.age(now) for row in rows if row.is_voting and row.endpoint)
+    return max(filter(None, (view.members.age(now), *read_ages)), default=0.0)
 
 
 def require_surplus_removed_first(situation: Situation) -> Iterator[Obstacle]:
