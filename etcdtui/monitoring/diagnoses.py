@@ -30,10 +30,10 @@ from etcdtui.runtime import Runtime
 if TYPE_CHECKING:
     from etcdtui.model.cluster.probes.probe import MemberProbeResult
 
-PROBE_WAIT_TIMEOUT = 30.0  # seconds; a probe times out by itself before this
+PROBE_WAIT_TIMEOUT = 55.0  # seconds; a probe times out by itself before this
 # An etcd that is shutting down looks hung, so the first probe waits a little after a failure.
 FIRST_PROBE_DELAY_SECONDS = 3.0
-REPROBE_INTERVAL = 20.0  # the most seconds between two probes of a member
+REPROBE_INTERVAL = 20.0  # the most seconds between two probes of a member, unless they are slow
 HEALTHY_REPROBE_INTERVAL = 60.0  # the same for a healthy member
 # The most seconds to wait after a profile that found nothing: with strong signs of slowness, and with mild
 # signs, which a large cluster always shows.
@@ -60,11 +60,13 @@ def diagnose_members(
 ) -> ClusterView:
     """Probe the unhealthy and the suspect members and ``extra_ids``, and return the view with the results.
 
-    A probe that fails or takes longer than ``timeout`` is left out. ``on_error`` receives each failure.
+    A probe that fails, or has not inspected its host within ``timeout``, is left out. ``on_error`` receives
+    each failure.
     """
+    progress: dict[int, MemberProbeResult] = {}
 
     def run_probe(member_id: int) -> MemberProbeResult:
-        return cluster.probe_member(member_id, lambda partial_result: None)
+        return cluster.probe_member(member_id, partial(progress.__setitem__, member_id))
 
     view = cluster.view()
     member_ids = {*_find_unhealthy_members(view), *_find_suspect_members(view), *extra_ids}
@@ -76,6 +78,10 @@ def diagnose_members(
             probes[member_id] = outcome.value
         elif isinstance(outcome, Failure):
             on_error(outcome.error)
+        elif (unfinished := progress.get(member_id)) and unfinished.own_host:
+            from etcdtui.monitoring.member_probe import complete_probe  # keeps startup fast
+
+            probes[member_id] = complete_probe(unfinished, timeout)
     return replace(cluster.view(), probes=probes)
 
 
@@ -142,12 +148,17 @@ class DiagnosisWatcher(Watcher):
         now = time.monotonic()
         previous, previous_suspects = self._is_responding, self._suspect_ids
         self._is_responding = _find_unhealthy_members(view)
+        for row in assess_cluster(view).health.members:
+            # A busy query host that misses a poll has not seen the member recover.
+            if row.state is MemberState.UNKNOWN and previous.get(row.member.id) is False:
+                self._is_responding[row.member.id] = False
         self._suspect_ids = _find_suspect_members(view) - self._is_responding.keys()
         # These members have failed, recovered, or started or stopped responding since the last poll.
         changed_ids = {member_id for member_id, _ in previous.items() ^ self._is_responding.items()}
         changed_ids |= previous_suspects ^ self._suspect_ids
         previous_api_ids, self._api_ids = self._api_ids, list_members_to_ask_about_api(view)
-        changed_ids |= previous_api_ids ^ self._api_ids
+        stopped_ids = {member_id for member_id, responds in self._is_responding.items() if not responds}
+        changed_ids |= (previous_api_ids ^ self._api_ids) - stopped_ids  # the API does not explain those
         for member_id in changed_ids.union(filter(partial(_has_manifest_returned, view), view.probes)):
             self._changed_at[member_id] = now
             self._next_probe_at[member_id] = now + FIRST_PROBE_DELAY_SECONDS
@@ -170,9 +181,14 @@ class DiagnosisWatcher(Watcher):
         """Do nothing, because a probe records its own errors."""
 
     def _run_probe(self, member_id: int, started_at: float) -> None:
+        from etcdtui.model.cluster.probes.kept_probe import choose_probe  # keeps startup fast
+
         probe = self._cluster.probe_member(member_id, lambda partial_result: None)
         if self._changed_at[member_id] <= started_at:  # otherwise the result is already outdated
-            self.state.set_probe(member_id, probe)
+            view, now = self.state.view(), time.monotonic()
+            self.state.set_probe(member_id, choose_probe(view, member_id, view.probes.get(member_id), probe))
+            if probe.own_host is not None:  # a slow host gets as long a rest as the probe took
+                self._next_probe_at[member_id] = max(self._next_probe_at[member_id], now + (now - started_at))
 
 
 class ProfileWatcher(Watcher):

@@ -8,6 +8,7 @@ from etcdtui.errors import Unreachable
 from etcdtui.model.cluster.measurements.delays import convert_log_events, group_into_episodes
 from etcdtui.model.cluster.measurements.harm import RECURRING_HARM_SECONDS, is_notable
 from etcdtui.model.cluster.member_state import MemberHealth, build_member_rows
+from etcdtui.monitoring.hosts.probe_queue import ProbeKind
 from etcdtui.monitoring.member_probe import ProbedCluster
 from etcdtui.openshift.api_objects import PODS_PATH
 from etcdtui.openshift.etcd_pod import format_pod_name, has_exec_prefix
@@ -30,7 +31,10 @@ def read_slow_log(cluster: ProbedCluster, row: MemberHealth, clock: Callable[[],
         text = cluster.get_api_client().get_text(path, slow_log_script.POD_LOG_QUERY)
         return slow_log_script.parse_pod_log(text, clock(), get_clock_offset(row))
     script = slow_log_script.build_slow_log_script(layout, LOG_SCAN_TIMEOUT)
-    completed = cluster.runner(host.name).run(script, timeout=LOG_READ_TIMEOUT)
+    runner = cluster.runner(host.name)
+    completed = runner.probe_queue.run(
+        ProbeKind.SLOW_LOG, lambda: runner.run(script, timeout=LOG_READ_TIMEOUT), LOG_READ_TIMEOUT
+    )
     return slow_log_script.parse_slow_log(completed.stdout, host.name, clock())
 
 

@@ -1,7 +1,7 @@
 """Probes one member from all hosts at once. Each host tries the member's ports, and its own host is
 inspected.
 
-The checks are independent of each other. After ``QUICK_RESULT_SECONDS``, the results so far are enough if
+The scripts on its own host take turns. After ``QUICK_RESULT_SECONDS``, the results so far are enough if
 they explain the member's state. A diagnosis that rests on missing responses waits for the rest, up to
 ``PROBE_TIMEOUT``, because a busy host responds late.
 """
@@ -23,6 +23,7 @@ from etcdtui.model.cluster.member_state import build_member_rows
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.probes.api_outage import list_members_to_ask_about_api
 from etcdtui.model.cluster.probes.host_evidence import HostEvidence
+from etcdtui.model.cluster.probes.kept_probe import is_host_alive
 from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
     ContainerInfo,
@@ -40,6 +41,7 @@ from etcdtui.model.diagnosis.check_names import (
 )
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.monitoring.hosts.probe_queue import ProbeKind, ProbeQueue
 from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.openshift import pod_containers
@@ -93,11 +95,15 @@ class ProbeApi(Protocol):
         """Return a container's log. Raises EtcdTuiError."""
 
 
+class ProbedHost(Runner, Protocol):
+    probe_queue: ProbeQueue
+
+
 class ProbedCluster(Protocol):
     """The view of a cluster, and its connections to hosts and to the API."""
 
     def view(self) -> ClusterView: ...
-    def runner(self, host: str) -> Runner: ...
+    def runner(self, host: str) -> ProbedHost: ...
     def get_read_layout(self, host: str, *, etcd: bool = False) -> Layout: ...
     def get_api_client(self) -> ProbeApi: ...
 
@@ -115,7 +121,7 @@ class MemberProber:
     collect_profile: Callable[[], None] = lambda: None  # adds a new profile to the view
 
     def probe_member(self, member_id: int, on_progress: ProbeCallback) -> MemberProbeResult:
-        """Probe a member, blocking for at most ``PROBE_TIMEOUT`` seconds.
+        """Probe a member, blocking for at most ``PROBE_TIMEOUT`` seconds after its turn on the host.
 
         ``on_progress`` receives partial results from any thread, and the complete result last. The result is
         empty if the member is not in the list.
@@ -141,6 +147,8 @@ class _ProbeRun:
         self._member = member
         member_node = find_member_node(view, member.id)
         self._own_host = member_node.host if member_node else None
+        self._is_host_alive = self._own_host is not None and is_host_alive(self._own_host, view.now)
+        self._deadline = time.monotonic() + PROBE_TIMEOUT
         self._targets = _list_targets(member)
         self._hosts = view.hosts
         node = self._own_host.node if self._own_host and self._own_host.node else member.name
@@ -172,18 +180,29 @@ class _ProbeRun:
         with self._result_arrived:
             while self._probe.pending:
                 elapsed = time.monotonic() - started_at
-                if elapsed >= PROBE_TIMEOUT:
+                # The inspection has its own timeout, which starts with its turn.
+                timeout = 2 * PROBE_TIMEOUT if self._awaits_inspection else PROBE_TIMEOUT
+                if elapsed >= timeout:
                     break
                 if elapsed >= QUICK_RESULT_SECONDS and self._is_diagnosis_final():
                     break
-                next_deadline = QUICK_RESULT_SECONDS if elapsed < QUICK_RESULT_SECONDS else PROBE_TIMEOUT
+                next_deadline = QUICK_RESULT_SECONDS if elapsed < QUICK_RESULT_SECONDS else timeout
                 self._result_arrived.wait(next_deadline - elapsed)
             self._is_finished = True
             final = complete_probe(self._probe, time.monotonic() - started_at)
         self._on_progress(final)
         return final
 
+    @property
+    def _awaits_inspection(self) -> bool:
+        if self._own_host is None or OWN_HOST_CHECK not in self._probe.pending:
+            return False
+        view = self._cluster.view()
+        return any(host.name == self._own_host.name and is_host_alive(host, view.now) for host in view.hosts)
+
     def _is_diagnosis_final(self) -> bool:
+        if self._awaits_inspection:
+            return False  # procedures need the host's state, whatever the cause is
         awaits_evidence = not {EVIDENCE_CHECK, API_SERVER_CHECK}.isdisjoint(self._probe.pending)
         if awaits_evidence and self._probe.own_host is not None:
             return False  # the host responds, and its evidence may change the cause
@@ -213,17 +232,36 @@ class _ProbeRun:
                     skipped_hosts=(*self._probe.skipped_hosts, (host.name, _explain_unusable_host(host))),
                 )
         if self._own_host is not None:
-            own_host = self._own_host
-            checks.append((OWN_HOST_CHECK, lambda: self._inspect_host(own_host)))
+            in_turn = partial(self._check_in_turn, self._own_host)
+            checks.append((OWN_HOST_CHECK, partial(in_turn, ProbeKind.MEMBER, self._inspect_host)))
             if self._has_failed:
-                checks.append((EVIDENCE_CHECK, lambda: self._collect_evidence(own_host)))
+                checks.append((EVIDENCE_CHECK, partial(in_turn, ProbeKind.EVIDENCE, self._collect_evidence)))
             if self._should_inspect_api:
-                checks.append((API_SERVER_CHECK, lambda: self._inspect_api_server(own_host)))
+                checks.append(
+                    (API_SERVER_CHECK, partial(in_turn, ProbeKind.API_SERVER, self._inspect_api_server))
+                )
         if self._node:
             checks.append((MACHINE_CHECK, self._read_machine))
         if self._should_profile:
             checks.append((LOAD_CHECK, self._collect_profile))
         return checks
+
+    def _check_in_turn(
+        self, host: HostView, kind: ProbeKind, check: Callable[[HostView], MemberProbeResult]
+    ) -> MemberProbeResult:
+        """Run a check on the member's own host when no other is running there, and the inspection first."""
+        # Turns would only add up the timeouts of a host that is off. The etcd pod has no crictl.
+        if not self._is_host_alive or has_exec_prefix(self._cluster.get_read_layout(host.name).sudo):
+            return check(host)
+        if kind is not ProbeKind.MEMBER:
+            with self._result_arrived:
+                self._result_arrived.wait_for(
+                    lambda: OWN_HOST_CHECK not in self._probe.pending, PROBE_TIMEOUT
+                )
+                if self._probe.own_host is None or time.monotonic() >= self._deadline:
+                    return MemberProbeResult()
+        queue = self._cluster.runner(host.name).probe_queue
+        return queue.run(kind, partial(check, host), self._deadline - time.monotonic())
 
     def _finish_check(self, check_name: str, outcome: Finished[MemberProbeResult]) -> None:
         if isinstance(outcome, Failure):

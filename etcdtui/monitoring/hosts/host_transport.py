@@ -21,6 +21,7 @@ from etcdtui.errors import (
     Unreachable,
 )
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.monitoring.hosts.probe_queue import ProbeQueue
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.ping import RESTART_TIMEOUT, Ping
@@ -65,6 +66,7 @@ class HostTransport:
         self.host = any_runner.host
         self._runtime = runtime
         self.logins = logins
+        self.probe_queue = ProbeQueue()
         self._active_method = AccessMethod.API if ssh is None else AccessMethod.SSH
         self._has_debug_pod = False
         self._etcd_pod_missing = False

@@ -25,17 +25,16 @@ containers() {
   number=0
   for id in $(printf '%s\n' "$ids" | grep -E '^[0-9a-f]{6,64}$' | head -n "$2"); do
     echo "container $1:$number"
+    [ "$(date +%s)" -lt "$deadline" ] || return
     timeout -k 1 "$limit" crictl inspect "$id" 2>/dev/null |
       grep -E '^ {2,8}"(attempt|createdAt|exitCode|state|reason|message)": ' | head -n 12 |
-      say "inspect:$1:$number" &
-    {
-      log=$(timeout -k 1 "$limit" crictl logs --tail 2000 "$id" 2>&1) || exit
+      say "inspect:$1:$number"
+    if log=$(timeout -k 1 "$limit" crictl logs --tail 2000 "$id" 2>&1); then
       printf '%s\n' "$log" | awk "$choose_line" | say "output:$1:$number"
       echo "output:$1:$number-status 0"
-    } &
+    fi
     number=$((number + 1))
   done
-  wait
 }
 # ready NAME: what /readyz says at the address in the host's NAME.kubeconfig.
 ready() {
@@ -74,8 +73,9 @@ certificates() {
 printf 'etcdtui api\n'
 date +%s | say date
 if [ -f "$manifest" ]; then echo 'manifest yes'; else echo 'manifest no'; fi
-containers kube-apiserver 2 &
-containers setup 1 &
+# One crictl at a time, because the host may be overloaded. What is not read in time is unknown.
+deadline=$(($(date +%s) + 2 * limit))
+{ containers kube-apiserver 2 && containers setup 1; } &
 ready localhost &
 ready lb-ext &
 ready lb-int &

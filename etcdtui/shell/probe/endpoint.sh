@@ -41,6 +41,7 @@ shown() {
   [ $code -ge 124 ] || kill $late 2>/dev/null
   printf 'code %s\n' "$code"
   printf '%s\n' "$said" | awk "$filter" | head -n 60
+  case $said in *'BEGIN CERTIFICATE'*) ;; *) return;; esac  # openssl is expensive to start
   printf '%s\n' "$said" | "$openssl" x509 -noout -subject -issuer -startdate -enddate \
     -ext subjectAltName 2>/dev/null | sed 's/^/cert /' | head -n 12
 }

@@ -69,9 +69,6 @@ services() {
 # backup jobs. The kubelet names a static pod after its node. If that is not the host's name, the pod is
 # recognized by an init container that only it has.
 containers() {
-  listed=$(timeout -k 1 "$limit" crictl ps -a -o json --label io.kubernetes.pod.namespace=openshift-etcd \
-    2>/dev/null)
-  echo "containers-status $?"
   printf '%s\n' "$listed" | host=$(uname -n) awk -F '"' '
     function short(text) { sub(/[.].*/, "", text); return tolower(text) }
     $2 == "id" { id = $4; name = pod = "" }
@@ -144,6 +141,10 @@ printf 'etcdtui failure\n'
 date +%s | say date
 cut -d ' ' -f 1 /proc/uptime 2>/dev/null | say uptime
 grep -E '^Mem(Total|Available):' /proc/meminfo 2>/dev/null | say memory
+# This goes first, because on a busy host the other queries would make the runtime look hung.
+listed=$(timeout -k 1 "$limit" crictl ps -a -o json --label io.kubernetes.pod.namespace=openshift-etcd \
+  2>/dev/null)
+echo "containers-status $?"
 query units systemctl list-units --failed --no-legend --plain --no-pager &
 if have ip; then
   query addresses ip -o address show scope global &  # Each pod adds a link-local address.

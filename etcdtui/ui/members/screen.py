@@ -15,6 +15,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.assessment.headline import format_collection_time
+from etcdtui.model.cluster.probes.kept_probe import choose_probe
 from etcdtui.model.cluster.probes.probe import LogSignature, MemberProbeResult
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.sources.evidence_rows import make_rows
@@ -71,6 +72,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
         self._partial_probe: MemberProbeResult | None = None  # of a repeated probe
         self._probe_started_at = self.app.clock()
         self._probe_finished_at: float | None = None  # None while a probe is running
+        self._checked_at = self._probe_started_at  # when the displayed probe finished
         self._was_responding = self._is_responding(state)  # when the probe started
         self._error: EtcdTuiError | None = None
         self._was_covered = False  # by another screen
@@ -194,7 +196,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             self._partial_probe is not None
             and self.app.clock() - self._probe_started_at >= STALE_DIAGNOSIS_SECONDS
         ):
-            self._probe = self._partial_probe
+            self._probe = choose_probe(self._state.view, self.member_id, self._probe, self._partial_probe)
         self._update_page()
 
     def _start_probe(self) -> None:
@@ -231,9 +233,11 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             self._update_page()
 
     def _handle_finished_probe(self, probe: MemberProbeResult) -> None:
-        self._probe = probe
+        self._probe = choose_probe(self._state.view, self.member_id, self._probe, probe)
         self._partial_probe = None
         self._probe_finished_at = self.app.clock()
+        if self._probe is probe:
+            self._checked_at = self._probe_finished_at
         row = self._state.health.find_member(self.member_id)
         if row is not None and row.is_healthy:
             # The member may be slow without reaching the limits at which a probe collects a profile.
@@ -302,7 +306,7 @@ class MemberScreen(DocumentScreen, inherit_bindings=False):
             return f"collected {format_collection_time(self._state.view)}"
         if self._probe_finished_at is None:
             return f"checking for {format_duration(self.app.clock() - self._probe_started_at)}"
-        return f"checked {format_duration(self.app.clock() - self._probe_finished_at)} ago"
+        return f"checked {format_duration(self.app.clock() - self._checked_at)} ago"
 
     def _render_error(self) -> list[Paragraph]:
         if self._error is None:

@@ -12,7 +12,7 @@ from etcdtui.model.diagnosis.report import LayerStatus
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, make_slow_member_key
 from etcdtui.model.sources.unknown import Unknown
-from etcdtui.text import sanitize
+from etcdtui.text import format_duration, sanitize
 from etcdtui.ui.finding_text import make_finding_entry, render_evidence, render_finding_evidence
 from etcdtui.ui.members.diagnosis_text import apply_next_step, render_conclusion, render_layers
 from etcdtui.ui.members.node_ref import (
@@ -21,6 +21,8 @@ from etcdtui.ui.members.node_ref import (
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.rendering.symbols import MEMBER_STATE_SYMBOLS, SEVERITY_SYMBOLS, describe_member_state
 from etcdtui.ui.screen_state import ScreenState
+
+OLD_DIAGNOSIS_SECONDS = 30.0  # an older diagnosis has missed a regular probe, so its age is shown
 
 
 def render_member_verdict(
@@ -47,6 +49,10 @@ def render_member_verdict(
             is_narrow=True,
             shows_step=not (is_stated or (has_banner_step and not diagnosis.command)),
         )
+        probe = state.view.probes.get(row.member.id)
+        age = state.view.now - probe.started_at if probe and state.view.origin is None else 0.0
+        if age > OLD_DIAGNOSIS_SECONDS:
+            rest.insert(0, Paragraph(((f"  Diagnosed {format_duration(age)} ago", Role.MUTED),), 2))
         return [_render_member_state(state, row, stating) if is_stated else headline, *rest]
     # The finding about a lost quorum names a member too, but the banner shows it already.
     own_findings = (

@@ -11,10 +11,12 @@ import pytest
 from etcdtui.cli.health.status_text import status_to_json
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.probes.kept_probe import choose_probe
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.finding import Severity
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.monitoring import diagnoses
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.diagnoses import DiagnosisWatcher, diagnose_members
@@ -115,3 +117,39 @@ def test_missing_manifest_is_no_longer_reported_once_the_host_lists_it_again() -
     assert assess_cluster(state.view()).find_problem(0xA3, Cause.MANIFEST_MISSING)
     list_manifest(probe.started_at + 10)
     assert not assess_cluster(state.view()).find_problem(0xA3, Cause.MANIFEST_MISSING)
+
+
+def test_cause_outlasts_a_poll_that_the_query_host_missed() -> None:
+    context = StillCluster("wal")
+    state, view = FakeClusterState(context), context.current_view
+    watcher = DiagnosisWatcher(state, context)
+    watcher.poll()
+    state.set_probe(0xA3, diagnose_members(context).probes[0xA3])
+    *others, endpoint = view.endpoints
+    missed = Problem(Fault.NOT_QUERIED, "masternode1 stopped responding.")
+    endpoint = replace(endpoint, status=endpoint.status.with_problem(missed, view.now))
+    for later_view in (replace(view, endpoints=(*others, endpoint)), view):
+        context.current_view = later_view
+        watcher.poll()
+        assert 0xA3 in state.view().probes
+
+
+def test_probe_is_kept_until_newer_evidence_contradicts_it() -> None:
+    view = diagnose_members(StillCluster("wal"))
+    old = view.probes[0xA3]
+    late = replace(old, own_host=None, own_host_problem=Problem(Fault.SILENT, "no response"))
+    unread = replace(old.own_host, runtime_responded=False, containers=())
+    for new in (late, replace(old, own_host=unread), replace(old, host_evidence=None)):
+        assert choose_probe(view, 0xA3, old, new) is old
+    for new in (
+        replace(old),
+        replace(old, own_host=replace(unread, has_manifest=False)),
+        replace(old, own_host=replace(unread, runtime_error="connection refused")),
+        replace(late, own_host_problem=Problem(Fault.HOST_KEY_CHANGED, "another key")),
+    ):
+        assert choose_probe(view, 0xA3, old, new) is new
+    assert choose_probe(replace(view, now=view.now + 600), 0xA3, old, late) is late
+    hosts = tuple(
+        replace(host, link=host.link.with_problem(late.own_host_problem, view.now)) for host in view.hosts
+    )
+    assert choose_probe(replace(view, hosts=hosts, now=view.now + 25), 0xA3, old, late) is late

@@ -88,3 +88,9 @@ def test_certificates_of_the_running_revision_are_verified_both_ways(tmp_path, d
     server = inspect(tmp_path)
     assert (server.client_certificate.error_code, server.etcd_certificate.error_code) == (code, 20)
     assert [item.not_after < server.host_time for item in server.serving_certificates] == [days < 0]
+
+
+def test_only_one_crictl_runs_at_a_time(tmp_path):
+    calls = tmp_path / "calls"
+    inspect(tmp_path, crictl=f"echo start >>{calls}; echo abcdef; sleep 0.02; echo end >>{calls}")
+    assert calls.read_text().split() == ["start", "end"] * 6

@@ -10,6 +10,7 @@ from typing import Any
 import pytest
 
 from etcdtui.errors import EtcdTuiError, NotFound, TimedOut
+from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.cluster.probes.probe import MemberProbeResult, Port
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.member_rules import diagnose_member
@@ -18,6 +19,7 @@ from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring import member_probe
+from etcdtui.monitoring.hosts.probe_queue import ProbeQueue
 from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.member_probe import MemberProber
 from etcdtui.monitoring.read_only_commands import is_read_only_command
@@ -57,6 +59,7 @@ class FakeHost:
     inspect_response: ScriptResponse = INSPECT_OUTPUT
     connect_timeouts: list[int] = field(default_factory=list)  # in seconds, one per connection attempt
     evidence_requests: int = 0
+    probe_queue: ProbeQueue = field(default_factory=ProbeQueue)
 
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         if argv[5] == "etcdtui-try":
@@ -176,16 +179,18 @@ def test_probe_waits_for_the_slow_host_of_a_failed_member(monkeypatch):
         BlockedResponse(INSPECT_OUTPUT),
     )
     cluster.hosts["masternode3"].inspect_response = blocked
+    host_checks = ("its own host", "the evidence on its host")
     updates: list[MemberProbeResult] = []
 
     def on_progress(probe: MemberProbeResult) -> None:
         updates.append(probe)
-        if probe.pending == ("its own host",):
+        if probe.pending == host_checks:
+            assert not cluster.hosts["masternode3"].evidence_requests, "the inspection goes first"
             blocked.released.set()
 
     probe = MemberProber(cluster, cluster.list_query_hosts, lambda: NOW).probe_member(0xA3, on_progress)
     assert probe.own_host is not None and probe.own_host_problem is None
-    awaited = next(p for p in updates if p.pending == ("its own host",))
+    awaited = next(p for p in updates if p.pending == host_checks)
     report = diagnose_member(cluster.current_view, 0xA3, awaited)
     assert (report.cause, report.advice) == (Cause.STILL_PROBING, RecommendedAction.WAIT), (
         report.one_line_text
@@ -341,3 +346,16 @@ def test_general_evidence_is_collected_only_from_the_host_of_a_failed_member():
     assert cluster.run_probe(0xA2)[0].host_evidence is None
     assert cluster.run_probe(0xA3)[0].host_evidence.uptime == 42.5
     assert [host.evidence_requests for host in cluster.hosts.values()] == [0, 0, 1]
+
+
+def test_probe_waits_for_a_reachable_host_although_the_cause_is_certain(monkeypatch):
+    monkeypatch.setattr(member_probe, "QUICK_RESULT_SECONDS", 0.0)
+    monkeypatch.setattr(Assessment, "is_diagnosis_final", lambda *_, **__: True)
+    cluster, blocked = FakeCluster(), BlockedResponse(INSPECT_OUTPUT)
+    cluster.hosts["masternode3"].inspect_response = blocked
+    # It is released once the probe has decided whether to wait.
+    is_final = member_probe._ProbeRun._is_diagnosis_final
+    monkeypatch.setattr(
+        member_probe._ProbeRun, "_is_diagnosis_final", lambda run: blocked.released.set() or is_final(run)
+    )
+    assert cluster.run_probe()[0].own_host is not None
