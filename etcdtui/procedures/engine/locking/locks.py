@@ -9,8 +9,10 @@ the repair of the others.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field, replace
+from functools import partial
+from typing import TypeVar
 
 from etcdtui.config.operator_process import get_current_process
 from etcdtui.errors import EtcdTuiError, Unreachable
@@ -19,7 +21,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS
-from etcdtui.parallel import Failure, call_for_each
+from etcdtui.parallel import Failure, Outcome, Value, call_for_each
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.events import Finished
@@ -38,6 +40,7 @@ from etcdtui.remote import lock
 from etcdtui.remote.lock import LockClaim, LockReply, LockResult
 from etcdtui.text import join_with_and, sanitize
 
+T = TypeVar("T")
 RELEASE_TIMEOUT = 5.0  # seconds to release the lock on one host
 FULL_DISK_HINT = "If its disk is full, free a little space first: sudo journalctl --vacuum-size=200M"
 
@@ -48,7 +51,8 @@ def release_leftover_locks(run: RunRecord, cluster: ClusterAccess) -> dict[str, 
     Blocks for a few seconds at most. A lock that remains is released by the next run from this journal that
     needs it.
     """
-    return _release_in_parallel(cluster, run.id, sorted(build_history(run.entries).locked_hosts))
+    release, hosts = partial(_release_host, cluster, run.id), sorted(build_history(run.entries).locked_hosts)
+    return _list_failures(call_for_each("releasing the lock", release, hosts, runtime=cluster.runtime))
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,7 +101,7 @@ class RunLocks:
         self._held_hosts: set[str] = set()
         self._reported_failures: dict[str, str] = {}
         self._is_displaced = False  # whether another run has locked a host
-        self._request_lock = session.runtime.make_lock()  # serialises requests to the hosts
+        self._request_locks: dict[str, AbstractContextManager[object]] = {}  # by host
         self._run_finished = session.runtime.make_flag()
         self._is_refreshing = False
         if session.history.has_side_effects:  # a resumed run must show others that it is active
@@ -215,29 +219,36 @@ class RunLocks:
         return sorted(host.name for host in lockable)
 
     def _lock_all_hosts(self, host_names: Sequence[str]) -> _LockAttempt:
-        """Lock the hosts in order. If another run holds one of them, release those just taken and stop."""
+        """Lock the hosts. If another run holds one of them, release those just taken.
+
+        Locks that this run has are confirmed in parallel. Only new ones have to be taken in order.
+        """
+        held_hosts = [name for name in host_names if name in self._held_hosts]
+        new_hosts = ([name] for name in host_names if name not in held_hosts)
         newly_locked: list[str] = []
         failures: dict[str, str] = {}
         unreachable_hosts: set[str] = set()
         hint = ""
-        for host_name in host_names:
-            try:
-                reply = self._lock_host(host_name)
-            except EtcdTuiError as exc:
-                failures[host_name] = exc.message
-                hint = exc.hint or hint
-                if isinstance(exc, Unreachable):
-                    unreachable_hosts.add(host_name)
-                continue
-            if reply.result is LockResult.HELD:  # by another run
+        for group in (held_hosts, *new_hosts):
+            other_locks: dict[str, Lock] = {}
+            for host_name, outcome in self._ask_hosts(self._lock_host, group).items():
+                if isinstance(outcome, Failure):
+                    failures[host_name] = outcome.error.message
+                    hint = outcome.error.hint or hint
+                    if isinstance(outcome.error, Unreachable):
+                        unreachable_hosts.add(host_name)
+                    continue
+                assert isinstance(outcome, Value)
+                if outcome.value.result is LockResult.HELD:
+                    other_locks[host_name] = outcome.value.lock or Lock("", "", "", "", 0.0, 0.0)
+                    continue
+                if outcome.value.result is LockResult.TAKEN:
+                    newly_locked.append(host_name)
+                self._held_hosts.add(host_name)
+            if other_locks:
                 self._release_hosts(newly_locked)
-                self._held_hosts.difference_update(newly_locked)
-                self._held_hosts.discard(host_name)
-                unknown_lock = Lock("", "", "", "", 0.0, 0.0)
-                return _LockAttempt(host_name, reply.lock or unknown_lock)
-            if reply.result is LockResult.TAKEN:
-                newly_locked.append(host_name)
-            self._held_hosts.add(host_name)
+                self._held_hosts.difference_update(newly_locked, other_locks)
+                return _LockAttempt(*next(iter(other_locks.items())))
         return _LockAttempt(
             failures=failures,
             hint=hint,
@@ -246,17 +257,26 @@ class RunLocks:
             unreachable_hosts=frozenset(unreachable_hosts),
         )
 
+    def _ask_hosts(self, request: Callable[[str], T], host_names: Sequence[str]) -> dict[str, Outcome[T]]:
+        """Ask in parallel, so that a failed host delays no other. Each gets one request at a time."""
+        runtime = self._session.runtime
+
+        def ask_host(host_name: str) -> T:
+            with self._request_locks.setdefault(host_name, runtime.make_lock()):
+                return request(host_name)
+
+        return call_for_each("locking a host", ask_host, host_names, runtime=runtime)
+
     def _lock_host(self, host_name: str) -> LockReply:
         """Take the lock on one host, replacing a leftover lock of a finished run."""
-        with self._request_lock:
-            if self._run_finished.is_set():  # the user left while the hosts were being locked
-                raise EtcdTuiError("This run has ended.")
-            timeout = self._session.intervals.request_timeout
-            runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
-            reply = lock.acquire_lock(runner, layout, self._claim, timeout)
-            if reply.result is LockResult.HELD and reply.lock and self._is_leftover_lock(reply.lock):
-                reply = lock.take_over_lock(runner, layout, self._claim, reply.lock.run, timeout)
-            return reply
+        if self._run_finished.is_set():  # the user left while the hosts were being locked
+            raise EtcdTuiError("This run has ended.")
+        timeout = self._session.intervals.request_timeout
+        runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
+        reply = lock.acquire_lock(runner, layout, self._claim, timeout)
+        if reply.result is LockResult.HELD and reply.lock and self._is_leftover_lock(reply.lock):
+            reply = lock.take_over_lock(runner, layout, self._claim, reply.lock.run, timeout)
+        return reply
 
     def _is_leftover_lock(self, other_lock: Lock) -> bool:
         """Return whether the lock belongs to a finished run from this journal that could not release it.
@@ -272,9 +292,9 @@ class RunLocks:
 
     def _refresh_lock_loop(self) -> None:
         while not self._run_finished.wait(self._session.intervals.lock_refresh_interval):
-            for host_name in sorted(self._held_hosts or self._list_previously_locked_hosts()):
-                with suppress(EtcdTuiError), self._request_lock:
-                    self._refresh_lock(host_name)
+            self._ask_hosts(
+                self._refresh_lock, sorted(self._held_hosts or self._list_previously_locked_hosts())
+            )
 
     def _list_previously_locked_hosts(self) -> set[str]:
         """Return the hosts that this run locked before an interruption and that can run commands now."""
@@ -297,8 +317,8 @@ class RunLocks:
             lock.acquire_lock(runner, layout, self._claim, timeout)
 
     def _release_hosts(self, host_names: Sequence[str]) -> dict[str, str]:
-        with self._request_lock:
-            return _release_in_parallel(self._cluster, self._procedure.id, host_names)
+        release = partial(_release_host, self._cluster, self._procedure.id)
+        return _list_failures(self._ask_hosts(release, host_names))
 
     @property
     def _claim(self) -> LockClaim:
@@ -379,26 +399,22 @@ class RunLocks:
             "lock broken", run=other_lock.run, who=other_lock.owner, reason=reason, sentence=message
         )
 
-        def break_on_all_hosts() -> None:
+        def break_on_host(host_name: str) -> None:
+            runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
+            lock.break_stale_lock(
+                runner, layout, self._claim, other_lock.run, reason, session.intervals.request_timeout
+            )
+
+        def break_in_order() -> None:
             for host_name in self._list_lockable_hosts():
-                with suppress(EtcdTuiError), self._request_lock:
-                    runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
-                    lock.break_stale_lock(
-                        runner, layout, self._claim, other_lock.run, reason, session.intervals.request_timeout
-                    )
+                self._ask_hosts(break_on_host, [host_name])
 
-        session.run_with_progress(step, break_on_all_hosts, "Locking the hosts", interruptible=False)
+        session.run_with_progress(step, break_in_order, "Locking the hosts", interruptible=False)
 
 
-def _release_in_parallel(cluster: ClusterAccess, run_id: str, host_names: Sequence[str]) -> dict[str, str]:
-    """Release the locks in parallel, so that a failed host delays no other. Return the errors by host."""
+def _release_host(cluster: ClusterAccess, run_id: str, host_name: str) -> None:
+    lock.release_lock(cluster.runner(host_name), cluster.get_layout(host_name), run_id, RELEASE_TIMEOUT)
 
-    def release_host(host_name: str) -> None:
-        lock.release_lock(cluster.runner(host_name), cluster.get_layout(host_name), run_id, RELEASE_TIMEOUT)
 
-    outcomes = call_for_each("releasing the lock", release_host, host_names, runtime=cluster.runtime)
-    return {
-        host_name: outcome.error.message
-        for host_name, outcome in outcomes.items()
-        if isinstance(outcome, Failure)
-    }
+def _list_failures(outcomes: dict[str, Outcome[None]]) -> dict[str, str]:
+    return {host: outcome.error.message for host, outcome in outcomes.items() if isinstance(outcome, Failure)}
