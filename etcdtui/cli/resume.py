@@ -19,6 +19,7 @@ from etcdtui.text import sanitize
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
     from etcdtui.procedures.interruptions import Interruption
+    from etcdtui.procedures.service import Operations
 
 EXIT_SEVERAL_INTERRUPTED = 3
 
@@ -42,6 +43,11 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command.add_argument(
         "--adopt", action="store_true", help="assign run ID, recorded under a former name, to this cluster"
     )
+    command.add_argument(
+        "--take-over",
+        metavar="CLUSTER",
+        help="take over another machine's dead run; confirm with the cluster's name",
+    )
     command.set_defaults(run=_run_resume_command)
 
 
@@ -50,6 +56,8 @@ def _run_resume_command(options: argparse.Namespace) -> int:
         raise ConfigError(
             "--adopt needs the ID of a run.", f"To list the runs: {format_cli_command('journal')}"
         )
+    if options.take_over and options.id:
+        raise ConfigError("--take-over needs no ID.", "Leave it out: only one run can have the lock.")
     return resume_procedure(
         load_cluster_config(options),
         options.id,
@@ -57,6 +65,7 @@ def _run_resume_command(options: argparse.Namespace) -> int:
         as_json=options.json,
         verbose=options.verbose,
         adopt=options.adopt,
+        takeover_phrase=options.take_over or "",
     )
 
 
@@ -68,6 +77,7 @@ def resume_procedure(
     as_json: bool,
     verbose: bool = False,
     adopt: bool = False,
+    takeover_phrase: str = "",
 ) -> int:
     """Resume an interrupted procedure and return the exit code.
 
@@ -88,8 +98,14 @@ def resume_procedure(
                 return EXIT_OK
             if run_id:
                 interrupted = [operations.get_interruption(run_id)]
+            elif takeover_phrase:
+                foreign = operations.find_foreign_run()
+                interrupted = [operations.take_over(foreign, takeover_phrase)] if foreign else []
             else:
                 interrupted = list(operations.list_interrupted_runs())
+                if not interrupted and not as_json and (notice := _describe_foreign_run(operations)):
+                    print_wrapped(sanitize(notice, 4000))
+                    return EXIT_OK
                 for unattributed_run in operations.list_unattributed_runs():
                     print_wrapped(f"etcdtui: {unattributed_run.message}", sys.stderr)
             if len(interrupted) != 1:
@@ -103,6 +119,18 @@ def resume_procedure(
         if not as_json:
             print_wrapped(sanitize(f"{interruption.message} {interruption.current_state}".strip(), 4000))
         return run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
+
+
+def _describe_foreign_run(operations: Operations) -> str:
+    try:
+        run = operations.find_foreign_run()
+    except NotAllowed as refusal:
+        return str(refusal)
+    if run is None:
+        return ""
+    return (
+        f"{run.message} To take it over, run: {format_cli_command('resume --take-over', run.takeover_phrase)}"
+    )
 
 
 def _print_interruptions(interruptions: Sequence[Interruption], cluster: str, as_json: bool) -> None:

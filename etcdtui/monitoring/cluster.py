@@ -12,7 +12,6 @@ from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, HostKeyUnknown
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.lock import Lock
-from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.model.sources.wait_limits import SOURCES_TIMEOUT
@@ -27,11 +26,6 @@ from etcdtui.monitoring.readiness import (
     is_api_down_without_quorum,
     is_startup_finished,
     is_verdict_awaiting_login,
-)
-from etcdtui.monitoring.state_directory.planned_size_file import (
-    get_planned_size_path,
-    load_planned_size,
-    save_planned_size,
 )
 from etcdtui.monitoring.state_directory.saved_inventory import SavedClusterState, get_inventory_path
 from etcdtui.monitoring.watch_list import HOST_NAMES_TIMEOUT, WatchList
@@ -101,8 +95,6 @@ class Cluster:
         self._state.list_login_statuses = self._transports.list_login_statuses
         self.extends_waits = True  # false if the user has set a limit of their own
         saved_state = SavedClusterState(get_inventory_path(state, config.inventory_name), config.api_cluster)
-        self._planned_size_path = get_planned_size_path(state, config.inventory_name)
-        self._state.set_planned_size(load_planned_size(self._planned_size_path))
         self._watchers = WatchList(
             config, self._state, saved_state, self._transports, self._backup_watchers, explain_lock, self
         )
@@ -313,10 +305,6 @@ class Cluster:
         transport.open_host_access()
         self._trigger_polls(lambda watcher: isinstance(watcher, HostWatcher))
         return transport.access_method
-
-    def remember_size(self, size: PlannedSize) -> None:
-        self._state.set_planned_size(size)
-        save_planned_size(self._planned_size_path, size)
 
     def delete_debug_pods(self) -> None:
         """Delete every debug pod that ``open_host`` created. Raises the API's errors."""

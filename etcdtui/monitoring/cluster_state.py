@@ -22,7 +22,6 @@ from etcdtui.model.cluster.invariants.observations import NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
-from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.view import DEFAULT_MAX_BACKUP_AGE_SECONDS, ClusterView, EndpointView, HostView
 from etcdtui.model.membership.cluster_version import ClusterVersion
@@ -113,7 +112,6 @@ class ClusterState:
         self._api_route = ApiRoute(settings.has_login, settings.host_api)
         self._stored_openshift = ClusterVersion()
         self._copy_readings: tuple[CopyReading, ...] = ()
-        self._planned_size = PlannedSize()
         self._locations: dict[Location, LocationView] = {}
         self._probes: Mapping[int, MemberProbeResult] = {}
         self._network = NetworkSurvey()
@@ -163,7 +161,6 @@ class ClusterState:
                 max_backup_age=self._settings.max_backup_age,
                 copy_readings=self._copy_readings,
                 stored_openshift=self._stored_openshift,
-                planned_size=self._planned_size,
                 probes=self._probes,
                 network=self._network,
                 api_caches=self._api_caches,
@@ -359,11 +356,6 @@ class ClusterState:
         """Set OpenShift's cluster ID and release, as stored in etcd or saved by an earlier run."""
         with self._lock:
             self._stored_openshift = version
-        self._notify()
-
-    def set_planned_size(self, size: PlannedSize) -> None:
-        with self._lock:
-            self._planned_size = size
         self._notify()
 
     def set_probe(self, member_id: int, probe: MemberProbeResult | None) -> None:

@@ -7,7 +7,11 @@ from dataclasses import dataclass, replace
 
 from etcdtui.config.user import get_backups_directory
 from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock
+from etcdtui.model.cluster.shared_run import find_shared_run
+from etcdtui.model.cluster.unread_sources import list_late_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import is_view_complete
@@ -27,6 +31,7 @@ from etcdtui.procedures.journal.ownership import ClusterJournal
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, RunRecord
 from etcdtui.procedures.kinds import make_read_only_error
 from etcdtui.procedures.states import StepState
+from etcdtui.procedures.takeover.transfer import note_takeover, take_over_run
 from etcdtui.remote import background_jobs
 from etcdtui.text import format_duration, sanitize
 
@@ -51,6 +56,7 @@ class Interruption:
     can_undo: bool = False
     state_from_record: bool = False
     holds_lock: bool = False
+    takeover_phrase: str = ""  # set for another machine's run, which has to be taken over first
 
 
 @dataclass(frozen=True, slots=True)
@@ -78,9 +84,61 @@ class Interruptions:
         """
         if query_hosts:
             self._attribute_runs(self._list_unattributed_runs())
+            for run in self._journal.list_runs(self._cluster.name):
+                if not run.abandon_reason:
+                    note_takeover(self._cluster, self._journal, run)
         runs = self._journal.list_runs(self._cluster.name)
         interrupted = [run for run in runs if run.is_resumable or run.is_half_done]
         return [self._describe_run(run, query_hosts=query_hosts) for run in interrupted]
+
+    def find_foreign(self) -> Interruption | None:
+        """Return another machine's run that can be taken over. Raises NotAllowed while it may be active."""
+        lock = self._find_foreign_lock()
+        if lock is None:
+            return None
+        return Interruption(
+            lock.run,
+            f"{lock.description} It was at “{lock.progress.step}”. {lock.caution}",
+            "Once you have taken it over, its owner cannot continue it. You can then resume or abandon it.",
+            takeover_phrase=self._cluster.name,
+        )
+
+    def take_over(self, interruption: Interruption, phrase: str) -> Interruption:
+        """Return another machine's run as an interrupted one of this machine. Raises EtcdTuiError."""
+        if self._cluster.read_only:
+            raise make_read_only_error(self._cluster.name)
+        if phrase != self._cluster.name:
+            raise NotAllowed(
+                "That does not match.", f"Type “{self._cluster.name}”.", code=Refusal.BAD_REQUEST
+            )
+        self._cluster.refresh_view(SETTLE_TIMEOUT_SECONDS)
+        lock = self._find_foreign_lock()
+        if lock is None or lock.run != interruption.id:
+            hint = f"See the cluster's state: {format_cli_command('status')}"
+            raise NotAllowed("No host that answers has that run any more.", hint, code=Refusal.RUN_ENDED)
+        return self._describe_run(self._journal.read_run(take_over_run(self._cluster, self._journal, lock)))
+
+    def _find_foreign_lock(self) -> Lock | None:
+        view = self._cluster.wait(
+            lambda view: is_view_complete(view) and not list_late_locks(view), SETTLE_TIMEOUT_SECONDS
+        )
+        lock = find_shared_run(view)
+        if lock is None or any(run.id == lock.run for run in self._journal.list_runs(self._cluster.name)):
+            return None
+        if not lock.is_stale:
+            remaining = format_duration(LOCK_STALE_SECONDS - lock.seconds_since_refresh)
+            action = "take it over" if lock.progress.can_be_taken_over else "break its lock"
+            hint = f"If it shows no activity for another {remaining}, you can {action}."
+            raise NotAllowed(lock.description, hint, code=Refusal.LOCKED)
+        return lock
+
+    def require_own(self, run_id: str) -> None:
+        """Raise NotAllowed if the run was taken over, because its record lacks what has happened since."""
+        note_takeover(self._cluster, self._journal, self._journal.read_run(run_id))
+        if (run := self._journal.read_run(run_id)).was_taken_over:
+            raise NotAllowed(
+                sanitize(run.abandon_reason), "Continue or undo it there.", code=Refusal.RUN_ENDED
+            )
 
     def require_resumable(self, run_id: str) -> Interruption:
         """Return an interrupted run, or a failed one that can be retried, with the current state on its host.
@@ -88,6 +146,7 @@ class Interruptions:
         Raises JournalError if there is no such run, and NotAllowed if it cannot be resumed.
         """
         self._attribute_runs([self._journal.read_run(run_id)])
+        self.require_own(run_id)
         run = self._journal.read_run(run_id)  # again, because it may just have been assigned to this cluster
         title = f"“{sanitize(run.title)}”"
         if self._journal.may_belong_to_cluster(run):
@@ -293,14 +352,14 @@ class Interruptions:
             return _describe_step_without_job(planned, sanitize(step.title), step_history)
         if not step_history.announced:
             return ""
-        return self._describe_job_state(run.id, planned, step_history.attempt)
+        return self._describe_job_state(run.id, planned, step_history)
 
-    def _describe_job_state(self, run_id: str, step: Step, attempt: int) -> str:
+    def _describe_job_state(self, run_id: str, step: Step, history: StepHistory) -> str:
         """Query the host for the job of one attempt at a step, and describe its state."""
         host = step.host
         self._cluster.wait(lambda view: _is_host_polled(view, host), HOST_QUERY_TIMEOUT)
         try:
-            job = make_job(run_id, step, attempt)
+            job = make_job(run_id, step, history.attempt, history.job_id)
             state = background_jobs.poll_job(self._cluster.runner(host), job, timeout=HOST_QUERY_TIMEOUT)
         except EtcdTuiError as error:
             return f"The state of its command on {host} cannot be checked: {error.message}"

@@ -21,7 +21,7 @@ from etcdtui.procedures.journal.migration import migrate_parameters
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunRecord
 from etcdtui.procedures.kinds import KINDS
 
-_DAMAGED_RECORD_ERRORS = (
+DAMAGED_RECORD_ERRORS = (
     AttributeError,
     LookupError,
     TypeError,
@@ -44,23 +44,32 @@ def rebuild_procedure(run: RunRecord) -> Procedure:
     if run.kind not in KINDS or run.schema > SCHEMA_VERSION:
         message = f"“{run.title}” was started by a newer etcdtui, version {run.version}."
         raise NotAllowed(message, _OTHER_VERSION_HINT, code=Refusal.UNREADABLE_RECORD)
-    module = import_module(f"{__package__}.{KINDS[run.kind].module}")
-    build: Callable[[str, str, Any], Procedure] = module.build
     try:
         stored = (
             run.parameters if run.schema == SCHEMA_VERSION else migrate_parameters(run.kind, run.parameters)
         )
-        # The annotation of ``build`` says which class the stored decision is converted to.
-        decision = msgspec.convert(_correct_scripts(stored), get_type_hints(build)["decision"])
-        procedure = build(run.id, run.cluster, decision)
+        procedure = build_from_parameters(run.kind, run.id, run.cluster, stored)
         common_parameters = msgspec.convert(stored, _CommonParameters)
         return prepend_debug_pod_steps(procedure, common_parameters.debug_pods)
-    except _DAMAGED_RECORD_ERRORS as exc:
+    except DAMAGED_RECORD_ERRORS as exc:
         raise NotAllowed(
             f"The record of “{run.title}” is damaged: {exc}.",
             f"Abandon it, and check the hosts for what it ran: {format_cli_command('journal', run.id)}",
             code=Refusal.UNREADABLE_RECORD,
         ) from exc
+
+
+def load_builder(kind: str) -> Callable[[str, str, Any], Procedure]:
+    build: Callable[[str, str, Any], Procedure] = import_module(f"{__package__}.{KINDS[kind].module}").build
+    return build
+
+
+def build_from_parameters(kind: str, run_id: str, cluster: str, stored: Mapping[str, Any]) -> Procedure:
+    """Raises DAMAGED_RECORD_ERRORS."""
+    build = load_builder(kind)
+    # The annotation of ``build`` says which class the stored decision is converted to.
+    decision = msgspec.convert(_correct_scripts(stored), get_type_hints(build)["decision"])
+    return build(run_id, cluster, decision)
 
 
 def _correct_scripts(stored: object) -> object:

@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import is_view_complete
+from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.restore.service import RestoreOperations
 
 if TYPE_CHECKING:
@@ -47,6 +48,8 @@ class Operations(RestoreOperations):
         from etcdtui.procedures.planning import PlanContext, make_plan
 
         cluster = self._cluster
+        if get_kind(request.kind).attended and (run_id := getattr(request, "run_id", "")):
+            self._interruptions.require_own(run_id)  # of the restore to undo
         view = view or cluster.view()
         # Right after startup, wait until every source has answered once.
         remaining_seconds = view.started + FIRST_POLL_TIMEOUT - view.now
@@ -122,6 +125,14 @@ class Operations(RestoreOperations):
         With ``query_hosts``, their current state is checked on the hosts, which may take a while.
         """
         return self._interruptions.list_all(query_hosts=query_hosts)
+
+    def find_foreign_run(self) -> Interruption | None:
+        """Return another machine's run that can be taken over. Raises NotAllowed while it may be active."""
+        return self._interruptions.find_foreign()
+
+    def take_over(self, interruption: Interruption, phrase: str) -> Interruption:
+        """Return another machine's run as an interrupted one of this machine. Raises EtcdTuiError."""
+        return self._interruptions.take_over(interruption, phrase)
 
     def get_interruption(self, run_id: str) -> Interruption:
         """Return an interrupted run.

@@ -19,7 +19,7 @@ from etcdtui.remote.runner import CommandResult, Runner
 from etcdtui.shell import load_script
 from etcdtui.text import sanitize
 
-_RESPONSE_MARKER = "etcdtui-lock 1 "
+_RESPONSE_MARKER = b"etcdtui-lock 1 "
 
 
 class LockResult(StrEnum):
@@ -29,6 +29,7 @@ class LockResult(StrEnum):
     MINE = "mine"  # already held by this run; refreshed
     HELD = "held"  # held by another run
     GONE = "gone"  # there is no lock
+    LOST = "lost"  # this run was taken over; the reply has the lock that its successor took
 
 
 @dataclass(frozen=True, slots=True)
@@ -51,20 +52,45 @@ class LockReply:
 
     result: LockResult
     lock: Lock | None = None
+    record: bytes = b""  # only from ``read_lock``
 
 
-def acquire_lock(runner: Runner, layout: Layout, claim: LockClaim, timeout: float) -> LockReply:
-    """Try to take the lock. The result is TAKEN, MINE or HELD.
+def acquire_lock(
+    runner: Runner, layout: Layout, claim: LockClaim, timeout: float, shared: bytes = b""
+) -> LockReply:
+    """Try to take the lock, and store ``shared`` beside it. The result is TAKEN, MINE, HELD or LOST.
 
     Like every function here, this raises CommandFailed if the script fails, and the errors of ``Runner.run``.
     """
     lock_fields = lock_state.format_lock_json_tail(claim.operator, claim.title, claim.cluster)
-    return _run_lock_script(runner, layout, load_script("locks/take"), (claim.run, lock_fields), timeout)
+    return _run_lock_script(
+        runner, layout, load_script("locks/take"), (claim.run, lock_fields, str(len(shared))), timeout, shared
+    )
 
 
-def refresh_lock(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
-    """Refresh the lock of ``run``. The result is MINE, HELD or GONE."""
-    return _run_lock_script(runner, layout, load_script("locks/refresh"), (run,), timeout)
+def refresh_lock(runner: Runner, layout: Layout, run: str, timeout: float, shared: bytes = b"") -> LockReply:
+    """Refresh the lock of ``run``. The result is MINE, HELD, GONE or LOST."""
+    return _run_lock_script(
+        runner, layout, load_script("locks/refresh"), (run, str(len(shared))), timeout, shared
+    )
+
+
+def read_lock(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
+    """Work like ``refresh_lock``, but change nothing, and return the shared record of ``run`` too."""
+    limit = lock_state.MAX_PROGRESS_BYTES + lock_state.MAX_RECORD_BYTES
+    return _run_lock_script(runner, layout, load_script("locks/read"), (run, str(limit)), timeout)
+
+
+def inherit_lock(
+    runner: Runner, layout: Layout, claim: LockClaim, other_run: str, timeout: float, shared: bytes
+) -> LockReply:
+    """Replace the stale lock of ``other_run``, and keep that run from ever locking this host again.
+
+    The result is TAKEN, HELD or GONE.
+    """
+    lock_fields = lock_state.format_lock_json_tail(claim.operator, claim.title, claim.cluster)
+    arguments = (claim.run, lock_fields, other_run, str(int(LOCK_STALE_SECONDS)), str(len(shared)), "heir")
+    return _run_lock_script(runner, layout, load_script("locks/break"), arguments, timeout, shared)
 
 
 def release_lock(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
@@ -121,20 +147,28 @@ def _replace_lock(
 
 
 def _run_lock_script(
-    runner: Runner, layout: Layout, script: str, arguments: tuple[str, ...], timeout: float
+    runner: Runner,
+    layout: Layout,
+    script: str,
+    arguments: tuple[str, ...],
+    timeout: float,
+    stdin: bytes = b"",
 ) -> LockReply:
     """Run a lock script on the host and parse its reply. Raises CommandFailed or UnexpectedOutput."""
     # With a trailing slash the host would follow a symbolic link instead of checking it.
     directory = layout.resolve(layout.jobs).rstrip("/")
     # Use sudo only in the form that jobs recognise, because both must access the directory as the same user.
     sudo, _ = split_sudo_prefix(layout.sudo)
-    result = runner.run((*sudo, "sh", "-c", script, "etcdtui-lock", directory, *arguments), timeout=timeout)
+    result = runner.run(
+        (*sudo, "sh", "-c", script, "etcdtui-lock", directory, *arguments), timeout=timeout, stdin=stdin
+    )
     if not result.ok:
         raise _make_lock_error(runner, directory, result)
-    _, marker, line = result.stdout_text().partition(_RESPONSE_MARKER)
-    outcome, _, lock_text = line.partition(" ")
+    _, marker, response = result.stdout.partition(_RESPONSE_MARKER)
+    line, _, shared = response.partition(b"\n")
+    outcome, _, lock_text = line.decode("utf-8", "replace").partition(" ")
     try:
-        return LockReply(LockResult(outcome), lock_state.parse_lock(lock_text))
+        return LockReply(LockResult(outcome), lock_state.parse_lock(lock_text), shared.partition(b"\n")[2])
     except ValueError as exc:
         unreadable_text = outcome if marker else result.stdout_text().strip()
         excerpt = sanitize(unreadable_text, 80)

@@ -175,6 +175,10 @@ class InterruptedRun(Protocol):
     def holds_lock(self) -> bool:
         """Whether abandoning it releases a lock on hosts."""
 
+    @property
+    def takeover_phrase(self) -> str:
+        """What to type to take it over, if it belongs to another machine."""
+
 
 InterruptedT = TypeVar("InterruptedT", bound=InterruptedRun)
 
@@ -223,6 +227,12 @@ class ProcedurePort(Protocol[InterruptedT]):
 
     def list_interrupted_runs(self) -> Sequence[InterruptedT]:
         """Return the resumable runs to ask the user about at startup."""
+
+    def find_foreign_run(self) -> InterruptedT | None:
+        """Return another machine's run that can be taken over. Raises NotAllowed while it may be active."""
+
+    def take_over(self, run: InterruptedT, phrase: str, /) -> InterruptedT:
+        """Return that run as an interrupted one of this machine. Raises EtcdTuiError."""
 
     def list_unattributed_runs(self) -> Sequence[UnclearRun]:
         """Return resumable runs recorded under a former name, which may belong to this cluster or another."""

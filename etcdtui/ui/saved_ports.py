@@ -67,8 +67,8 @@ class SavedClusterPort:
 class NoProcedures:
     """The journal on this machine is not that of the saved cluster, so there are no runs."""
 
-    close = find_restore_to_undo = _do_nothing
+    close = find_foreign_run = find_restore_to_undo = _do_nothing
     list_runs = list_guard_reminders = list_interrupted_runs = list_unattributed_runs = _list_nothing
     describe_changes = list_completed_steps = _list_nothing
-    plan = run = resume = abandon = compare_hashes = _refuse
+    plan = run = resume = abandon = take_over = compare_hashes = _refuse
     load_restore_options = save_restore_plan = save_incident = save_archive = _refuse

@@ -32,6 +32,7 @@ class HostLock:
     since: int
     refreshed_at: int
     fields: str = '"who": "ann@desk", "procedure": "A restore", "cluster": "prod"}'  # the end of its JSON
+    shared: bytes = b""
 
 
 def _read_clock(shell):
@@ -88,20 +89,31 @@ def remove_job(shell, directory, job_id):
     return shell.print("etcdtui-job 1 gone")
 
 
-def take_lock(shell, directory, run, fields):
-    if shell.host.lock is not None:
+def take_lock(shell, directory, run, fields, size=""):
+    if shell.host.lock is not None or f"{directory}/lock.lost.{run}" in shell.files:
         return refresh_lock(shell, directory, run)
     now = _read_clock(shell)
-    shell.host.lock = HostLock(run, now, now, fields)
+    shell.host.lock = HostLock(run, now, now, fields, shell.stdin)
     return _print_lock(shell, "taken")
 
 
-def refresh_lock(shell, directory, run):
+def refresh_lock(shell, directory, run, size=""):
     lock = shell.host.lock
-    if lock is None or lock.run != run:
-        return _print_lock(shell, "held" if lock else "gone")
-    lock.refreshed_at = _read_clock(shell)
-    return _print_lock(shell, "mine")
+    if lock and lock.run == run:
+        lock.refreshed_at = _read_clock(shell)
+        lock.shared = (shell.stdin or lock.shared) if shell.host.disk.free else b""
+    read_lock(shell, directory, run, 0)
+
+
+def read_lock(shell, directory, run, limit):
+    lock = shell.host.lock
+    if marker := shell.files.get(f"{directory}/lock.lost.{run}"):
+        shell.print(f"etcdtui-lock 1 lost {marker.content.decode()}")
+    elif lock is None or lock.run != run:
+        _print_lock(shell, "held" if lock else "gone")
+    else:
+        _print_lock(shell, "mine")
+        shell.stdout += lock.shared[: int(limit)]
 
 
 def release_lock(shell, directory, run):
@@ -110,13 +122,19 @@ def release_lock(shell, directory, run):
     return _print_lock(shell, "held" if shell.host.lock else "gone")
 
 
-def break_lock(shell, directory, run, fields, other_run, stale_seconds):
+def break_lock(shell, directory, run, fields, other_run, stale_seconds, size="", heir=""):
     if lock := shell.host.lock:
         is_active = stale_seconds and _read_clock(shell) - lock.refreshed_at <= int(stale_seconds)
         if lock.run != other_run or is_active:
             return _print_lock(shell, "held")
+    elif heir:
+        return _print_lock(shell, "gone")
     shell.host.lock = None
-    return take_lock(shell, directory, run, fields)
+    take_lock(shell, directory, run, fields)
+    if heir:
+        marker = format_lock(shell.host, shell.cluster.now).encode()
+        shell.files[f"{directory}/lock.lost.{other_run}"] = File(marker, shell.cluster.now)
+    return 0
 
 
 def format_lock(host, now):
@@ -125,7 +143,8 @@ def format_lock(host, now):
     if lock is None:
         return ""
     content = f'{{"run": {json.dumps(lock.run)}, "since": {lock.since}, {lock.fields}'
-    return f"{int(now + host.clock_offset)} {lock.refreshed_at} {content}"
+    progress = lock.shared.partition(b"\n")[0].decode()
+    return f"{int(now + host.clock_offset)} {lock.refreshed_at} {content} {progress}"
 
 
 def _print_lock(shell, result):
@@ -139,6 +158,7 @@ SCRIPTS = {
     load_script("jobs/remove"): remove_job,
     load_script("locks/take"): take_lock,
     load_script("locks/refresh"): refresh_lock,
+    load_script("locks/read"): read_lock,
     load_script("locks/release"): release_lock,
     load_script("locks/break"): break_lock,
 }

@@ -36,11 +36,6 @@ from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.quorum_recheck import OBSERVATION_SECONDS
-from etcdtui.monitoring.state_directory.planned_size_file import (
-    get_planned_size_path,
-    load_planned_size,
-    save_planned_size,
-)
 from etcdtui.monitoring.watchers.api_watcher import FACTS_INTERVAL, HOST_FACTS_INTERVAL
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.openshift import etcd_pod
@@ -80,8 +75,6 @@ class Monitor:
         self._router = ApiRouter(self._state, login, self._open_host_api, self._get_router_view, self.now)
         self._is_reading_via_hosts = self._is_host_read_due = False
         self._login_error = None
-        self._planned_size_path = get_planned_size_path(locations.directory.parent, self.name)
-        self._state.set_planned_size(load_planned_size(self._planned_size_path))
         self._backups = BackupWatchers(self._state, locations, self.runner, self.get_layout)
         self._transports, self._link_problems, self._ping_requests = {}, {}, {}
         self.api_connections = []
@@ -461,11 +454,6 @@ class Monitor:
         transport.open_host_access()
         self._due_at.clear()
         return transport.access_method
-
-    def remember_size(self, size):
-        self._state.set_planned_size(size)
-        self._view = None
-        save_planned_size(self._planned_size_path, size)
 
     def delete_debug_pods(self):
         for transport in self._transports.values():

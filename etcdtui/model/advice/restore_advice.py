@@ -231,6 +231,9 @@ def _assess_need(
             f"{manager.reason[:1].upper()}{manager.reason[1:]}.",
             (Alternative(manager.hint.rstrip(".")),),
         )
+    if run_step := assess_cluster(view).run_step:
+        alternative = Alternative("Let that run finish", run_step.message)
+        return RestoreNeed.UNKNOWN, "Another run has not finished.", (alternative,)
     if health.is_electing:
         return RestoreNeed.UNKNOWN, health.summary, (Alternative("Check again in a few seconds"),)
     if health.level is HealthLevel.UNKNOWN:

@@ -21,7 +21,7 @@ from etcdtui.model.cluster.nodes import ClusterNode, find_member_node, join_node
 from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding
+from etcdtui.model.findings.finding import Finding, Severity
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.probes.probe import MemberProbeResult
@@ -40,24 +40,49 @@ class Assessment:
         return join_nodes(self.view)
 
     @cached_property
-    def problems(self) -> tuple[NodeProblem, ...]:
-        """The problems of all nodes, in the order in which to solve them."""
-        from etcdtui.model.problems.ordering import list_problems
+    def run_step(self) -> NextStep | None:
+        """The step that replaces other advice while a restore or a replacement is unfinished."""
+        from etcdtui.model.assessment.run_advice import find_run_step
 
-        return list_problems(self.view)
+        return find_run_step(self.view, self.health)
 
     @cached_property
-    def findings(self) -> tuple[Finding, ...]:
-        """Those problems, and everything else that is noteworthy, most serious first."""
+    def problems(self) -> tuple[NodeProblem, ...]:
+        """The problems of all nodes, in the order in which to solve them."""
+        from etcdtui.model.assessment.run_advice import defer_problem
+        from etcdtui.model.problems.ordering import list_problems
+
+        return tuple(defer_problem(problem, self.run_step) for problem in list_problems(self.view))
+
+    @cached_property
+    def findings_with_cures(self) -> tuple[Finding, ...]:
+        """The findings for the run itself, which must not be told to wait for its own end."""
         from etcdtui.model.findings.all_rules import collect_findings
 
         return collect_findings(self.view, self.health)
 
     @cached_property
+    def findings(self) -> tuple[Finding, ...]:
+        """The problems, and everything else that is noteworthy, most serious first."""
+        from etcdtui.model.assessment.run_advice import defer_finding
+
+        if self.run_step is None:
+            return self.findings_with_cures
+        findings = (
+            finding if finding.action in self.next_steps else defer_finding(self.view, finding, self.run_step)
+            for finding in self.findings_with_cures
+        )
+        return tuple(sorted(findings, key=lambda finding: list(Severity).index(finding.severity)))
+
+    @cached_property
     def next_steps(self) -> tuple[NextStep, ...]:
         from etcdtui.model.assessment.next_steps import list_next_steps
 
-        return () if self._has_failed_rule else list_next_steps(self.view, self.health, self.findings)
+        if self._has_failed_rule:
+            return ()
+        if self.run_step:
+            return (*(problem.step for problem in self.problems if not problem.must_wait), self.run_step)
+        return list_next_steps(self.view, self.health, self.findings)
 
     @cached_property
     def headline(self) -> tuple[str, HealthLevel]:
@@ -73,7 +98,7 @@ class Assessment:
     @property
     def _has_failed_rule(self) -> bool:
         """A finding reports that bug. Running the rule again would raise it, and hide the other findings."""
-        return any(finding.code is FindingCode.INTERNAL_ERROR for finding in self.findings)
+        return any(finding.code is FindingCode.INTERNAL_ERROR for finding in self.findings_with_cures)
 
     @property
     def quorum_step(self) -> NextStep | None:
@@ -81,8 +106,15 @@ class Assessment:
         return next((f.action for f in self.findings if f.code is FindingCode.QUORUM_LOST), None)
 
     def find_problem(self, member_id: int, *causes: Cause) -> NodeProblem | None:
-        """Return the member's first problem, or its first with one of these causes."""
-        own_problems = (problem for problem in self.problems if problem.node.member_id == member_id)
+        """Return the member's first problem, or its first with one of these causes.
+
+        This is for planners, so its step is the cure even during a run.
+        """
+        from etcdtui.model.problems.ordering import list_problems
+
+        own_problems = (
+            problem for problem in list_problems(self.view) if problem.node.member_id == member_id
+        )
         return next((problem for problem in own_problems if not causes or problem.cause in causes), None)
 
     def get_diagnosis(self, member_id: int) -> DiagnosisReport | None:
@@ -93,9 +125,11 @@ class Assessment:
 
     def get_step(self, member_id: int) -> NextStep | None:
         """Return the step for that diagnosis, or else for any other problem of the member."""
+        from etcdtui.model.assessment.run_advice import defer_problem
+
         diagnosis = self.get_diagnosis(member_id)
         problem = self.find_problem(member_id, diagnosis.cause) if diagnosis else self.find_problem(member_id)
-        return problem.step if problem else None
+        return defer_problem(problem, self.run_step).step if problem else None
 
     def choose_cure(self, diagnosis: DiagnosisReport) -> NextStep | None:
         """Return the step that cures this fault of a member, whatever comes before it in the cluster."""
@@ -119,6 +153,8 @@ class Assessment:
     def advise_on_violation(self, violation: InvariantCheck) -> str:
         from etcdtui.model.problems.violations import advise_on_violation
 
+        if self.run_step:
+            return self.run_step.message
         return advise_on_violation(self.view, self.health, violation)
 
     def is_diagnosis_final(self, member_id: int, probe: MemberProbeResult, *, profiling: bool) -> bool:

@@ -60,9 +60,7 @@ def list_next_steps(
         return tuple(f.action for f in findings if f.code is FindingCode.ELECTION and f.action)
     first = [finding for code in _FIRST_CODES for finding in findings if finding.code is code]
     ready = [problem for problem in list_problems(view) if not problem.must_wait]
-    # A procedure that holds the lock may be waiting for a new member that its host keeps from starting.
     steps: list[NextStep | None] = [problem.step for problem in ready if problem.keeps_learner_down]
-    learner_steps = list(steps)
     steps += [finding.action or _derive_step(view, finding) for finding in first]
     steps += [problem.step for problem in ready]
     rest = [finding for finding in findings if finding.code not in (*_FIRST_CODES, *_LAST_COMMANDS)]
@@ -80,7 +78,7 @@ def list_next_steps(
     if health.level is HealthLevel.HEALTHY and not any(step and step.wait_seconds for step in steps):
         steps += [_derive_step(view, f) for code in _LAST_COMMANDS for f in findings if f.code is code]
     if may_procedure_be_running(view):  # it may have caused the problems on purpose, and will deal with them
-        steps = [step for step in steps if step and (step in learner_steps or _changes_nothing(step))]
+        steps = [step for step in steps if step and _changes_nothing(step)]
     unique_steps: dict[tuple[str, str], NextStep] = {}
     for step in filter(None, steps):
         is_cluster_wide = has_trait(step.problem, Trait.CLUSTER_WIDE) or step.problem == FindingCode.LOCK_HELD

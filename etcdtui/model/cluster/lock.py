@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import format_duration, join_with_and, sanitize
 
 LOCK_REFRESH_INTERVAL = 30.0  # seconds between refreshes by the lock's owner
 # After this long without a refresh, the owner is considered inactive.
@@ -14,6 +14,27 @@ LOCK_INACTIVE_SECONDS = 2 * LOCK_REFRESH_INTERVAL
 LOCK_STALE_SECONDS = 300.0
 # On bare metal, a run may take 90 minutes to inspect and install a server. Several rollouts follow.
 LOCK_OVERDUE_SECONDS = 3 * 3600.0
+MAX_VOTERS = 9
+
+
+def get_first_run_id(run_id: str) -> str:
+    """Return the ID under which a run started. Each takeover gives it a new suffix."""
+    return run_id.partition("_")[0]
+
+
+def make_successor_id(run_id: str, token: str) -> str:
+    return f"{get_first_run_id(run_id)}_{token}"
+
+
+@dataclass(frozen=True, slots=True)
+class RunProgress:
+    """What a run tells other users. It is empty for the runs of 0.5.0 and earlier."""
+
+    step: str = ""  # its title
+    keep_off: tuple[str, ...] = ()  # nodes
+    voters: int = 0  # that it aims at; nothing else records a deleted node of a control plane that has grown
+    nodes: tuple[str, ...] = ()  # those that have its lock until it ends
+    can_be_taken_over: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -34,6 +55,33 @@ class Lock:
     end_reason: str = ""  # how the owner is known to have stopped, if it has
     # The action that resumes or undoes the stopped run, if there is one.
     recovery_key: WriteKey | None = None
+    progress: RunProgress = RunProgress()
+
+    @property
+    def is_restore(self) -> bool:
+        """Whether it is a restore or an undo. In every version, a run's ID starts with its kind."""
+        return self.run.startswith(("restore-", "quorum-restore-"))
+
+    @property
+    def is_replacement(self) -> bool:
+        return self.run.startswith("replace-")
+
+    @property
+    def noun(self) -> str:
+        if self.is_restore:
+            return "undo" if self.run.startswith("restore-undone-") else "restore"
+        return "replacement" if self.is_replacement else "procedure"
+
+    @property
+    def is_interrupted(self) -> bool:
+        return self.is_stale or bool(self.end_reason)
+
+    @property
+    def caution(self) -> str:
+        """What must not be touched until a restore or a replacement has finished."""
+        if self.progress.keep_off:
+            return f"Keep {join_with_and(self.progress.keep_off)} off."
+        return "Do not start, restart or repair any control plane node."
 
     @property
     def is_stale(self) -> bool:

@@ -9,6 +9,7 @@ from functools import lru_cache
 from typing import TYPE_CHECKING
 
 from etcdtui.guidance.hints import DASHBOARD_HINTS, HintStyle
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.copy_readings import CopyReading
 from etcdtui.model.backups.grouping import apply_readings, group_copies_into_backups
 from etcdtui.model.backups.host_files import BackupSet, ListedFile, group_files_into_sets, parse_stamp
@@ -20,12 +21,11 @@ from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.model.cluster.identity_key import IdentityKey, cache_per_view
 from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
 from etcdtui.model.cluster.invariants.observations import MemberProgress, NetworkSurvey
-from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.lock import Lock, get_first_run_id
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.latency import SLOW_FSYNC_SECONDS, LatencySeries, ReadTimes
 from etcdtui.model.cluster.measurements.log_review import LogReview
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
-from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.platform_facts import ApiPart, PlatformFacts
 from etcdtui.model.membership.cluster_version import ClusterVersion
@@ -159,7 +159,6 @@ class ClusterView:
     stored_member_ids: tuple[int, ...] = ()  # in this cluster's databases, if a survey has read them
     max_backup_age: float = DEFAULT_MAX_BACKUP_AGE_SECONDS
     stored_openshift: ClusterVersion = field(default_factory=ClusterVersion)
-    planned_size: PlannedSize = field(default_factory=PlannedSize)
     # The probe results of unhealthy members, by member ID.
     probes: Mapping[int, MemberProbeResult] = field(default_factory=dict, hash=False)
     network: NetworkSurvey = field(default_factory=NetworkSurvey)
@@ -195,8 +194,9 @@ class ClusterView:
     @property
     def required_voters(self) -> int:
         """How many voters the install-config or an unfinished replacement calls for, or 0 if unknown."""
-        cluster_id = self.members.value.cluster_id if self.members.value else 0
-        planned_count = self.planned_size.count_voters(cluster_id, self.now)
+        locks = (host.facts.value.lock for host in self.hosts if host.facts.value)
+        sizes = (x.progress.voters for x in locks if x and x.progress.voters and not self.has_run_ended(x))
+        planned_count = max(sizes, default=0)
         return max(self.last_platform.seen_etcd_operator.replicas, planned_count)
 
     @property
@@ -276,6 +276,17 @@ class ClusterView:
         """Return the lock that the host had when it was last read, as it would be now without a refresh."""
         lock = host.facts.value.lock if host.facts.value else None
         return lock and lock.advance_by(host.facts.age(self.now) or 0.0)
+
+    def has_run_ended(self, lock: Lock) -> bool:
+        """Return whether the lock is only left over, as on a host that was away when its run ended."""
+        if lock.end_reason:
+            return lock.recovery_key is not WriteKey.RESUME
+        others = (self.observe_lock(host) for host in self.hosts if host.node in lock.progress.nodes)
+        return any(
+            other is None or get_first_run_id(other.run) != get_first_run_id(lock.run)
+            for other in others
+            if not isinstance(other, Unknown)
+        )
 
     def add_probe(self, member_id: int, probe: MemberProbeResult) -> ClusterView:
         return replace(self, probes={**self.probes, member_id: probe})

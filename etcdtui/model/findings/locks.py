@@ -11,6 +11,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_OVERDUE_SECONDS, LOCK_STALE_SECONDS, Lock
 from etcdtui.model.cluster.nodes import join_nodes
+from etcdtui.model.cluster.shared_run import find_shared_run
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity, Wait
@@ -47,9 +48,12 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             [*host_names, name],
         )
     for run, (lock, host_names) in locks_by_run.items():
-        is_abandoned = lock.is_stale or bool(lock.end_reason)
+        is_abandoned = lock.is_interrupted
         step, action = _advise_on_lock(lock, view.read_only, view.hints), None
-        if is_abandoned and lock.recovery_key is not None:
+        if (shared := find_shared_run(view)) and shared.run == run:
+            action = make_run_step(view, lock)
+            step = action.message
+        elif is_abandoned and lock.recovery_key is not None:
             kind = NextStepKind.UNDO if lock.recovery_key is WriteKey.UNDO_RESTORE else NextStepKind.RESUME
             command = view.hints.format_command(lock.recovery_key)
             action = NextStep(
@@ -62,6 +66,7 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             _summarize_lock(lock),
             (
                 EvidenceRow("Lock", lock.description),
+                *make_rows("Step", lock.progress.step),
                 EvidenceRow("Held on", text.join_with_and(host_names)),
                 EvidenceRow(
                     "Note", "While it is held, other procedures that change the cluster are refused."
@@ -73,11 +78,37 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
 
 
+def make_run_step(view: ClusterView, lock: Lock) -> NextStep:
+    """Say where a restore or a replacement is, what must not be touched, and how it goes on."""
+    position = f" at “{lock.progress.step}”" if lock.progress.step else ""
+    advice = _advise_on_lock(lock, view.read_only, view.hints)
+    resume = view.hints.format_write_key(WriteKey.RESUME, view.read_only)
+    if lock.is_interrupted:
+        if lock.recovery_key is None:
+            advice = f"Unless its owner continues, take it over ({resume})."
+        message = f"The {lock.noun} was interrupted{position}. {lock.caution} {advice}"
+        command = view.hints.format_command(WriteKey.RESUME)
+        return NextStep(NextStepKind.RESUME, message, command=command, problem=FindingCode.LOCK_LEFT)
+    state = f"is{position or ' running'}"
+    if lock.seconds_since_refresh > LOCK_INACTIVE_SECONDS and lock.progress.can_be_taken_over:
+        remaining = text.format_duration(LOCK_STALE_SECONDS - lock.seconds_since_refresh)
+        state, advice = (
+            f"has gone silent{position}",
+            f"Ask its owner, or take it over in {remaining} ({resume}).",
+        )
+    message = f"The {lock.noun} {state}. {lock.caution} {advice}"
+    if lock.is_overdue:
+        return NextStep(NextStepKind.MANUAL, message, problem=FindingCode.LOCK_HELD)
+    return NextStep(
+        NextStepKind.WAIT, message, problem=FindingCode.LOCK_HELD, wait_seconds=LOCK_OVERDUE_SECONDS
+    )
+
+
 def _summarize_lock(lock: Lock) -> str:
     if not lock.run:
         return f"An unreadable lock has been on the cluster for {text.format_duration(lock.age)}."
     owner, title = text.sanitize(lock.owner, 60), text.sanitize(lock.title, 60)
-    if lock.is_stale or lock.end_reason:
+    if lock.is_interrupted:
         return f"Interrupted: “{title}” by {owner}, {text.format_duration(lock.seconds_since_refresh)} ago."
     return f"Running: “{title}” by {owner}, for {text.format_duration(lock.age)}."
 

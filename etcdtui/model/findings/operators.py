@@ -29,6 +29,7 @@ from etcdtui.model.cluster.platform import (
     OperatorFacts,
     OperatorMemberReport,
 )
+from etcdtui.model.cluster.shared_run import find_shared_run
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
@@ -122,10 +123,13 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
     ][:MAX_CONDITIONS_QUOTED]
     if name == "etcd" and is_guard_blocking(view.platform.etcd_report, health):
         notes.append(EvidenceRow("Effect", "The quorum guard blocks new revisions."))
+    severity, run = Severity.WARNING, find_shared_run(view)
+    if run and not run.is_interrupted and meanings and all(meaning.follows_member for meaning in meanings):
+        severity, summary = Severity.ADVICE, f"{_describe_state(operator)}, as is usual during the {run.noun}"
     return Finding(
         FindingCode.OPERATOR_DEGRADED,
         f"operator-{name}",
-        Severity.WARNING,
+        severity,
         f"{summary}.",
         evidence or make_rows("Message", shorten_message(operator.message, 400)),
         step,

@@ -51,7 +51,8 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if health.is_stalled_with_leader:
             summary = "Requests are timing out, although the members still follow a leader."
         # An interrupted run may have stopped the members on purpose, and is the first of the next steps.
-        interrupted = next((finding.action for finding in check_locks(view, health) if finding.action), None)
+        left_locks = (f for f in check_locks(view, health) if f.code is FindingCode.LOCK_LEFT)
+        interrupted = next((finding.action for finding in left_locks if finding.action), None)
         yield Finding(
             FindingCode.QUORUM_LOST,
             "quorum",

@@ -2,18 +2,24 @@
 
 ``DIRECTORY/lock`` has one line of JSON that starts with the run's ID and is written once. Its modification
 time is the last refresh. All times are by the host's clock.
+
+``lock.run`` has a line of JSON with the run's progress, and then its compressed record. ``lock.lost.ID``
+stays behind when run ID is taken over. Versions up to 0.5.0 read neither.
 """
 
 from __future__ import annotations
 
 import json
 import re
+from functools import lru_cache
 
-from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.lock import MAX_VOTERS, Lock, RunProgress
 from etcdtui.openshift.json_values import text_at
 from etcdtui.text import sanitize
 
 RUN_ID_PATTERN = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,127}\Z")
+MAX_RECORD_BYTES = 256 * 1024
+MAX_PROGRESS_BYTES = 4000  # as in locks/stamp.sh
 
 _LOCK_LINE_PATTERN = re.compile(r"\s*(\d{1,12}) (\d{1,12}) ?(.*)\Z", re.DOTALL)
 _MAX_VALUE_CHARS = 200
@@ -37,7 +43,7 @@ def parse_lock(line: str) -> Lock | None:
     now, modified = int(match[1]), int(match[2])
     seconds_since_refresh = float(max(0, now - modified))
     try:
-        owner = json.loads(match[3])
+        owner, end = json.JSONDecoder().raw_decode(match[3])
         run, since = owner["run"], owner["since"]
         if not RUN_ID_PATTERN.match(run):
             raise ValueError(run)
@@ -54,4 +60,36 @@ def parse_lock(line: str) -> Lock | None:
     who, title, cluster, broke = (
         sanitize(text_at(owner, key), _MAX_VALUE_CHARS) for key in ("who", "procedure", "cluster", "broke")
     )
-    return Lock(run, who, title, cluster, max(0.0, now - created), seconds_since_refresh, broke)
+    progress = _parse_progress(run, match[3][end:])
+    return Lock(
+        run, who, title, cluster, max(0.0, now - created), seconds_since_refresh, broke, progress=progress
+    )
+
+
+def format_progress(run: str, progress: RunProgress) -> bytes:
+    fields = {
+        "run": run,
+        "step": progress.step[:_MAX_VALUE_CHARS],
+        "keep_off": progress.keep_off,
+        "voters": progress.voters,
+        "nodes": progress.nodes,
+        "has_record": progress.can_be_taken_over,
+    }
+    return f"{json.dumps(fields)}\n".encode()
+
+
+@lru_cache(maxsize=8)  # every poll of every host returns the same text
+def _parse_progress(run: str, text: str) -> RunProgress:
+    """An earlier version that breaks a lock leaves the progress of the previous run behind."""
+    try:
+        fields = json.loads(text)
+        if fields["run"] != run or fields["voters"] not in range(MAX_VOTERS + 1):
+            return RunProgress()
+        keep_off, nodes = (
+            tuple(sanitize(str(name), _MAX_VALUE_CHARS) for name in fields[key][:MAX_VOTERS])
+            for key in ("keep_off", "nodes")
+        )
+        step = sanitize(text_at(fields, "step"), _MAX_VALUE_CHARS)
+        return RunProgress(step, keep_off, int(fields["voters"]), nodes, fields["has_record"] is True)
+    except (ValueError, KeyError, TypeError, RecursionError):
+        return RunProgress()

@@ -381,6 +381,7 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
     return (
         Step(
             key="bring",
+            local_until="manifest",
             title="Copy to this machine",
             explanation=f"A backup kept only on {host} is lost if that host is. "
             "SHA-256 is compared on both sides.",
@@ -391,6 +392,7 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
         ),
         Step(
             key="prove",
+            local_until="manifest",
             title="Verify the backup",
             explanation="Every page of the database is read: checksum, structure, revision, members, "
             "cluster.",

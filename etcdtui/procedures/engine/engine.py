@@ -20,7 +20,6 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.api_writes import run_api_writes
 from etcdtui.procedures.engine.checks import Checker, RunContext
-from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.events import Event, Finished, UserAnswer
 from etcdtui.procedures.engine.executor import Executor
 from etcdtui.procedures.engine.gates import confirm_gate
@@ -365,8 +364,6 @@ class _StepSequence:
                 return job_result
         self._check_and_confirm(step, step_history)
         self._session.raise_if_interrupted()
-        if (size := self._procedure.planned_size) and step.effects & ~Effect.WRITES_BACKUP:
-            self._cluster.remember_size(replace(size, at=self._cluster.now()))
         repeat_checks = partial(self._enforce_checks, step, step_history)
         match step.action:
             case HostCommand(timeout=timeout):

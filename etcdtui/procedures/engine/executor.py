@@ -154,6 +154,6 @@ class Executor:
             return False
 
     def _make_follower(self, step: Step, step_history: StepHistory) -> JobFollower:
-        job = make_job(self._procedure_id, step, step_history.attempt)
+        job = make_job(self._procedure_id, step, step_history.attempt, step_history.job_id)
         runner = self._context.runner(step.host)
         return JobFollower(self._session, self._jobs, runner, step, job, self._context)

@@ -26,6 +26,7 @@ class StepHistory:
     attempt: int = 1
     announced: bool = False
     job_started: bool = False
+    job_id: str = field(default="", compare=False)  # as announced, perhaps under another name of its host
     cancelling: bool = False
     status: int | None = None
     last_output: str = ""
@@ -63,7 +64,7 @@ class StepHistory:
         """Reset the state for the next attempt, which runs a new command."""
         self.attempt = attempt
         self.announced = self.job_started = self.cancelling = False
-        self.status = None
+        self.status, self.job_id = None, ""
 
 
 @dataclass(slots=True)
@@ -74,6 +75,10 @@ class RunHistory:
     # hosts that this run has locked or tried to lock
     locked_hosts: set[str] = field(default_factory=set)
     accepted: dict[str, Any] = field(default_factory=dict)  # what the user confirmed; see ``Gate.accepts``
+    entries: list[JournalEntry] = field(default_factory=list, compare=False, repr=False)
+    # After a takeover: the run's earlier IDs, and the node and address of each host that it knew
+    predecessors: tuple[str, ...] = ()
+    host_identities: Mapping[str, tuple[str, str]] = field(default_factory=dict)
 
     def get_step(self, key: str) -> StepHistory:
         return self.steps.setdefault(key, StepHistory())
@@ -87,6 +92,10 @@ class RunHistory:
 
     def apply_entry(self, entry: JournalEntry) -> None:
         """Update the history with one more journal entry."""
+        self.entries.append(entry)
+        if entry.kind == "takeover":
+            self.predecessors = tuple(entry.facts.get("runs", ()))
+            self.host_identities = entry.facts.get("hosts", {})
         if entry.kind == "lock" and isinstance(entry.facts.get("hosts"), list):
             self.locked_hosts |= set(map(str, entry.facts["hosts"]))
         if entry.kind == "accepted" and isinstance(entry.facts.get("values"), dict):
@@ -108,6 +117,7 @@ class RunHistory:
                     step_history.facts = read_step_facts(entry)
             case "command":
                 step_history.announced = True
+                step_history.job_id = entry.get_text("job")
                 baseline = entry.facts.get("baseline")
                 step_history.baseline = baseline if isinstance(baseline, int) else 0
             case "work":

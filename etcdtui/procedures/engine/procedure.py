@@ -16,7 +16,6 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import CancelEvent, TransferProgress
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.api_route import ApiRoute
-from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.unread_sources import SourceKind
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.poll_scope import PollScope
@@ -94,9 +93,6 @@ class ClusterAccess(Protocol):
 
         Blocks. Raises Forbidden, Unreachable.
         """
-
-    def remember_size(self, size: PlannedSize) -> None:
-        """Keep the size that a run aims at, for the views of this and later starts."""
 
     def delete_debug_pods(self) -> None:
         """Delete every debug pod that was created. Raises Unreachable and its subclasses."""
@@ -390,6 +386,8 @@ class Step:
     covered_gate: Gate | None = None  # see ``cover_gate``
     # A resumed run repeats this confirmation, unless the step with this key has started.
     reconfirm_until: str = ""
+    # Its result is on this machine. Whoever takes the run over repeats it, unless this later step is over.
+    local_until: str = ""
     # What only this step needs in order to start. Whatever must stay true for longer is a Condition.
     prechecks: tuple[Check, ...] = ()
     polls: PollScope = PollScope.EVERYTHING  # for its conditions and prechecks
@@ -495,7 +493,8 @@ class Procedure:
     lockless: bool = False  # its kind normally locks the hosts, but none can be locked
     was_reordered: bool = False  # a run of an earlier release resumes in today's order of its steps
     retired_hosts: tuple[str, ...] = ()  # gone once it is done, so that their locks do not matter
-    planned_size: PlannedSize | None = None  # remembered before each step that has effects
+    planned_voters: int = 0  # the size that it aims at
+    keep_off: tuple[str, ...] = ()  # the nodes that nobody may switch on meanwhile
     debug_pods: Mapping[str, str] = field(default_factory=dict)  # host -> node
     # Describes what an early end leaves changed, and how to undo it.
     describe_changes: Callable[[Procedure, RunHistory], str] | None = field(default=None, compare=False)

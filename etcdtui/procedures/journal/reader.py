@@ -126,6 +126,11 @@ class RunRecord:
         )
 
     @property
+    def was_taken_over(self) -> bool:
+        """Whether it went on elsewhere. It also counts as abandoned, which earlier versions understand."""
+        return any(entry.kind == "abandoned" and entry.facts.get("taken_over") for entry in self.entries)
+
+    @property
     def is_cleaned_up(self) -> bool:
         """Whether all job records of an abandoned run have been deleted from the hosts."""
         return any(entry.kind == "tidied" for entry in self.entries)

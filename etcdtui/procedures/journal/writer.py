@@ -14,7 +14,7 @@ import re
 import tempfile
 import time
 from collections.abc import Iterable, Iterator, Mapping
-from contextlib import ExitStack, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import asdict, replace
 from pathlib import Path
 from typing import Any, Protocol
@@ -154,11 +154,27 @@ class Journal:
             writer.close()
             raise
 
-    def abandon(self, run_id: str, reason: str, now: float) -> None:
+    def import_run(self, procedure: RecordableProcedure, entries: Iterable[JournalEntry], now: float) -> None:
+        """Add an interrupted run, whole or not at all, so that no step is repeated. Raises JournalError."""
+        path = self._get_record_path(procedure.id)
+        try:
+            self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
+            with tempfile.TemporaryDirectory(dir=self.directory, prefix=".") as directory:
+                with closing(Journal(Path(directory)).open_run(procedure, now)[0]) as writer:
+                    for entry in entries:
+                        writer.write(entry.at, entry.kind, entry.step, **entry.facts)
+                os.replace(writer.path, path)
+        except OSError as exc:
+            raise _make_write_error(path, exc) from exc
+        _sync_directory(self.directory)
+
+    def abandon(self, run_id: str, reason: str, now: float, *, taken_over: bool = False) -> None:
         """Mark an interrupted run as abandoned. Raises JournalError, or NotAllowed if it is still running."""
         writer = self._open_record(self._get_record_path(run_id), run_id, create=False)
         try:
-            writer.write(now, "abandoned", reason=reason, **asdict(get_current_process()))
+            writer.write(
+                now, "abandoned", reason=reason, taken_over=taken_over, **asdict(get_current_process())
+            )
         finally:
             writer.close()
 

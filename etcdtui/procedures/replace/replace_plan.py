@@ -20,7 +20,6 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.nodes import ClusterNode
-from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView, HostView
@@ -556,7 +555,6 @@ def _plan_backup(
 def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple[str, ...] = ()) -> Procedure:
     decisions = decision.members
     steps = list_steps(procedure_id, cluster, decision)
-    size = decisions[0].platform.lasting_size
     verb, noun = "Replace", "replacement"
     if not decisions[0].needs_successor:
         verb, noun = "Remove", "removal"
@@ -575,7 +573,7 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
         retired_hosts=tuple(
             member.host for member in decisions if member.platform.rebuild is not MachineReplacement.NONE
         ),
-        planned_size=PlannedSize(size, decisions[0].cluster_id) if size else None,
+        planned_voters=decisions[0].platform.lasting_size,
         action=verb,
         noun=noun,
     )

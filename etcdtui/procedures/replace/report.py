@@ -10,7 +10,6 @@ from etcdtui.guidance.current_hints import format_key, get_hint_style
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.planned_size import PlannedSize
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.move_aside import describe_mounted_data
@@ -30,8 +29,6 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
 
     def write_report(context: StepContext, report: Reporter) -> CheckResult:
         context.refresh_view(REFRESH_TIMEOUT)  # after a resume the view may still be empty
-        if decisions[0].platform.lasting_size and not decisions[-1].missing_voter_count:
-            context.remember_size(PlannedSize())
         for line in _format_report_lines(decisions, context):
             report.log(line)
         old_labels = [
@@ -119,7 +116,7 @@ def _advise_on_kept_secrets(decisions: Sequence[ReplaceDecision]) -> Iterator[st
 
 def _list_shared_host_warnings(context: StepContext) -> list[str]:
     """After a replacement, such Machines look as if it had left them over."""
-    findings = assess_cluster(context.view()).findings
+    findings = assess_cluster(context.view()).findings_with_cures
     return [f"{item.summary} {item.next_step}" for item in findings if item.code is FindingCode.HOST_SHARED]
 
 

@@ -113,7 +113,7 @@ def list_interruptions(run: RunRecord) -> list[str]:
     lines += [
         sanitize(entry.get_text("sentence"), 1000)
         for entry in run.entries
-        if entry.kind in {"trouble", "lock broken"} and not entry.step
+        if entry.kind in {"trouble", "lock broken", "takeover"} and not entry.step
     ]
     if run.unreadable_lines:
         lines.append(f"({format_count(run.unreadable_lines, 'line')} of the record could not be read)")
@@ -210,7 +210,7 @@ def _format_entry(entry: JournalEntry, number: str) -> list[str]:
             ]
         case "trouble":
             return [f"{prefix}{sanitize(entry.get_text('sentence'))}"]
-        case "lock broken":
+        case "lock broken" | "takeover":
             return [f"{prefix}{sanitize(entry.get_text('sentence'), 1000)}"]
         case other:
             return [f"{prefix}{sanitize(other)}"]

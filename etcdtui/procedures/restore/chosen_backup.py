@@ -40,6 +40,6 @@ def locate_local_backup(decision: RestoreDecision, context: StepContext) -> Path
     backup = decision.backup
     if backup.store_copy:
         return context.backup_locations.get_backup_directory(backup.store_copy.folder)
-    if backup.host:
+    if backup.host or not backup.directory:
         return context.backup_locations.get_backup_directory(backup.local_directory_name)
     return Path(backup.directory)

@@ -179,5 +179,6 @@ def make_restore_procedure(
             was_reordered=True,
             action="Start",
             noun="restore",
+            keep_off=tuple(node.node or node.host for node in decision.powered_off_others),
         )
     )

@@ -1,13 +1,15 @@
 # shellcheck shell=sh disable=SC2046
-# Arguments: DIRECTORY ID REST THEIRS STALE
+# Arguments: DIRECTORY ID REST THEIRS STALE SIZE HEIR
 # Replaces the lock of run THEIRS, if it has been silent for more than STALE seconds; without STALE always.
 # Only one process at a time, so that none removes a lock that another has just taken. One that was killed
 # does not block others for long.
+# With HEIR, run ID continues THEIRS, which must still have the lock and can never take it again.
 . ./common.sh
 
-d=$1; id=$2; rest=$3; theirs=$4; stale=$5
+d=$1; id=$2; rest=$3; theirs=$4; stale=$5; size=$6; heir=$7
 ours
 f=$d/lock
+[ -z "$heir" ] || there || answer gone
 b=$f.breaking
 if ! mkdir "$b" 2>/dev/null; then
   if there; then
@@ -24,7 +26,9 @@ if there; then
   # A lock that names its run is a file: replaced in one step, it is never free.
   if [ -n "$theirs" ]; then
     new
+    [ -z "$heir" ] || ln -f "$n" "$f.lost.$theirs" || { rm -f "$n"; failed; }
     mv -f "$n" "$f" || { rm -f "$n"; exit 1; }
+    share
     answer taken
   fi
   remove "" || { there && answer held; }

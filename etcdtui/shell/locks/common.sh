@@ -13,6 +13,17 @@ is() {
 }
 there() { [ -e "$f" ] || [ -L "$f" ]; }
 answer() { printf 'etcdtui-lock 1 %s ' "$1"; stamp; exit 0; }
+# fence: ends the script if run $id was taken over, with the lock of its successor as the answer.
+fence() { if [ -f "$f.lost.$id" ]; then f=$f.lost.$id; answer lost; fi; }
+# share: stores the $size bytes of standard input. After a failure, no file is safer than an outdated one.
+share() {
+  [ "${size:-0}" -gt 0 ] || return 0
+  s=$f.run.$$
+  if ! (umask 077; head -c "$size" >"$s"); then rm -f "$s" "$f.run"; return 0; fi
+  # Short input means a lost connection, so that the run does not count this host as confirmed.
+  [ $(($(wc -c <"$s"))) -eq "$size" ] || { rm -f "$s"; exit 1; }
+  mv -f "$s" "$f.run"
+}
 # remove: removes the lock of run $1; fails if it belongs to another one meanwhile.
 remove() {
   g=$f.gone.$$
@@ -32,11 +43,11 @@ take() {
   new
   # Repeated in case a lock is just being removed.
   for try in 1 2 3; do
-    if why=$(ln "$n" "$f" 2>&1); then rm -f "$n"; answer taken; fi
+    if why=$(ln "$n" "$f" 2>&1); then rm -f "$n"; share; answer taken; fi
     if there; then break; fi
   done
   rm -f "$n"
-  if is "$id" "$f" && touch -c "$f" 2>/dev/null; then answer mine; fi
+  if is "$id" "$f" && touch -c "$f" 2>/dev/null; then share; answer mine; fi
   if there; then answer held; fi
   echo "${why:-it cannot be linked}" >&2
   exit 1

@@ -1,10 +1,11 @@
 # shellcheck shell=sh
-# Arguments: DIRECTORY ID
+# Arguments: DIRECTORY ID SIZE
 . ./common.sh
 
-d=$1; id=$2
+d=$1; id=$2; size=$3
 ours
 f=$d/lock
-if is "$id" "$f" && touch -c "$f"; then answer mine; fi
+fence
+if is "$id" "$f" && touch -c "$f"; then share; answer mine; fi
 if there; then answer held; fi
 answer gone

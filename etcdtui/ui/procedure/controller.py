@@ -239,11 +239,22 @@ class ProcedureController:
             self._reading_interrupted = True
             run_in_background(
                 self.app,
-                lambda: (self.procedures.list_interrupted_runs(), self.procedures.list_unattributed_runs()),
+                lambda: (self._list_interrupted_runs(), self.procedures.list_unattributed_runs()),
                 lambda runs: self._handle_interrupted_runs(*runs),
                 self._handle_journal_error,
                 name="interrupted",
             )
+
+    def _list_interrupted_runs(self) -> Sequence[InterruptedRun]:
+        """Somebody else's run is offered only on request."""
+        runs = self.procedures.list_interrupted_runs()
+        try:
+            foreign = self.procedures.find_foreign_run() if self._user_requested else None
+        except NotAllowed:
+            if runs:
+                return runs
+            raise
+        return (foreign, *runs) if foreign else runs
 
     def confirm_quit(self, quit_app: Callable[[], None]) -> None:
         from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
@@ -396,6 +407,9 @@ class ProcedureController:
 
         run, *remaining = self._pending_interrupted
         self._pending_interrupted = ()
+        if run.takeover_phrase:
+            self._prompt_to_take_over(run, remaining)
+            return
         messages: list[str] = []
         if run.current_state:
             # A state from the journal may be outdated, so it is not called current.
@@ -429,6 +443,26 @@ class ProcedureController:
             run.message, messages, options, details=tuple(run.details), title="Interrupted"
         )
         self.app.push_screen(question, handle_choice)
+
+    def _prompt_to_take_over(self, run: InterruptedRun, remaining: Sequence[InterruptedRun]) -> None:
+        from etcdtui.ui.dialogs.phrase import PhraseScreen
+
+        def offer_own_run(own_run: InterruptedRun) -> None:
+            self.app.clear_notifications()
+            self.app.cluster.refresh()
+            self._queue_interrupted_prompts([own_run, *remaining])
+
+        def handle_phrase(phrase: str | None) -> None:
+            if phrase is None:
+                self._queue_interrupted_prompts(remaining)
+                return
+            self._reading_interrupted = True
+            self.app.notify("Taking the run over…", timeout=10, markup=False)
+            take_over = partial(self.procedures.take_over, run, phrase)
+            run_in_background(self.app, take_over, offer_own_run, self._handle_journal_error, name="takeover")
+
+        screen = PhraseScreen("Take this run over?", (run.message, run.current_state), run.takeover_phrase)
+        self.app.push_screen(screen, handle_phrase)
 
     def _plan_resume(self, run: InterruptedRun) -> None:
         completed_steps: list[StepChanged] = []

@@ -12,6 +12,7 @@ from typing import Protocol
 
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.etcd.stderr_causes import drop_exec_status
+from etcdtui.model.cluster.lock import get_first_run_id
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.procedure import HostCommand, HostJob, JobWatch, Step, StepContext
 from etcdtui.procedures.engine.session import CancelRequested, LeftRunning, RunSession, Stopwatch
@@ -47,25 +48,25 @@ class JobBackend(Protocol):
     def remove_job_record(self, runner: Runner, job: Job, timeout: float) -> None: ...
 
 
-def make_job(run_id: str, step: Step, attempt: int) -> Job:
+def make_job(run_id: str, step: Step, attempt: int, announced_id: str = "") -> Job:
     """Return the job for one attempt at a step. Its ID is always the same, so that it never runs twice.
 
     An ID that would be too long, for example because the step names a fully qualified host, is shortened and
     ends in a digest.
     """
     suffix = "" if attempt == 1 else f"-{attempt}"
-    slug = _slugify(f"{run_id}-{step.key}")
+    slug = _slugify(f"{get_first_run_id(run_id)}-{step.key}")
     name = f"{slug}{suffix}"
     if len(name) > MAX_JOB_ID_CHARS:
         digest_suffix = "-" + hashlib.sha256(name.encode()).hexdigest()[:JOB_ID_DIGEST_CHARS]
         name = name[: MAX_JOB_ID_CHARS - len(digest_suffix)] + digest_suffix
     assert isinstance(step.action, HostJob)
-    return Job(name, step.action.directory, step.argv)
+    return Job(announced_id or name, step.action.directory, step.argv)
 
 
 def is_job_of_run(job_id: str, run_id: str) -> bool:
     """Return whether a job belongs to that run, judging by the job's ID alone."""
-    return job_id.startswith(f"{_slugify(run_id)}-")
+    return job_id.startswith(f"{_slugify(get_first_run_id(run_id))}-")
 
 
 def _slugify(text: str) -> str:

@@ -8,6 +8,7 @@ the repair of the others.
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Callable, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field, replace
@@ -17,9 +18,12 @@ from typing import TypeVar
 from etcdtui.config.operator_process import get_current_process
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.shared_run import find_shared_run
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS
 from etcdtui.parallel import Failure, Outcome, Value, call_for_each
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -29,6 +33,7 @@ from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.jobs.job_follower import is_job_of_run
 from etcdtui.procedures.engine.jobs.unfinished_jobs import describe_known_running_job, list_unfinished_jobs
 from etcdtui.procedures.engine.locking.leftover_locks import explain_run_end
+from etcdtui.procedures.engine.locking.shared_record import RunPublisher
 from etcdtui.procedures.engine.procedure import ClusterAccess, ManualTask, Procedure, Step
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import EndRun, Retry
@@ -53,6 +58,10 @@ def release_leftover_locks(run: RunRecord, cluster: ClusterAccess) -> dict[str, 
     """
     release, hosts = partial(_release_host, cluster, run.id), sorted(build_history(run.entries).locked_hosts)
     return _list_failures(call_for_each("releasing the lock", release, hosts, runtime=cluster.runtime))
+
+
+def describe_takeover(successor: Lock | None) -> str:
+    return f"The run was taken over by {successor.owner if successor and successor.owner else 'somebody'}."
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +108,8 @@ class RunLocks:
     ) -> None:
         self._procedure, self._cluster, self._session, self._journal = procedure, cluster, session, journal
         self._held_hosts: set[str] = set()
+        self._publisher = RunPublisher(procedure, session.history)
+        self._takeover_message = ""  # set once a host says that the run was taken over
         self._reported_failures: dict[str, str] = {}
         self._is_displaced = False  # whether another run has locked a host
         self._request_locks: dict[str, AbstractContextManager[object]] = {}  # by host
@@ -119,10 +130,13 @@ class RunLocks:
         host_names = sorted({*self._list_lockable_hosts(), *({step.host} & session.history.locked_hosts)})
         if set(host_names) - session.history.locked_hosts:
             session.write_entry("lock", hosts=sorted(host_names))  # recorded before the lock exists on a host
+        self._publisher.acting = step.key
         attempt = session.run_with_progress(
             step, lambda: self._lock_all_hosts(host_names), "Locking the hosts", interruptible=False
         )
         self._is_displaced = attempt.other_lock is not None
+        if self._takeover_message:
+            raise EndRun(Ending.REFUSED, self._takeover_message, Refusal.LOCKED)
         if attempt.other_lock is not None:
             self._handle_other_lock(step, attempt.host, attempt.other_lock)
         if attempt.newly_locked:
@@ -146,7 +160,7 @@ class RunLocks:
         attempt = self._lock_all_hosts(
             [name for name in self._list_lockable_hosts() if name in recorded_hosts]
         )
-        return attempt.other_lock is None and _judge_attempt(attempt, step).allowed
+        return not (attempt.other_lock or self._takeover_message) and _judge_attempt(attempt, step).allowed
 
     def _needs_locks(self, step: Step) -> bool:
         # A transient step opens access to a host, so it has to run before that host can be locked.
@@ -171,6 +185,11 @@ class RunLocks:
         Return ``finished``, with a note in its message if any lock remains.
         """
         self.stop_refreshing()
+        if self._takeover_message:  # its successor replaces the locks that are left
+            with suppress(JournalError):
+                self._session.write_entry("abandoned", reason=self._takeover_message, taken_over=True)
+            message = f"{self._takeover_message} Nothing more is changed from here."
+            return Finished(Ending.REFUSED, message, code=Refusal.LOCKED)
         hosts = sorted(self._held_hosts | self._session.history.locked_hosts)
         if not hosts:
             return finished
@@ -229,9 +248,11 @@ class RunLocks:
         failures: dict[str, str] = {}
         unreachable_hosts: set[str] = set()
         hint = ""
+        self._publisher.note_hosts(self._cluster.view())
+        lock_host = partial(self._lock_host, self._publisher.pack({*host_names} - {*self._reported_failures}))
         for group in (held_hosts, *new_hosts):
             other_locks: dict[str, Lock] = {}
-            for host_name, outcome in self._ask_hosts(self._lock_host, group).items():
+            for host_name, outcome in self._ask_hosts(lock_host, group).items():
                 if isinstance(outcome, Failure):
                     failures[host_name] = outcome.error.message
                     hint = outcome.error.hint or hint
@@ -239,7 +260,7 @@ class RunLocks:
                         unreachable_hosts.add(host_name)
                     continue
                 assert isinstance(outcome, Value)
-                if outcome.value.result is LockResult.HELD:
+                if outcome.value.result in (LockResult.HELD, LockResult.LOST):
                     other_locks[host_name] = outcome.value.lock or Lock("", "", "", "", 0.0, 0.0)
                     continue
                 if outcome.value.result is LockResult.TAKEN:
@@ -267,15 +288,23 @@ class RunLocks:
 
         return call_for_each("locking a host", ask_host, host_names, runtime=runtime)
 
-    def _lock_host(self, host_name: str) -> LockReply:
+    def _lock_host(self, shared: bytes, host_name: str) -> LockReply:
         """Take the lock on one host, replacing a leftover lock of a finished run."""
         if self._run_finished.is_set():  # the user left while the hosts were being locked
             raise EtcdTuiError("This run has ended.")
         timeout = self._session.intervals.request_timeout
         runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
-        reply = lock.acquire_lock(runner, layout, self._claim, timeout)
-        if reply.result is LockResult.HELD and reply.lock and self._is_leftover_lock(reply.lock):
-            reply = lock.take_over_lock(runner, layout, self._claim, reply.lock.run, timeout)
+        acquire = partial(lock.acquire_lock, runner, layout, self._claim, timeout, shared)
+        reply = acquire()
+        if reply.result is LockResult.LOST:
+            self._takeover_message = describe_takeover(reply.lock)
+        elif reply.result is LockResult.HELD and (other := reply.lock):
+            if other.run in self._session.history.predecessors:  # the takeover missed this host
+                reply = lock.inherit_lock(runner, layout, self._claim, other.run, timeout, shared)
+                return acquire() if reply.result is LockResult.GONE else reply
+            if self._is_leftover_lock(other):
+                reply = lock.take_over_lock(runner, layout, self._claim, other.run, timeout)
+                acquire()  # stores the shared file
         return reply
 
     def _is_leftover_lock(self, other_lock: Lock) -> bool:
@@ -292,9 +321,9 @@ class RunLocks:
 
     def _refresh_lock_loop(self) -> None:
         while not self._run_finished.wait(self._session.intervals.lock_refresh_interval):
-            self._ask_hosts(
-                self._refresh_lock, sorted(self._held_hosts or self._list_previously_locked_hosts())
-            )
+            hosts = sorted(self._held_hosts or self._list_previously_locked_hosts())
+            self._publisher.note_hosts(self._cluster.view())
+            self._ask_hosts(partial(self._refresh_lock, hosts), hosts)
 
     def _list_previously_locked_hosts(self) -> set[str]:
         """Return the hosts that this run locked before an interruption and that can run commands now."""
@@ -303,18 +332,22 @@ class RunLocks:
         }
         return self._session.history.locked_hosts & fully_accessible
 
-    def _refresh_lock(self, host_name: str) -> None:
+    def _refresh_lock(self, hosts: Sequence[str], host_name: str) -> None:
         # A displaced run lets its remaining locks go stale, or it would block the run that took over.
         if self._run_finished.is_set() or self._is_displaced:
             return
         runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
         timeout = self._session.intervals.request_timeout
-        result = lock.refresh_lock(runner, layout, self._procedure.id, timeout).result
-        if result is LockResult.HELD:
+        shared = self._publisher.pack(hosts)  # only now, so that it cannot replace a newer one
+        reply = lock.refresh_lock(runner, layout, self._procedure.id, timeout, shared)
+        if reply.result is LockResult.LOST:
+            self._is_displaced, self._takeover_message = True, describe_takeover(reply.lock)
+            self._session.mailbox.request_leave()
+        elif reply.result is LockResult.HELD:
             self._is_displaced = True
-        elif result is LockResult.GONE:
+        elif reply.result is LockResult.GONE:
             # Someone removed the lock by hand while this run is still active.
-            lock.acquire_lock(runner, layout, self._claim, timeout)
+            lock.acquire_lock(runner, layout, self._claim, timeout, shared)
 
     def _release_hosts(self, host_names: Sequence[str]) -> dict[str, str]:
         release = partial(_release_host, self._cluster, self._procedure.id)
@@ -331,14 +364,14 @@ class RunLocks:
         """Show whose lock it is, and offer to break it if it is stale. Always raises a StepOutcome."""
         end_reason = explain_run_end(self._journal, other_lock.run) if other_lock.run else ""
         other_lock = replace(other_lock, end_reason=end_reason)
-        busy_host = ""
+        busy_host = job_id = ""
         if other_lock.is_stale:
-            busy_host = self._session.run_with_progress(
-                step, lambda: self._find_host_running_job(other_lock.run), "Looking for its commands"
+            busy_host, job_id = self._session.run_with_progress(
+                step, lambda: self._find_running_job(other_lock.run), "Looking for its commands"
             )
         message = (
             f"{other_lock.description} Its lock is on {sanitize(host)}. "
-            f"{self._advise_on_lock(other_lock, busy_host)}"
+            f"{self._advise_on_lock(other_lock, busy_host, job_id)}"
         )
         # Even if its owner is gone, its command may still be running.
         if busy_host or not other_lock.is_stale:
@@ -368,25 +401,34 @@ class RunLocks:
         ending = Ending.STOPPED if self._session.history.has_side_effects else Ending.REFUSED
         return EndRun(ending, f"Stopped before “{step.title}”: {message}", Refusal.LOCKED)
 
-    def _find_host_running_job(self, run_id: str) -> str:
-        """Return the host on which a command of that run is still running, or "" if none is known."""
+    def _find_running_job(self, run_id: str) -> tuple[str, str]:
+        """Return the host and ID of a job of that run that is known to be running, or empty strings."""
         with suppress(EtcdTuiError):
             view = self._cluster.refresh_view(self._session.intervals.refresh_timeout)
             for host in view.hosts:
                 facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
                 running_jobs = facts.running_jobs if facts is not None else ()
-                if run_id and any(is_job_of_run(job, run_id) for job in running_jobs):
-                    return host.name
-        return ""
+                for job_id in running_jobs:
+                    if run_id and is_job_of_run(job_id, run_id):
+                        return host.name, job_id
+        return "", ""
 
-    def _advise_on_lock(self, other_lock: Lock, busy_host: str) -> str:
+    def _advise_on_lock(self, other_lock: Lock, busy_host: str, job_id: str) -> str:
         """Say what to do about another run's lock. ``busy_host`` still runs a command of that run."""
         with suppress(JournalError):
             run = self._journal.read_run(other_lock.run)
             if run.is_resumable or run.is_retriable:
                 return "It belongs to an interrupted run of your own. Resume that run, or abandon it."
+        running = f"One of its commands is still running on {sanitize(busy_host)}. " if busy_host else ""
+        shared = find_shared_run(self._cluster.view())
+        if other_lock.is_stale and shared and shared.run == other_lock.run:
+            goal = "to stop that command or to finish the run" if busy_host else "so that no step is left out"
+            return f"{running}Take that run over ({format_key(WriteKey.RESUME)}), {goal}."
         if busy_host:
-            return f"One of its commands is still running on {sanitize(busy_host)}. Wait for it to finish."
+            layout = self._cluster.get_layout(busy_host)
+            pid_file = shlex.quote(sanitize(f"{layout.resolve(layout.jobs)}/{job_id}/pid"))
+            command = f"sudo kill -- -$(sudo cut -d ' ' -f 1 {pid_file})"
+            return f"{running}Wait for it to finish, or end it there: {command}"
         if other_lock.is_stale:
             return "Two procedures at once can break quorum. Break the lock only if no other one is running."
         return "Two procedures at once can break quorum. Wait for it to finish."

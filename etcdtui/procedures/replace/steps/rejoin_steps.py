@@ -394,7 +394,7 @@ def _check_cluster_healthy(context: StepContext, decision: ReplaceDecision) -> C
     ]
     if alarms:
         return CheckResult(False, f"Alarms: {join_with_and(alarms)}.")
-    for finding in assess_cluster(view).findings:
+    for finding in assess_cluster(view).findings_with_cures:
         if finding.code is FindingCode.API_STALE:
             return CheckResult(False, f"{finding.summary} {finding.next_step}")
     tolerance = decision.final_failure_tolerance

@@ -42,6 +42,7 @@ SOURCE_FACT: Final = "source"  # the position in ``OldData.databases`` of the on
 def make_collect_old_data_step(decision: RestoreDecision, old_data: OldData, estimate: float) -> Step:
     return Step(
         key=VERIFY_STEP_KEY,
+        local_until="deliver",
         title="Download and verify the old data",
         explanation="The newest intact database from before the restore becomes a snapshot.",
         action=LocalWork(_collect_old_data(decision, old_data)),

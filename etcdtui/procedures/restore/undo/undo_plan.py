@@ -312,6 +312,9 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         warning=outlook.warning,
         was_reordered=True,
         noun="undo",
+        keep_off=tuple(
+            n.node or n.host for n in (second_restore.powered_off_others if second_restore else ())
+        ),
     )
     return add_change_report(procedure)
 

@@ -39,6 +39,7 @@ from etcdtui.procedures.restore.chosen_backup import (
     COLLECTED_BACKUP_FACT,
     COUNTED_FACT,
     VERIFY_STEP_KEY,
+    get_backup,
     locate_local_backup,
 )
 from etcdtui.procedures.restore.decision import IDENTITY_RISK, RELEASE_RISK, ChosenBackup, RestoreDecision
@@ -68,6 +69,7 @@ def make_verify_backup_steps(decision: RestoreDecision, estimate: float) -> tupl
         title, explanation = f"{title} again", "Its files may have changed since they were last verified."
     verification = Step(
         key=VERIFY_STEP_KEY,
+        local_until="deliver",
         title=title,
         explanation=explanation,
         action=LocalWork(_fetch_and_verify(decision)),
@@ -107,6 +109,9 @@ def _ask_about_risk(context: StepContext, risk_key: str) -> Gate:
 @deferred_work
 def _fetch_and_verify(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
     backup, directory = decision.backup, locate_local_backup(decision, context)
+    if not (backup.source or backup.directory):
+        message = "Only the machine that started this run can read its backup. Nothing has been stopped."
+        return CheckResult(False, f"{message} {_advise_new_plan()}.", code=Refusal.NO_BACKUP)
     if damage := _download_backup(context, report, backup, directory):
         return _reject_copy(context, report, backup, damage)
     snapshot, archive = (directory / file.name for file in backup.files)
@@ -239,6 +244,16 @@ def _download_from_host(context: StepContext, report: Reporter, backup: ChosenBa
                 return f"{file.path} on {backup.host} has changed since it was verified."
         raise
     return ""
+
+
+def fetch_restored_snapshot(context: StepContext, report: Reporter, decision: RestoreDecision) -> Path:
+    """Return the local snapshot. After a takeover, it first has to come from the recovery host."""
+    backup, directory = get_backup(decision, context), locate_local_backup(decision, context)
+    if not (directory / backup.snapshot.name).exists():
+        delivered = replace(backup, host=decision.recovery.host, directory=decision.restore_directory)
+        if damage := _download_from_host(context, report, delivered, directory):
+            raise UnexpectedOutput(damage)
+    return directory / backup.snapshot.name
 
 
 def _reject_copy(context: StepContext, report: Reporter, backup: ChosenBackup, damage: str) -> CheckResult:

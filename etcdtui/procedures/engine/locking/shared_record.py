@@ -1,0 +1,128 @@
+"""What a run keeps beside its lock: its progress for everyone, and its record for whoever takes it over."""
+
+from __future__ import annotations
+
+import zlib
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
+from typing import Any
+
+import msgspec
+
+from etcdtui import __version__
+from etcdtui.model.cluster.lock import RunProgress
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.openshift.host.lock_state import MAX_RECORD_BYTES, format_progress
+from etcdtui.procedures.engine.history import RunHistory
+from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry
+from etcdtui.procedures.journal.writer import redact_secrets
+from etcdtui.procedures.kinds import get_kind
+
+MAX_UNPACKED_BYTES = 8 << 20
+# Only what ``RunHistory`` needs. That leaves out command lines, checks and typed answers.
+_SHARED_FACTS = {
+    "state": ("state", "sentence", "facts"),
+    "command": ("job", "baseline"),
+    "work": ("passing",),
+    "started": (),
+    "ended": ("status", "stdout", "stderr"),
+    "attempt": ("number",),
+    "accepted": ("values",),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class SharedRecord:
+    """A stored format. It is sent before a change, so the step ``acting`` may have started since."""
+
+    run: str
+    kind: str
+    version: str
+    schema: int
+    sequence: int  # the copy with the highest one is the newest
+    parameters: dict[str, Any]
+    step_keys: tuple[str, ...]
+    hosts: dict[str, tuple[str, str]]  # the node and address of each, since their names differ between users
+    entries: tuple[JournalEntry, ...]
+    acting: str = ""
+    predecessors: tuple[str, ...] = ()
+
+
+def unpack_record(data: bytes) -> SharedRecord | None:
+    """Return None if it is missing, damaged or too large."""
+    try:
+        text = zlib.decompressobj().decompress(data, MAX_UNPACKED_BYTES)
+        record = msgspec.json.decode(text, type=SharedRecord)
+    except (zlib.error, msgspec.DecodeError, ValueError, RecursionError):
+        return None
+    return replace(record, entries=tuple(_select_shared(record.entries)))
+
+
+class RunPublisher:
+    """Makes the contents of the shared file. Any thread may call it while the run goes on."""
+
+    def __init__(self, procedure: Procedure, history: RunHistory) -> None:
+        self._procedure, self._history = procedure, history
+        self._hosts = dict(history.host_identities)
+        self._entries: tuple[int, tuple[JournalEntry, ...]] = (0, ())  # how many were read, and those kept
+        self.acting = ""
+
+    def note_hosts(self, view: ClusterView) -> None:
+        """A host may leave the view during the run."""
+        self._hosts = self._hosts | {host.name: (host.node, host.address) for host in view.hosts}
+
+    def pack(self, locked_hosts: Collection[str]) -> bytes:
+        procedure, histories = self._procedure, self._history.steps
+        record = self._pack_record() if get_kind(procedure.kind).attended else b""
+        steps = procedure.steps
+        open_steps = (s for s in steps if s.key not in histories or not histories[s.key].is_settled)
+        step = next(open_steps, steps[-1])
+        progress = RunProgress(
+            step.title,
+            keep_off=procedure.keep_off,
+            voters=procedure.planned_voters,
+            nodes=tuple(
+                node
+                for host, (node, _) in self._hosts.items()
+                if node and host in locked_hosts and host not in procedure.retired_hosts
+            ),
+            can_be_taken_over=bool(record),
+        )
+        return format_progress(procedure.id, progress) + record
+
+    @cached_property
+    def _parameters(self) -> dict[str, Any]:
+        return dict(redact_secrets(msgspec.to_builtins(self._procedure.decision)))
+
+    def _pack_record(self) -> bytes:
+        procedure, (count, entries) = self._procedure, self._entries
+        new_entries = self._history.entries[count:]
+        count, entries = self._entries = count + len(new_entries), (*entries, *_select_shared(new_entries))
+        record = SharedRecord(
+            procedure.id,
+            procedure.kind,
+            __version__,
+            SCHEMA_VERSION,
+            count,
+            self._parameters,
+            tuple(step.key for step in procedure.steps if not step.transient),
+            self._hosts,
+            entries,
+            self.acting,
+            self._history.predecessors,
+        )
+        try:
+            text = msgspec.json.encode(record)
+        except UnicodeError:  # as in a file name; the run itself must go on
+            return b""
+        data = zlib.compress(text, 1)
+        return data if len(data) <= MAX_RECORD_BYTES and len(text) <= MAX_UNPACKED_BYTES else b""
+
+
+def _select_shared(entries: Sequence[JournalEntry]) -> Iterator[JournalEntry]:
+    for entry in entries:
+        if entry.kind in _SHARED_FACTS:
+            facts = {name: entry.facts[name] for name in _SHARED_FACTS[entry.kind] if name in entry.facts}
+            yield JournalEntry("", entry.at, entry.kind, entry.step, facts)

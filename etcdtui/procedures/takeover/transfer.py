@@ -1,0 +1,129 @@
+"""Move a run's locks to this machine, and notice when another machine has done that to one of ours.
+
+The run continues under a new ID, so that the first machine, in any version, meets another run's lock.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+
+from etcdtui.config.operator_process import get_current_process
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.lock import Lock, make_successor_id
+from etcdtui.model.cluster.unread_sources import list_late_locks
+from etcdtui.monitoring import Cluster
+from etcdtui.parallel import Value, call_for_each
+from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.engine.locking.locks import describe_takeover
+from etcdtui.procedures.engine.locking.shared_record import RunPublisher, SharedRecord, unpack_record
+from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
+from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.kinds import get_kind
+from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS
+from etcdtui.remote import lock
+from etcdtui.remote.lock import LockClaim, LockReply, LockResult
+from etcdtui.text import sanitize
+
+REQUEST_TIMEOUT = 10.0
+_BREAK_HINT = "Otherwise, plan the procedure again, which offers to break the lock."
+
+
+def note_takeover(cluster: Cluster, journal: Journal, run: RunRecord) -> None:
+    """Close the record of an unfinished run if a host says that somebody has taken it over."""
+    is_open = run.is_resumable or run.is_half_done or (run.abandon_reason and not run.was_taken_over)
+    if not (is_open and get_kind(run.kind).attended and build_history(run.entries).locked_hosts):
+        return
+    cluster.wait(lambda view: bool(view.hosts) and not list_late_locks(view), REQUEST_TIMEOUT)
+    for reply in _read_locks(cluster, run.id).values():
+        if reply.result is LockResult.LOST:
+            journal.abandon(run.id, describe_takeover(reply.lock), cluster.now(), taken_over=True)
+            return
+
+
+def take_over_run(cluster: Cluster, journal: Journal, other: Lock) -> str:
+    """Make the run an interrupted one of this machine, and return its new ID. Raises EtcdTuiError."""
+    from etcdtui.procedures.takeover.local_run import match_hosts, rebuild_shared_run  # loads the planners
+
+    replies = _read_locks(cluster, other.run)
+    record = _choose_record(other.run, list(replies.values()))
+    run_id = make_successor_id(other.run, cluster.runtime.make_token(2))
+    try:
+        procedure, entries = rebuild_shared_run(record, run_id, cluster)
+    except DAMAGED_RECORD_ERRORS as exc:
+        raise NotAllowed(
+            f"The run's record cannot be used: {sanitize(str(exc))}.",
+            f"Try etcdtui {sanitize(record.version, 20)}, which wrote it. {_BREAK_HINT}",
+            code=Refusal.UNREADABLE_RECORD,
+        ) from exc
+    hosts = sorted(host for host, reply in replies.items() if reply.result is LockResult.MINE)
+    takeover = {
+        "runs": [*record.predecessors, other.run],
+        "hosts": {new: record.hosts[old] for old, new in match_hosts(record, cluster.view()).items()},
+        "sentence": f"Took the run over from {other.owner}.",
+    }
+    now = cluster.now()
+    entries += [
+        JournalEntry("", now, "takeover", "", takeover),
+        JournalEntry("", now, "lock", "", {"hosts": hosts}),
+    ]
+    # The hosts come first. If this machine dies too, they have all that the next one needs.
+    _replace_locks(cluster, procedure, entries, other.run, hosts)
+    journal.import_run(procedure, entries, now)
+    return run_id
+
+
+def _read_locks(cluster: Cluster, run_id: str) -> dict[str, LockReply]:
+    def read_host(name: str) -> LockReply:
+        return lock.read_lock(cluster.runner(name), cluster.get_layout(name), run_id, REQUEST_TIMEOUT)
+
+    names = [
+        h.name for h in cluster.view().hosts if h.link.problem is None and h.access_method.has_host_access
+    ]
+    outcomes = call_for_each("reading the lock", read_host, names, runtime=cluster.runtime)
+    return {name: outcome.value for name, outcome in outcomes.items() if isinstance(outcome, Value)}
+
+
+def _choose_record(run_id: str, replies: Sequence[LockReply]) -> SharedRecord:
+    for reply in replies:
+        if reply.result is LockResult.LOST:
+            raise _make_changed_error(describe_takeover(reply.lock))
+        if reply.lock and not reply.lock.is_stale:
+            raise _make_changed_error(reply.lock.description)
+    records = [
+        record for reply in replies if (record := unpack_record(reply.record)) and record.run == run_id
+    ]
+    if not records:
+        raise NotAllowed(
+            "No host has returned an intact record of the run.",
+            f"If a host did not answer, try again. {_BREAK_HINT}",
+            code=Refusal.UNREADABLE_RECORD,
+        )
+    return max(records, key=lambda record: (record.sequence, bool(record.acting)))
+
+
+def _replace_locks(
+    cluster: Cluster,
+    procedure: Procedure,
+    entries: Sequence[JournalEntry],
+    other_run: str,
+    hosts: Sequence[str],
+) -> None:
+    """The first host decides between two users who do this at once. The run locks any that are missed."""
+    claim = LockClaim(procedure.id, str(get_current_process()), procedure.title, procedure.cluster)
+    shared = RunPublisher(procedure, build_history(entries)).pack(hosts)
+
+    def replace_on(host: str) -> LockReply:
+        runner, layout = cluster.runner(host), cluster.get_layout(host)
+        return lock.inherit_lock(runner, layout, claim, other_run, REQUEST_TIMEOUT, shared)
+
+    first, *others = sorted(hosts, key=lambda name: getattr(cluster.view().find_host(name), "node", name))
+    if replace_on(first).result is not LockResult.TAKEN:
+        raise _make_changed_error("Somebody else has just continued or ended the run.")
+    call_for_each("locking a host", replace_on, others, runtime=cluster.runtime)
+
+
+def _make_changed_error(message: str) -> NotAllowed:
+    return NotAllowed(message, f"See its state: {format_cli_command('status')}", code=Refusal.LOCKED)
