@@ -207,7 +207,7 @@ def test_stale_lock_cannot_be_broken_while_its_command_is_running(simulation, si
     _, jane = simulate.start_on(cluster, api=False)
     finished = jane.run(make_plan())
     assert (finished.ending, list_done(cluster), jane.user.questions) == (Ending.REFUSED, [], [])
-    assert "is still running on masternode2. Wait for it to finish." in finished.message
+    assert "is still running on masternode2. Wait for it to finish, or end it" in finished.message
 
 
 def test_run_stops_after_its_lock_was_broken(simulation):

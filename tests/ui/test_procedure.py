@@ -437,6 +437,20 @@ async def test_last_known_state_of_an_interrupted_procedure_is_not_presented_as_
         assert driver.screen_name == "DashboardScreen"
 
 
+async def test_run_of_another_machine_is_taken_over_on_request_after_a_phrase(monkeypatch) -> None:
+    procedures = fakes.FakeProcedures()
+    monkeypatch.setattr(
+        procedures, "find_foreign_run", lambda: fakes.FakeInterruptedRun(takeover_phrase="prod")
+    )
+    async with drive_app(procedures=procedures) as driver:
+        await driver.press(*":resume", "enter")
+        await driver.wait_for_screen("PhraseScreen")
+        await driver.press(*"pro", "enter")
+        assert driver.screen_name == "PhraseScreen" and "does not match" in driver.text
+        await driver.press("d", "enter")
+        await driver.wait_for_screen("QuestionScreen")
+
+
 async def test_abandoning_an_interrupted_procedure_requires_a_reason() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:

@@ -560,6 +560,7 @@ class FakeInterruptedRun:
     id: str = "backup-1"
     can_undo: bool = False
     holds_lock: bool = False
+    takeover_phrase: str = ""
 
 
 @dataclass
@@ -665,6 +666,12 @@ class FakeProcedures:
 
     def list_interrupted_runs(self) -> Sequence[FakeInterruptedRun]:
         return self.interrupted_runs
+
+    def find_foreign_run(self) -> FakeInterruptedRun | None:
+        return None
+
+    def take_over(self, run: FakeInterruptedRun, phrase: str) -> FakeInterruptedRun:
+        return FakeInterruptedRun()
 
     def list_unattributed_runs(self) -> Sequence[UnclearRun]:
         return self.unattributed_runs

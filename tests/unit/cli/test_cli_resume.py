@@ -34,6 +34,9 @@ class FakeOperations:
     def list_interrupted_runs(self) -> Sequence[Interruption]:
         return self.interruptions
 
+    def find_foreign_run(self) -> None:
+        return None
+
     def list_unattributed_runs(self) -> Sequence[UnclearRun]:
         return ()
 

@@ -19,7 +19,7 @@ import pytest
 from etcdtui.errors import CommandFailed, ConfigError, UnexpectedOutput
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock
+from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock, RunProgress
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.finding import Finding, Severity
@@ -28,7 +28,7 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.host.host_clock import RequestTimes
 from etcdtui.openshift.host.host_output import parse_full_probe
 from etcdtui.openshift.host.host_scripts import build_full_probe_script
-from etcdtui.openshift.host.lock_state import parse_lock
+from etcdtui.openshift.host.lock_state import format_progress, parse_lock
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote import lock
 from etcdtui.remote.local import LocalRunner
@@ -388,3 +388,24 @@ class TestLockVisibility:
         held = Lock("r-1", "jane@laptop", "Replace m3", "prod", 40.0, 3.0)
         other = replace(held, run="", seconds_since_refresh=400.0)
         assert len(self.collect_lock_findings(held, other)) == 2
+
+
+def test_shared_file_is_private_moves_with_the_lock_and_goes_with_it(runner, layout: Layout) -> None:
+    directory, record, progress = Path(layout.jobs), bytes(range(256)), RunProgress("Stop “m1”", ("m2",), 5)
+    lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT, format_progress(JANE.run, progress) + record)
+    reply = lock.read_lock(runner, layout, JANE.run, WAIT_TIMEOUT)
+    assert reply.lock and (reply.lock.progress, reply.record) == (progress, record)
+    assert stat.S_IMODE((directory / "lock.run").stat().st_mode) == 0o600
+
+    def inherit() -> LockResult:
+        return lock.inherit_lock(runner, layout, JOHN, JANE.run, WAIT_TIMEOUT, b"{}\nnew").result
+
+    assert inherit() is LockResult.HELD
+    os.utime(directory / "lock", (1, 1))
+    assert inherit() is LockResult.TAKEN
+    assert lock.refresh_lock(runner, layout, JANE.run, WAIT_TIMEOUT, b"{}\nold").result is LockResult.LOST
+    assert lock.read_lock(runner, layout, JOHN.run, WAIT_TIMEOUT).record == b"new"
+    lock.release_lock(runner, layout, JOHN.run, WAIT_TIMEOUT)
+    assert lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT).result is LockResult.LOST
+    assert inherit() is LockResult.GONE
+    assert os.listdir(directory) == [f"lock.lost.{JANE.run}"]
