@@ -322,7 +322,8 @@ class RunLocks:
     def _refresh_lock_loop(self) -> None:
         while not self._run_finished.wait(self._session.intervals.lock_refresh_interval):
             hosts = sorted(self._held_hosts or self._list_previously_locked_hosts())
-            self._publisher.note_hosts(self._cluster.view())
+            if not self._held_hosts:
+                self._publisher.note_hosts(self._cluster.view())
             self._ask_hosts(partial(self._refresh_lock, hosts), hosts)
 
     def _list_previously_locked_hosts(self) -> set[str]:
