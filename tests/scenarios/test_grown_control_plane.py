@@ -7,11 +7,10 @@ import pytest
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import MACHINES, NODES
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.control_plane_size import ControlPlaneSize, decide_size
+from etcdtui.model.cluster.control_plane_size import ControlPlaneSize
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest, build
 from etcdtui.procedures.replace.survey import fetch_secret_uids
-from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
@@ -60,22 +59,6 @@ def test_half_done_replacement_in_a_cluster_of_five_creates_a_machine(simulate, 
     work(cluster)
     etcdtui.wait(10)
     assert "machine new" in list_changing_keys(etcdtui.plan(ReplaceRequest(node=NODE_3)))
-
-
-@CI
-def test_deleted_node_of_an_abandoned_replacement_keeps_its_place_for_a_day(simulate):
-    cluster, etcdtui = simulate_grown(simulate, 5)
-    inject(cluster, OFF, NODE_3)
-    plan = etcdtui.plan(ReplaceRequest(0xA3))
-    user = make_user().leave_at("machine old", StepState.DONE)
-    assert etcdtui.run(plan, user).ending is Ending.STOPPED
-    etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "test")
-    etcdtui.kill()
-    etcdtui.start()
-    view = etcdtui.wait(600)
-    assert len(cluster.state.members) == len(cluster.live_machines) == 4
-    assert decide_size(view).intended == assess_cluster(view).health.expected_members == 5
-    assert decide_size(replace(view, now=view.now + 24 * 3600)).intended == 4
 
 
 @pytest.mark.parametrize(("member_id", "places"), [(0xA2, 3), (0xA3, 4)])

@@ -40,6 +40,8 @@ from etcdtui.monitoring.watchers.api_watcher import FACTS_INTERVAL, HOST_FACTS_I
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.host.host_output import HostAccess
+from etcdtui.procedures.engine.locking.leftover_locks import explain_lock
+from etcdtui.procedures.journal.writer import Journal
 from etcdtui.remote.host_api_client import HostApiClient
 from tests.sim import observations
 from tests.sim.api import ApiClient, ApiReader, HostApiReader
@@ -206,6 +208,9 @@ class Monitor:
         for host in self._list_usable_hosts():
             has_host_access = self._transports[host.name].access_method.has_host_access
             facts = observations.read_host_facts(self._cluster, host, has_host_access=has_host_access)
+            if facts.lock and facts.lock.is_stale:  # reading the journal at every poll would be too slow
+                journal = Journal(self.backup_locations.directory.parent / "journal")
+                facts = replace(facts, lock=explain_lock(journal, facts.lock))
             self._state.update_host(host.name, partial(replace, facts=Reading(facts, self.now())))
             if self._transports[host.name].access_method is AccessMethod.SSH:
                 self._state.update_host(host.name, partial(replace, offers_api=offers_api(self._cluster)))

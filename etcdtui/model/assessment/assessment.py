@@ -69,8 +69,10 @@ class Assessment:
         if self.run_step is None:
             return self.findings_with_cures
         findings = (
-            finding if finding.action in self.next_steps else defer_finding(self.view, finding, self.run_step)
-            for finding in self.findings_with_cures
+            finding
+            if finding.action in self.next_steps
+            else defer_finding(self.view, finding, self.run_step, is_first=index == 0)
+            for index, finding in enumerate(self.findings_with_cures)
         )
         return tuple(sorted(findings, key=lambda finding: list(Severity).index(finding.severity)))
 

@@ -42,12 +42,12 @@ def defer_problem(problem: NodeProblem, run_step: NextStep | None) -> NodeProble
     return replace(problem, step=run_step, must_wait=True)
 
 
-def defer_finding(view: ClusterView, finding: Finding, run_step: NextStep) -> Finding:
+def defer_finding(view: ClusterView, finding: Finding, run_step: NextStep, *, is_first: bool) -> Finding:
     lock = find_shared_run(view)
     if lock is None or finding.code in _HARMLESS_CODES or finding.host_key or not finding.next_step:
         return finding
     if finding.code in _OWN_CHANGE_CODES and not lock.is_interrupted:
         finding = replace(finding, severity=Severity.ADVICE)
-    if finding.severity is Severity.CRITICAL:  # it may be the only one in view, as the banner
+    if is_first:  # it may be the only one in view, as the banner
         return replace(finding, next_step=run_step.message, action=run_step)
     return replace(finding, next_step=f"Leave this until the {lock.noun} has finished.", action=run_step)

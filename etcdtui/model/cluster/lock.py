@@ -80,7 +80,7 @@ class Lock:
     def caution(self) -> str:
         """What must not be touched until a restore or a replacement has finished."""
         if self.progress.keep_off:
-            return f"Keep {join_with_and(self.progress.keep_off)} off."
+            return f"Keep {join_with_and(self.progress.keep_off)} off, and restart no other node."
         return "Do not start, restart or repair any control plane node."
 
     @property
