@@ -71,6 +71,7 @@ def make_verify_survivor_steps(decision: RestoreDecision) -> tuple[Step, ...]:
         action=LocalWork(_verify_current_data(decision)),
         host=host,
         prechecks=(make_host_identity_check(decision.recovery),),
+        local_until="deliver",
         skippable=False,
         estimate=estimate_verification_seconds(decision),
         changes=(),

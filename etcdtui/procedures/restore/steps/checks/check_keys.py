@@ -14,7 +14,7 @@ from etcdtui.procedures.restore.steps.checks.check_etcd import (
     count_restored_keys,
     find_recovery_etcd_access,
 )
-from etcdtui.procedures.restore.steps.checks.verify_backup import fetch_restored_snapshot
+from etcdtui.procedures.restore.steps.checks.verify_backup import fetch_delivered_snapshot
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_number, sanitize
 
@@ -58,7 +58,7 @@ def pick_sample_entries(
 def _compare_sample_keys(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
     """Check that sample keys have the same revision in the restored etcd as in the backup."""
     backup, host = get_backup(decision, context), decision.recovery.host
-    snapshot = fetch_restored_snapshot(context, report, decision)
+    snapshot = fetch_delivered_snapshot(context, report, decision)
     with SnapshotReader(snapshot, cancelled=report.cancelled.is_set) as contents:
         sample_entries = pick_sample_entries(contents.iter_live_keys(), total=backup.live_keys)
     if not sample_entries:

@@ -246,7 +246,7 @@ def _download_from_host(context: StepContext, report: Reporter, backup: ChosenBa
     return ""
 
 
-def fetch_restored_snapshot(context: StepContext, report: Reporter, decision: RestoreDecision) -> Path:
+def fetch_delivered_snapshot(context: StepContext, report: Reporter, decision: RestoreDecision) -> Path:
     """Return the local snapshot. After a takeover, it first has to come from the recovery host."""
     backup, directory = get_backup(decision, context), locate_local_backup(decision, context)
     if not (directory / backup.snapshot.name).exists():
