@@ -2,14 +2,17 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
-from etcdtui.procedures.engine.procedure import StepContext
+from etcdtui.model.backups.manifest import ManifestFile
+from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.procedures.restore.decision import ChosenBackup, RestoreDecision
+from etcdtui.remote.host_download import HostFileSpec, download_from_host
 
 VERIFY_STEP_KEY: Final = "prove"
 VERIFY_STOPPED_STEP_KEY: Final = "prove stopped"
@@ -43,3 +46,26 @@ def locate_local_backup(decision: RestoreDecision, context: StepContext) -> Path
     if backup.host or not backup.directory:
         return context.backup_locations.get_backup_directory(backup.local_directory_name)
     return Path(backup.directory)
+
+
+def fetch_delivered_files(
+    decision: RestoreDecision, context: StepContext, report: Reporter, files: Sequence[ManifestFile]
+) -> Path:
+    """Return the local directory with these files. After a takeover, they come from the recovery host."""
+    directory, recovery = locate_local_backup(decision, context), decision.recovery
+    missing = [
+        HostFileSpec(f"{decision.restore_directory}/{file.name}", file.size, file.sha256)
+        for file in files
+        if not (directory / file.name).exists()
+    ]
+    if missing:
+        download_from_host(
+            context.runner(recovery.host),
+            missing,
+            directory,
+            sudo=recovery.layout.sudo,
+            progress=report.report_progress,
+            cancelled=report.cancelled,
+            clock=context.runtime.monotonic,
+        )
+    return directory

@@ -39,7 +39,6 @@ from etcdtui.procedures.restore.chosen_backup import (
     COLLECTED_BACKUP_FACT,
     COUNTED_FACT,
     VERIFY_STEP_KEY,
-    get_backup,
     locate_local_backup,
 )
 from etcdtui.procedures.restore.decision import IDENTITY_RISK, RELEASE_RISK, ChosenBackup, RestoreDecision
@@ -244,16 +243,6 @@ def _download_from_host(context: StepContext, report: Reporter, backup: ChosenBa
                 return f"{file.path} on {backup.host} has changed since it was verified."
         raise
     return ""
-
-
-def fetch_delivered_snapshot(context: StepContext, report: Reporter, decision: RestoreDecision) -> Path:
-    """Return the local snapshot. After a takeover, it first has to come from the recovery host."""
-    backup, directory = get_backup(decision, context), locate_local_backup(decision, context)
-    if not (directory / backup.snapshot.name).exists():
-        delivered = replace(backup, host=decision.recovery.host, directory=decision.restore_directory)
-        if damage := _download_from_host(context, report, delivered, directory):
-            raise UnexpectedOutput(damage)
-    return directory / backup.snapshot.name
 
 
 def _reject_copy(context: StepContext, report: Reporter, backup: ChosenBackup, damage: str) -> CheckResult:
