@@ -192,6 +192,9 @@ class MemberActions(BaseApp):
             self._replace_first_marked(state)
         elif state is not None and node_name == "" and _is_unnamed_node_next(state):
             self._plan_replacement("")
+        elif state is not None and node_name and not _is_known_name(state, node_name.strip()):
+            # The planner also knows the nodes that an abandoned replacement has deleted.
+            self._plan_with_server(partial(requests.make_replace_request, node_name.strip()))
         elif node := self._resolve_listed_node(node_name or ""):
             self._plan_replacement(get_node_ref(node))
 
@@ -326,6 +329,10 @@ def _list_accepted_names(node: ClusterNode) -> tuple[str, ...]:
         return (node.name,)
     member = node.row.member
     return node.name, member.label, member.name, member.hex_id
+
+
+def _is_known_name(state: ScreenState, name: str) -> bool:
+    return any(name in _list_accepted_names(node) for node in state.assessment.nodes)
 
 
 def _is_unnamed_node_next(state: ScreenState) -> bool:

@@ -166,7 +166,9 @@ def test_size_of_a_grown_control_plane_lasts_as_long_as_the_replacement(simulate
     second = arrive(simulate, cluster)
     assert second.monitor.view().required_voters == 5
     second.operations.abandon(second.operations.get_interruption(take_over(second).id), "four will do")
-    assert second.wait(30).required_voters == 3
+    assert second.wait(600).required_voters == 3
+    second.complete(second.plan(ReplaceRequest(node=NODE_3)), User(takes_backup=False))
+    assert len(cluster.voting_hosts) == 5
 
 
 @ci

@@ -29,7 +29,7 @@ from tests.sim.etcd import EtcdError
 from tests.simulation import by_hand, copies, truth, users
 from tests.simulation.advice.manual_steps import Impossible, take_manual_step
 from tests.simulation.attendant import Attendant
-from tests.simulation.case import Policy
+from tests.simulation.case import Policy, Trait
 from tests.simulation.half_done_starts import OLD_MEMBER_ID
 from tests.simulation.old_objects import list_object_faults
 from tests.simulation.properties import Property, Violation
@@ -289,8 +289,21 @@ def _follow_advice(world):
     is_about_members = is_about_members and not _is_about_backups(step)
     if _take_step(world, step) or (not is_about_members and _retire_surplus_member(world)):
         return True
+    if not is_about_members and _plan_abandoned_replacement_again(world):
+        return True
     # A refusal that rests on a stale API server says to restart that first.
     return _take_step(world, next((later for later in steps[1:] if later.problem == Cause.API_STALE), None))
+
+
+def _plan_abandoned_replacement_again(world):
+    """Nothing misses a deleted node of a control plane that has grown, so the user has to name it."""
+    state = world.cluster.state
+    if Trait.GROWN not in world.traits or state is None or len(state.voters) >= world.size:
+        return False
+    names = [
+        name for run in world.runs.values() if run.ending is not Ending.DONE for name in sorted(run.targets)
+    ]
+    return any(_try_request(world, ReplaceRequest(node=name)) for name in names)
 
 
 def _retire_surplus_member(world):

@@ -169,6 +169,7 @@ class ClusterView:
     prometheus: PrometheusData = field(default_factory=PrometheusData, hash=False, repr=False)
     log_review: LogReview | None = None  # only where the whole logs were read
     origin: Origin | None = None  # None for a live cluster
+    requested_voters: int = 0  # only in the view for a plan that takes up an abandoned replacement
     api_route: ApiRoute = field(default_factory=ApiRoute)
 
     @property
@@ -196,7 +197,7 @@ class ClusterView:
         """How many voters the install-config or an unfinished replacement calls for, or 0 if unknown."""
         locks = (host.facts.value.lock for host in self.hosts if host.facts.value)
         sizes = (x.progress.voters for x in locks if x and x.progress.voters and not self.has_run_ended(x))
-        planned_count = max(sizes, default=0)
+        planned_count = max((self.requested_voters, *sizes))
         return max(self.last_platform.seen_etcd_operator.replicas, planned_count)
 
     @property

@@ -44,6 +44,7 @@ from etcdtui.procedures.obstacle_checks import (
     name_missing_probes,
 )
 from etcdtui.procedures.planning import PlanContext
+from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.replace.bare_metal.secret_steps import supply_secrets
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerRequired
 from etcdtui.procedures.replace.checks import make_risk_intent
@@ -112,10 +113,29 @@ class ReplaceRequest:
                     "Use :resume to continue that run, or to abandon it with a reason.",
                     code=Refusal.BUSY,
                 )
-        context = add_probes(_wait_for_late_api(context))
+        request, context = _reopen_abandoned_place(self, add_probes(_wait_for_late_api(context)))
         view = context.view
-        procedure = _plan_replacement(self, context, context.make_run_id(KIND))
+        procedure = _plan_replacement(request, context, context.make_run_id(KIND))
         return add_debug_pod_steps(procedure, view, list_reachable_hosts(view))
+
+
+def _reopen_abandoned_place(
+    request: ReplaceRequest, context: PlanContext
+) -> tuple[ReplaceRequest, PlanContext]:
+    """Let the user ask again for a node that an abandoned run deleted, although nothing else misses it."""
+    if request.member_id is not None or request.retire or not request.node:
+        return request, context
+    if any(node.name == request.node for node in assess_cluster(context.view).nodes):
+        return request, context
+    for run in context.list_runs():
+        decision = read_decision(run) if run.kind == KIND and run.abandon_reason else None
+        if decision and any(member.target.name == request.node for member in decision.members):
+            view = replace(context.view, requested_voters=decision.members[0].platform.lasting_size)
+            names = {node.name for node in assess_cluster(view).nodes}
+            if request.node not in names and "" in names:
+                request = replace(request, node="")
+            return request, replace(context, view=view)
+    return request, context
 
 
 def _wait_for_late_api(context: PlanContext) -> PlanContext:
@@ -229,9 +249,10 @@ def _find_node(request: ReplaceRequest, view: ClusterView) -> ClusterNode:
     subject = f"node {sanitize(request.node)}" if request.node else "missing node"
     if request.member_id is not None:
         subject = f"member {request.member_id:x}"
+    names = ", ".join(sanitize(node.name) for node in assess_cluster(view).nodes if node.name)
     raise NotAllowed(
         f"{view.name} has no known {subject}.",
-        "Wait until its members are shown, then choose one of them.",
+        f"Known names: {names}." if names else "Wait until its members are shown, then choose one of them.",
         code=Refusal.BAD_REQUEST,
     )
 
