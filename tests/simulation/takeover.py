@@ -18,6 +18,7 @@ from etcdtui.procedures.states import Ending, StepState
 from tests.sim.program import Etcdtui
 from tests.simulation.attendant import Attendant
 from tests.simulation.case import parse_case
+from tests.simulation.runs import Source
 from tests.simulation.starts import STARTS
 from tests.simulation.workers import make_work_directory, parse_count, run_in_workers, speed_up_process
 
@@ -35,6 +36,7 @@ CASES = (
     "replace-plain-etcd,4.16,3,ssh,resume,1",
 )
 MOMENTS = ("before", "during", "after")  # the step's action
+OUTCOMES = ("taken over", "not begun", "lost the only backup", "failed")
 _HARMLESS_ADVICE = re.compile(r"Leave this until|The (restore|undo|replacement) (is|was|has) ")
 
 
@@ -59,7 +61,7 @@ class _UnluckyAttendant(Attendant):
 
 
 def lose_laptop(trials, case, index, moment):
-    """Return whether there was a run to take over. Raises AssertionError or Violation."""
+    """Return one of OUTCOMES. Raises AssertionError or Violation."""
     with trials.open_world(parse_case(case)) as world:
         try:
             return _play(world, case.partition(",")[0], index, moment)
@@ -74,7 +76,7 @@ def _play(world, start, index, moment):
     _UnluckyAttendant(world, run, index, moment).attend_until_lost()
     if not cluster.lock_holders:
         assert len(cluster.changes) == change_count, "it made changes without a lock"
-        return False
+        return "not begun"
     _check_advice(world, NextStepKind.WAIT)
     world.pass_time(LOCK_STALE_SECONDS)
     _check_advice(world, NextStepKind.RESUME)
@@ -86,6 +88,9 @@ def _play(world, start, index, moment):
     run.procedure = second.operations.resume(second.operations.take_over(foreign, foreign.takeover_phrase))
     run.own_run_ids = {run.procedure.id}
     finished = Attendant(world, run).attend(resumes=True)
+    if run.source is Source.BACKUP and not _is_on_a_host(cluster, plan.decision.backup.snapshot.name):
+        assert len(cluster.changes) == change_count and "plan again" in finished.message, finished.message
+        return "lost the only backup"
     assert finished.ending is Ending.DONE, finished.message
     history = build_history(second.journal.read_run(run.procedure.id).entries)
     for step in (step for step in plan.steps if not step.transient):
@@ -99,7 +104,13 @@ def _play(world, start, index, moment):
         first.resume(plan)
     assert len(cluster.changes) == change_count, "the first machine made another change"
     assert not cluster.lock_holders, "a lock is left"
-    return True
+    return "taken over"
+
+
+def _is_on_a_host(cluster, file_name):
+    return any(
+        path.endswith(file_name) for host in cluster.hosts.values() if host.is_on for path in host.files
+    )
 
 
 def _start_colleague(world, name):
@@ -119,7 +130,7 @@ def _check_advice(world, kind):
 
 def _try(trials, item):
     try:
-        return "taken over" if lose_laptop(trials, *item) else "not begun"
+        return lose_laptop(trials, *item)
     except Exception as error:
         print(*item, repr(error), *getattr(error, "__notes__", ()), flush=True)
         return "failed"
@@ -144,7 +155,7 @@ def main():
         steps = [(case, i) for case, count in zip(options.cases, counts, strict=True) for i in range(count)]
         items = [(*step, moment) for step in steps for moment in MOMENTS][:: options.every]
         results = [result for result, _ in run_in_workers(_try, items, directory, options.jobs)]
-    print(", ".join(f"{results.count(result)} {result}" for result in ("taken over", "not begun", "failed")))
+    print(", ".join(f"{results.count(result)} {result}" for result in OUTCOMES))
     return int("failed" in results)
 
 

@@ -17,6 +17,7 @@ from etcdtui.parallel import BackgroundCall, Failure, Timeout, Value, call_for_e
 from etcdtui.procedures.doctor.checkup import CheckTask
 from etcdtui.procedures.doctor.results import DoctorCode, Topic
 from etcdtui.procedures.engine.locking import locks
+from etcdtui.procedures.journal.reader import JournalEntry
 from etcdtui.procedures.restore.surveying import survey, survey_data
 from etcdtui.remote.ssh import connection
 from etcdtui.remote.ssh.config import SshTarget
@@ -107,7 +108,8 @@ def test_exception_in_the_callback_is_logged_and_the_call_still_returns_its_valu
 
 @pytest.mark.logs_exception("KeyError")
 def test_lock_does_not_count_as_released_if_releasing_it_raises_an_unexpected_exception():
-    failures = locks._release_in_parallel(make_defective_cluster(), "run", ["m1"])
+    run = Mock(id="run", entries=[JournalEntry("run", 0.0, "lock", facts={"hosts": ["m1"]})])
+    failures = locks.release_leftover_locks(run, make_defective_cluster())
     assert "KeyError" in failures["m1"]
 
 

@@ -50,8 +50,8 @@ def locate_local_backup(decision: RestoreDecision, context: StepContext) -> Path
 
 def fetch_delivered_files(
     decision: RestoreDecision, context: StepContext, report: Reporter, files: Sequence[ManifestFile]
-) -> Path:
-    """Return the local directory with these files. After a takeover, they come from the recovery host."""
+) -> None:
+    """Download from the recovery host those files that this machine lacks, as it does after a takeover."""
     directory, recovery = locate_local_backup(decision, context), decision.recovery
     missing = [
         HostFileSpec(f"{decision.restore_directory}/{file.name}", file.size, file.sha256)
@@ -68,4 +68,3 @@ def fetch_delivered_files(
             cancelled=report.cancelled,
             clock=context.runtime.monotonic,
         )
-    return directory

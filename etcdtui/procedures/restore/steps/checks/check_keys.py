@@ -8,7 +8,7 @@ from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
-from etcdtui.procedures.restore.chosen_backup import fetch_delivered_files, get_backup
+from etcdtui.procedures.restore.chosen_backup import fetch_delivered_files, get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     count_restored_keys,
@@ -57,7 +57,9 @@ def pick_sample_entries(
 def _compare_sample_keys(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
     """Check that sample keys have the same revision in the restored etcd as in the backup."""
     backup, host = get_backup(decision, context), decision.recovery.host
-    directory = fetch_delivered_files(decision, context, report, backup.files)
+    directory = locate_local_backup(decision, context)
+    if not (directory / backup.snapshot.name).exists():
+        fetch_delivered_files(decision, context, report, backup.files)
     with SnapshotReader(directory / backup.snapshot.name, cancelled=report.cancelled.is_set) as contents:
         sample_entries = pick_sample_entries(contents.iter_live_keys(), total=backup.live_keys)
     if not sample_entries:
