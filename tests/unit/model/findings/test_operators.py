@@ -7,6 +7,7 @@ import pytest
 
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.operators.degraded_conditions import MEANINGS, get_meaning
 from etcdtui.model.cluster.operators.messages import shorten_message
 from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate, OperatorCondition
@@ -292,3 +293,13 @@ def test_member_that_only_the_degraded_message_counts_as_away_is_in_a_rollout():
 def test_report_of_a_node_that_is_ready_again_does_not_advise_bringing_it_back():
     (finding,) = list_urgent(keep_only_operators(make_view(make_etcd(Degraded=NODE_DOWN))))
     assert "Ready again" in finding.summary and "Bring back" not in finding.next_step
+
+
+def test_pod_that_a_running_restore_has_relabelled_is_no_fault():
+    view = make_view(make_etcd(Degraded="MissingStaticPodControllerDegraded: static pod didn't show up"))
+    view = without_parts(view, ApiPart.ETCD_OPERATOR, reason=UnknownReason.FORBIDDEN)
+    assert list_urgent(view)
+    lock, (host, *others) = Lock("restore-1", "ann@desk", "Restore prod", "prod", 60.0, 1.0), view.hosts
+    host = replace(host, facts=replace(host.facts, value=replace(host.facts.value, lock=lock)))
+    view = replace(view, hosts=(host, *others))
+    assert not list_urgent(view) and [step.kind for step in list_steps(view)] == [NextStepKind.WAIT]
