@@ -137,7 +137,7 @@ def test_restore_that_was_taken_over_can_be_undone(simulate):
 @ci
 def test_hung_job_of_a_dead_run_is_ended_and_run_again(simulate):
     def kill_during_script():
-        if cluster.list_changes("disable-etcd.sh"):
+        if cluster.list_changes("disable-etcd.sh") or cluster.list_changes("quorum-restore.sh"):
             cluster.observers.remove(kill_during_script)
             first.kill()
 
