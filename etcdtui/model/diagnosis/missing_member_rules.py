@@ -225,8 +225,7 @@ def _explain_planned_size(view: ClusterView) -> EvidenceRows:
         return ()
     return make_rows(
         "Planned size",
-        f"an unfinished replacement on this machine aimed at {view.required_voters} voters, which etcdtui "
-        "forgets after a day, or when you delete voters/ in its state directory",
+        f"an unfinished replacement aims at {view.required_voters} voters, until it is abandoned",
     )
 
 

@@ -35,6 +35,7 @@ from etcdtui.procedures.restore.chosen_backup import (
     COLLECTED_BACKUP_FACT,
     VERIFY_STEP_KEY,
     VERIFY_STOPPED_STEP_KEY,
+    fetch_delivered_files,
     get_backup,
     locate_local_backup,
 )
@@ -202,6 +203,7 @@ def _verify_stopped_data(context: StepContext, report: Reporter, decision: Resto
     position = _read_position(context, recovery.host, path)
     if position and position == context.get_fact(VERIFY_STEP_KEY, POSITION_FACT):
         return CheckResult(True, f"The data of {recovery.host} has not changed since it was verified.")
+    fetch_delivered_files(decision, context, report, [first.resources])
     try:
         facts = _download_database(context, report, decision, path, "stopped")
     except (NotFound, DamagedDatabase) as error:

@@ -94,6 +94,7 @@ def check_no_new_host_fault(context: StepContext, decision: RestoreTargets) -> C
         host for host in view.hosts if host.name in {node.host for node in decision.stopped_nodes}
     ]
     hosts = {member.id: host.name for host in stopped_hosts if (member := find_member_on_host(view, host))}
+    asked_at = context.now()
     view = probe_members(context, hosts)
     obstacles = list_restore_obstacles(view, decision.recovery.host)
     if blocker := find_blocker(obstacles):
@@ -104,7 +105,8 @@ def check_no_new_host_fault(context: StepContext, decision: RestoreTargets) -> C
             advice = "Fix that and try again, or abandon this run and accept it in a new plan."
             return CheckResult(False, f"{risk.sentence} Nothing was stopped. {advice}")
     for member_id, name in hosts.items():
-        if member_id not in view.probes or view.probes[member_id].own_host is None:
+        probe = view.probes.get(member_id)
+        if probe is None or probe.own_host is None or probe.started_at < asked_at:
             return refuse_as_unknown(
                 f"{name} could not be checked for faults. Nothing was stopped. Try again, or power it off "
                 "and plan again."
