@@ -46,7 +46,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command.add_argument(
         "--take-over",
         metavar="CLUSTER",
-        help="take over another machine's dead run; confirm with the cluster's name",
+        help="take over another machine's interrupted run; confirm with the cluster's name",
     )
     command.set_defaults(run=_run_resume_command)
 

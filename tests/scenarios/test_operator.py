@@ -58,7 +58,7 @@ def prepare_restore(off, is_run):
         etcdtui.wait(60 if off else 0)
         plan = (etcdtui.plan_quorum_restore if is_quorum_restore else etcdtui.plan_restore)(host=NODE_1)
         if is_run:  # the restore pod stays, as in a run of an earlier version
-            plan = replace(plan, steps=tuple(step for step in plan.steps if step.key != "usual pod"))
+            plan = replace(plan, steps=tuple(step for step in plan.steps if "usual" not in step.key))
             etcdtui.run(plan, User().leave_at("api", StepState.DONE))
         return plan
 

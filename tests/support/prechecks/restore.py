@@ -349,6 +349,11 @@ def forget_manifest(user, cluster):
     user.at("restore", StepState.DONE, lambda: cluster.hosts[NODE_1].files.pop(MANIFESTS["kube-scheduler"]))
 
 
+def delay_usual_pod(user, cluster):
+    host = cluster.hosts[NODE_1]
+    user.at("etcd", StepState.DONE, lambda: setattr(host, "kubelet_waits_until", cluster.now + 3600))
+
+
 def restore_etcd_only(cluster, etcdtui):
     """masternode2 is stopped with disable-etcd.sh, as in earlier releases."""
     plan = restore(cluster, etcdtui)
@@ -375,7 +380,8 @@ def move_back(cluster, etcdtui):
     plan, user = restore(cluster, etcdtui), User()
     etcdtui.run(plan, user.when(lambda _: "copying /var" in user.output, lambda: user.run.leave()))
     cluster.advance(10)
-    cluster.hosts[NODE_1].install("etcd", 8)
+    for pod in STATIC_PODS:
+        cluster.hosts[NODE_1].install(pod, 8)
     etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "a good reason")
     for host in (cluster.hosts[NODE_2], cluster.hosts[NODE_4]):  # as if the operators had reached them
         host.files[DATA] = replace(cluster.hosts[NODE_1].data, damage="walpb: crc mismatch")
@@ -394,7 +400,7 @@ SCENARIOS = (
     Scenario(restore, ALL_PODS, {"release": "4.12", "size": 4}, forget_manifest, "ci"),
     Scenario(restore, ALL_PODS, {"release": "4.16", "size": 4}, forget_manifest),
     Scenario(restore_etcd_only, ETCD_ONLY, {"release": "4.19", "size": 4}, tier="ci"),
-    Scenario(restore_quorum, QUORUM, {"release": "4.19", "size": 4}, tier="ci"),
+    Scenario(restore_quorum, QUORUM, {"release": "4.19", "size": 4}, delay_usual_pod, tier="ci"),
     Scenario(restore_quorum, SURVIVOR, {"release": "4.16", "size": 4}, forget_manifest, "ci"),
     Scenario(move_back, MOVE_BACK, {"size": 4}, tier="ci"),
     Scenario(undo_by_restore, SECOND_RESTORE, {"release": "4.19", "size": 4}, tier="ci"),

@@ -24,6 +24,9 @@ from tests.support.clusters.views import make_healthy_view
 from tests.support.procedures.fakes import FakeContext
 
 CRICTL = """#!/bin/sh
+for word; do
+  case $word in *.container.name=*) grep -x "${word#*=}" "{running}" 2>/dev/null; exit 0;; esac
+done
 echo '{"containers": ['
 for name in $(cat "{running}" 2>/dev/null); do
   case $name in etcd* | installer) pod=etcd;; *) pod=$name;; esac

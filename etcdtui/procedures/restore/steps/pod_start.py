@@ -18,6 +18,7 @@ from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Check, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.host_query import query_host_state
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.outage import API_STEP_KEY
 from etcdtui.procedures.restore.script_output import advise_new_plan, advise_undo
 from etcdtui.procedures.restore.surveying.host_state import (
     HOST_QUERY_TIMEOUT,
@@ -54,9 +55,9 @@ def make_pod_start_step(decision: RestoreTargets, key: str = RESTORE_POD_STEP_KE
 
 @deferred
 def _check_restart_unneeded(context: StepContext, node: ControlPlaneNode) -> CheckResult:
-    if _is_pod_unstarted(context, node):
-        return CheckResult(False, f"The kubelet on {node.host} has not started etcd's pod yet.")
-    return CheckResult(True, "the kubelet was not found waiting.")
+    if context.get_step_history(API_STEP_KEY).is_settled or _is_pod_unstarted(context, node) is False:
+        return CheckResult(True, "the kubelet has already started etcd's pod.")
+    return CheckResult(False, f"etcd's pod has not been seen to start on {node.host}.")
 
 
 @precheck(Refusal.STATE_CHANGED)
@@ -92,8 +93,8 @@ def make_etcd_start_goal(decision: RestoreTargets, check_etcd: Check) -> Goal:
     )
 
 
-def _is_pod_unstarted(context: StepContext, node: ControlPlaneNode) -> bool:
-    """Return whether the host has shown that no etcd container has started since it got its manifest."""
+def _is_pod_unstarted(context: StepContext, node: ControlPlaneNode) -> bool | None:
+    """Return whether no etcd container has started since the host got its manifest, or None if unknown."""
     script = ("sh", "-c", load_script("restore/pod_start"), "etcdtui-pod-start")
     argv = (*node.layout.sudo, *script, node.get_manifest_path("etcd"))
     values = group_by_keyword(query_host_state(context, node.host, argv, timeout=HOST_QUERY_TIMEOUT) or ())
@@ -102,5 +103,5 @@ def _is_pod_unstarted(context: StepContext, node: ControlPlaneNode) -> bool:
             return True
         case [written], [started] if written.isdecimal():
             started_at = parse_timestamp(started)
-            return started_at is not None and started_at < int(written)
-    return False
+            return None if started_at is None else started_at < int(written)
+    return None

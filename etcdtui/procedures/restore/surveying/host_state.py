@@ -94,9 +94,7 @@ def read_restore_host_state(
         stray_files=tuple(sections.get("stray", [])),
         manifests=frozenset(sections.get("manifest", [])),
         moved_manifests=frozenset(sections.get("aside", [])),
-        running_containers=tuple(
-            name for name in decision.waiting_pods if name in sections.get("running", [])
-        ),
+        running_containers=tuple(sorted(set(sections.get("running", [])))),
         runtime_responded="no-runtime" not in sections,
         crictl_lines=tuple(sections.get("seen", [])),
         crosses_filesystems="apart" in sections,

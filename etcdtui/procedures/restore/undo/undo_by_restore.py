@@ -83,15 +83,18 @@ def find_old_data(
     lowest = max((entry.revision for entry in databases), default=copied_revision or restore.highest_revision)
     start_revision = _find_start_revision(history)
     unreadable_hosts = () if old_ids else list_hosts(entry for entry in kept if entry.unreadable)
-    # Only unreadable data could show that what somebody else has moved is of the same cluster. A restore
-    # that continued from moved data has not replaced that.
-    is_from_moved_data = isinstance(restore, RestoreDecision) and bool(restore.moved_database)
-    may_use_moved = bool(old_ids) or not (unreadable_hosts or is_from_moved_data)
+    if not old_ids:  # nothing shows which cluster was replaced, so only a member that was left alone counts
+        stopped_hosts = {node.host for node in restore.stopped_nodes}
+        strays = [
+            entry
+            for entry in strays
+            if entry.unreadable or not (entry.is_moved or entry.host in stopped_hosts)
+        ]
     databases += [
         entry
         for entry in strays
         if _is_from_old_cluster(entry, old_ids, start_revision)
-        and (not entry.is_moved or (entry.revision >= lowest and may_use_moved))
+        and (not entry.is_moved or entry.revision >= lowest)
     ]
     if not databases and unreadable_hosts:
         raise _make_unreadable_data_error(restore, unreadable_hosts)

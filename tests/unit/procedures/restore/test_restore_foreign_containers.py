@@ -41,10 +41,10 @@ def test_only_the_containers_of_the_static_pods_count_as_running(host, sandbox):
     for name in STATIC_PODS:
         host.start("hosted", "hosted-0", name)
     assert read_state(sandbox).running_containers == ()
-    own = [host.start(f"openshift-{name}", f"{name}-master-0", name)[:13] for name in STATIC_PODS]
+    own = [host.start(f"openshift-{name}", f"{name}-master-0", name)[:16] for name in STATIC_PODS]
     state = read_state(sandbox)
     assert state.running_containers == STATIC_PODS
-    assert [line.split()[0] for line in state.crictl_lines] == own
+    assert sorted(line.split()[0] for line in state.crictl_lines) == sorted(own)
 
 
 def test_installer_pod_of_another_component_is_not_mistaken_for_the_etcd_installer(host, sandbox):

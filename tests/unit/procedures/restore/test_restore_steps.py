@@ -58,7 +58,7 @@ def test_pod_counts_as_stopped_once_its_manifest_and_containers_are_gone(sandbox
     assert not allowed and "is still on masternode2" in reason
     for _ in range(2):  # resumed while its containers are still stopping
         sandbox.run_command("stop etcd masternode2")
-    allowed, reason = sandbox.check_goal("stop etcd masternode2")
+    allowed, reason = sandbox.check_goal("stopped")
     assert not allowed and reason == (
         "etcd and etcdctl are still running on masternode2 "
         "(crictl: 0123456789abcdef Running etcd; 0123456789abcdef Running etcdctl)."
