@@ -10,6 +10,9 @@ d=$1; id=$2; rest=$3; theirs=$4; stale=$5; size=$6; heir=$7
 ours
 f=$d/lock
 [ -z "$heir" ] || there || answer gone
+# The record comes first, so that a lost connection leaves THEIRS as it was.
+trap '[ -z "$s" ] || rm -f "$s"' EXIT
+receive
 b=$f.breaking
 if ! mkdir "$b" 2>/dev/null; then
   if there; then
@@ -18,7 +21,7 @@ if ! mkdir "$b" 2>/dev/null; then
   fi
   take
 fi
-trap 'rmdir "$b"' EXIT
+trap 'rmdir "$b"; [ -z "$s" ] || rm -f "$s"' EXIT
 if there; then
   is "$theirs" "$f" || answer held
   set -- $(stamp | cut -d ' ' -f 1,2)
@@ -33,4 +36,5 @@ if there; then
   fi
   remove "" || { there && answer held; }
 fi
+[ -z "$heir" ] || answer gone
 take

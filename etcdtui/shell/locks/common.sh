@@ -15,14 +15,19 @@ there() { [ -e "$f" ] || [ -L "$f" ]; }
 answer() { printf 'etcdtui-lock 1 %s ' "$1"; stamp; exit 0; }
 # fence: ends the script if run $id was taken over, with the lock of its successor as the answer.
 fence() { if [ -f "$f.lost.$id" ]; then f=$f.lost.$id; answer lost; fi; }
-# share: stores the $size bytes of standard input. After a failure, no file is safer than an outdated one.
-share() {
-  [ "${size:-0}" -gt 0 ] || return 0
+# receive: writes the $size bytes of standard input into the file $s, unless that has been tried already.
+s=
+receive() {
+  [ "${size:-0}" -gt 0 ] && [ -z "$s" ] || return 0
   s=$f.run.$$
-  if ! (umask 077; head -c "$size" >"$s"); then rm -f "$s" "$f.run"; return 0; fi
+  if ! (umask 077; head -c "$size" >"$s"); then rm -f "$s"; return 0; fi
   # Short input means a lost connection, so that the run does not count this host as confirmed.
   [ $(($(wc -c <"$s"))) -eq "$size" ] || { rm -f "$s"; exit 1; }
-  mv -f "$s" "$f.run"
+}
+# share: stores that input beside the lock. After a failure, no file is safer than an outdated one.
+share() {
+  receive
+  if [ -f "$s" ]; then mv -f "$s" "$f.run"; elif [ -n "$s" ]; then rm -f "$f.run"; fi
 }
 # remove: removes the lock of run $1; fails if it belongs to another one meanwhile.
 remove() {

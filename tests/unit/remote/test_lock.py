@@ -409,3 +409,14 @@ def test_shared_file_is_private_moves_with_the_lock_and_goes_with_it(runner, lay
     assert lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT).result is LockResult.LOST
     assert inherit() is LockResult.GONE
     assert os.listdir(directory) == [f"lock.lost.{JANE.run}"]
+
+
+def test_takeover_that_loses_its_connection_changes_nothing(runner, layout: Layout, monkeypatch) -> None:
+    lock.acquire_lock(runner, layout, JANE, WAIT_TIMEOUT, b"{}\nold")
+    os.utime(Path(layout.jobs) / "lock", (1, 1))
+    run = runner.run
+    monkeypatch.setattr(runner, "run", lambda argv, stdin, **options: run(argv, stdin=stdin[:2], **options))
+    with pytest.raises(CommandFailed):
+        lock.inherit_lock(runner, layout, JOHN, JANE.run, WAIT_TIMEOUT, b"{}\nnew")
+    assert lock.read_lock(runner, layout, JANE.run, WAIT_TIMEOUT).record == b"old"
+    assert sorted(os.listdir(layout.jobs)) == ["lock", "lock.run"]
