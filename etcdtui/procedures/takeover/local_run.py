@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -19,6 +20,9 @@ from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.takeover.local_decision import DecisionAdapter, require_plain_file_names
 from etcdtui.remote import background_jobs
+from etcdtui.remote.background_jobs import MAX_JOB_ID_CHARS
+
+MAX_EPOCH_SECONDS = 1e11
 
 
 def match_hosts(record: SharedRecord, view: ClusterView) -> dict[str, str]:
@@ -95,11 +99,15 @@ def _assume_start(
 
 
 def _adapt_entry(entry: JournalEntry, step: Step, run_id: str) -> JournalEntry:
+    if not 0 <= entry.at < MAX_EPOCH_SECONDS:  # the journal would drop it, and its step would be repeated
+        raise ValueError("it has an invalid time")
     facts = dict(entry.facts)
     if entry.kind == "command":
         facts |= {"host": step.host, "argv": list(step.argv)}
         if isinstance(step.action, HostJob):
             if not is_job_of_run(entry.get_text("job"), run_id):
                 raise ValueError("it names a job of another run")
+            if not re.fullmatch(rf"[a-z0-9-]{{1,{MAX_JOB_ID_CHARS}}}", entry.get_text("job")):
+                raise ValueError("it has an invalid job ID")
             facts["directory"] = step.action.directory
     return replace(entry, step=step.key, facts=facts)
