@@ -13,6 +13,7 @@ from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.cli.session import EXIT_FAILED, EXIT_OK, open_cluster, print_refusal, run_to_completion
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.terminal_output import print_wrapped, wrap_for_terminal
 from etcdtui.text import sanitize
 
@@ -99,15 +100,16 @@ def resume_procedure(
             if run_id:
                 interrupted = [operations.get_interruption(run_id)]
             elif takeover_phrase:
-                foreign = operations.find_foreign_run()
-                interrupted = [operations.take_over(foreign, takeover_phrase)] if foreign else []
+                interrupted = [operations.take_over(_require_foreign_run(operations), takeover_phrase)]
             else:
                 interrupted = list(operations.list_interrupted_runs())
-                if not interrupted and not as_json and (notice := _describe_foreign_run(operations)):
-                    print_wrapped(sanitize(notice, 4000))
-                    return EXIT_OK
                 for unattributed_run in operations.list_unattributed_runs():
                     print_wrapped(f"etcdtui: {unattributed_run.message}", sys.stderr)
+                if not interrupted and (notice := sanitize(_describe_foreign_run(operations), 4000)):
+                    if not as_json:
+                        print_wrapped(notice)
+                        return EXIT_OK
+                    print_wrapped(f"etcdtui: {notice}", sys.stderr)
             if len(interrupted) != 1:
                 _print_interruptions(interrupted, config.name, as_json)
                 return EXIT_SEVERAL_INTERRUPTED if interrupted else EXIT_OK
@@ -119,6 +121,15 @@ def resume_procedure(
         if not as_json:
             print_wrapped(sanitize(f"{interruption.message} {interruption.current_state}".strip(), 4000))
         return run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
+
+
+def _require_foreign_run(operations: Operations) -> Interruption:
+    if run := operations.find_foreign_run():
+        return run
+    hint = f"See the cluster's state: {format_cli_command('status')}"
+    if operations.list_interrupted_runs():
+        hint = f"To continue your own run: {format_cli_command('resume')}"
+    raise NotAllowed("No host that answers over SSH has a run to take over.", hint, code=Refusal.BAD_REQUEST)
 
 
 def _describe_foreign_run(operations: Operations) -> str:

@@ -2,9 +2,12 @@
 
 import json
 import zlib
+from contextlib import nullcontext
 
 import pytest
 
+from etcdtui.cli import resume
+from etcdtui.cli.runs import headless
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
@@ -101,6 +104,8 @@ def test_commands_in_the_record_are_not_run_and_the_first_machine_stays_out(simu
         pytest.param('"step_keys":[', '"step_keys":["newer",', marks=ci),
         pytest.param('"kind":"restore"', '"kind":"prune"', marks=ci),
         pytest.param("{", "", marks=ci),
+        pytest.param('"at":', '"at":9999999999', marks=ci),
+        pytest.param('-safe"', '-safe/.."', marks=ci),
     ],
 )
 def test_unusable_record_is_refused_before_the_lock_moves(simulate, old, new):
@@ -178,3 +183,26 @@ def test_lock_that_a_finished_run_left_on_one_host_is_not_offered(simulate):
     first.resume(first.prepared)
     cluster.hosts[NODE_2].lock = left_lock
     assert arrive(simulate, cluster).operations.find_foreign_run() is None
+
+
+@ci
+def test_command_line_finishes_a_dead_run_and_is_refused_if_it_sees_none(simulate, monkeypatch, capsys):
+    def run_in_virtual_time(console, start_engine):
+        console.engine = start_engine(console.procedure, console)
+        console.engine.wait(20_000)
+        return console.finished
+
+    def run_command(etcdtui, phrase="prod"):
+        opened = nullcontext((etcdtui.monitor, etcdtui.operations))
+        monkeypatch.setattr(resume, "open_cluster", lambda config: opened)
+        config = etcdtui.monitor.config
+        return resume.resume_procedure(config, None, yes=True, as_json=True, takeover_phrase=phrase)
+
+    monkeypatch.setattr(headless, "run_headless", run_in_virtual_time)
+    cluster, first = simulate(lose_restore, **OPTIONS)
+    first.resume(first.prepared, User().kill_at("etcd", StepState.DONE))
+    assert run_command(arrive(simulate, cluster, ssh=False)) == 2
+    second = arrive(simulate, cluster, 0)
+    assert run_command(second, "") == 0 and "--take-over prod" in capsys.readouterr().err
+    assert run_command(second) in (0, 1)  # steps that were not needed count as skipped
+    assert cluster.voting_hosts == [NODE_1] and not cluster.lock_holders
