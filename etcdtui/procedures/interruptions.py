@@ -33,7 +33,7 @@ from etcdtui.procedures.kinds import make_read_only_error
 from etcdtui.procedures.states import StepState
 from etcdtui.procedures.takeover.transfer import note_takeover, take_over_run
 from etcdtui.remote import background_jobs
-from etcdtui.text import format_duration, sanitize
+from etcdtui.text import format_duration, join_with_and, sanitize
 
 HOST_QUERY_TIMEOUT = 4.0  # seconds to wait for a host when describing an interrupted run
 # How long to wait for members and hosts, which show whether a run under a former name is this cluster's.
@@ -96,9 +96,18 @@ class Interruptions:
         lock = self._find_foreign_lock()
         if lock is None:
             return None
+        silent = (host for host in self._cluster.view().hosts if host.link.problem)
+        unread = join_with_and(
+            [host.name for host in silent if (host.node or host.name) in lock.progress.nodes]
+        )
+        doubt = (
+            f" Its lock on {unread} could not be read, so it may be further on, or still active."
+            if unread
+            else ""
+        )
         return Interruption(
             lock.run,
-            f"{lock.description} It was at “{lock.progress.step}”. {lock.caution}",
+            f"{lock.description} It was at “{lock.progress.step}”.{doubt} {lock.caution}",
             "Once you have taken it over, its owner cannot continue it. You can then resume or abandon it.",
             takeover_phrase=self._cluster.name,
         )

@@ -63,8 +63,8 @@ def _format_data_move(sudo: str, args: Sequence[str]) -> str:
 
 
 def _format_manifest_copies(sudo: str, args: Sequence[str]) -> str:
-    source, target, *names = map(shlex.quote, args)
-    return "; ".join(f"{sudo}cp -n {source}/{name} {target}/{name.partition('.')[0]}.yaml" for name in names)
+    _, target, *names = map(shlex.quote, args)
+    return "; ".join(f"{sudo}cp -n LAST_MOVED_MANIFEST {target}/{name}" for name in names)
 
 
 def _format_forced_backup(sudo: str, args: Sequence[str]) -> str:

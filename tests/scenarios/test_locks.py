@@ -113,9 +113,7 @@ def test_prechecks_run_on_a_view_from_after_the_lock_was_taken(simulation, monke
         calls.append((name, len(cluster.lock_holders)))
         return CheckResult(name == "precheck", "It is so.")
 
-    monkeypatch.setattr(
-        etcdtui.monitor, "refresh_view", lambda timeout: record("refresh") and refresh(timeout)
-    )
+    monkeypatch.setattr(etcdtui.monitor, "refresh_view", lambda *args: record("refresh") and refresh(*args))
     etcdtui.complete(
         make_plan(
             make_removal(already_done=lambda _: record("done"), prechecks=(lambda _: record("precheck"),))

@@ -52,3 +52,14 @@ def test_result_and_report_state_the_outage(simulate):
     _, etcdtui = simulate(lose_two_hosts)
     sentence = "The API was back within 3 min of the first stop."
     assert sentence in etcdtui.complete(etcdtui.plan_restore()).message and sentence in etcdtui.user.output
+
+
+@CI
+def test_second_attempt_starts_the_pods_that_the_first_one_stopped(simulate):
+    cluster, etcdtui = simulate(lose_two_hosts)
+    cluster.hosts[NODE_1].script_forgets_pods = True
+    plan = etcdtui.plan_restore()
+    etcdtui.run(plan, leave_after("safe"))
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "a good reason")
+    etcdtui.wait(60)
+    assert "The API was back" not in etcdtui.complete(etcdtui.plan_restore()).message and cluster.api.is_up

@@ -433,10 +433,11 @@ def make_safety_copy(shell, data, safety_copy, old_data, remaining_file, new_nam
 @imitates("restore/start_pods")
 def copy_missing_manifests(shell, source, target, *names):
     for name in names:
-        manifest = f"{name.partition('.')[0]}.yaml"
-        if shell.files.exists(f"{source}/{name}") and not shell.files.exists(f"{target}/{manifest}"):
-            shell.print(f"copying {manifest} to {target}")
-            copy_manifest(shell, f"{source}/{name}", f"{target}/{manifest}")
+        prefix = f"{posixpath.dirname(target)}/{name.removesuffix('.yaml')}.restore-"
+        moved = [path for path in shell.files if path == f"{source}/{name}" or path.startswith(prefix)]
+        if moved and not shell.files.exists(f"{target}/{name}"):
+            shell.print(f"copying {name} to {target}")
+            copy_manifest(shell, moved[-1], f"{target}/{name}")
 
 
 @imitates(move_back._PATH_STATE_SCRIPT)

@@ -13,6 +13,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine import step_guard
 from etcdtui.procedures.engine.checks import Checker
+from etcdtui.procedures.engine.condition_watch import ConditionWatch
 from etcdtui.procedures.engine.conditions import CheckState, evaluate_check, get_check_state
 from etcdtui.procedures.service import Operations
 
@@ -42,7 +43,9 @@ def count_checks(counts):
     def evaluate_and_count(check, context):
         """The verdicts between two changes of one step are not journaled."""
         result = evaluate_check(check, context)
-        counts[kinds[context.runtime], names_by_check[id(check)], get_check_state(result)] += 1
+        watch = getattr(check, "__self__", None)
+        name = names_by_check[id(watch._check if isinstance(watch, ConditionWatch) else check)]
+        counts[kinds[context.runtime], name, get_check_state(result)] += 1
         return result
 
     def plan_and_count(operations, *args):

@@ -367,7 +367,7 @@ async def test_read_only_mode_refuses_write_commands() -> None:
         "retire": "remove a node without a successor",
         "lead masternode2": "make this member the leader",
         "requests": "review and approve the nodes' certificate requests",
-        "resume": "resume or abandon an interrupted run",
+        "resume": "resume, take over or abandon a run",
     }
     async with drive_app(fakes.make_member_down_view(), read_only=True) as driver:
         for line, reason in reasons.items():

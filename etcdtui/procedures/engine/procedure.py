@@ -475,6 +475,7 @@ class Condition:
     reconfirm: GateFactory | None = None
     # For a slow check: the steps that may use a recent result, while it is repeated in the background.
     watched_steps: frozenset[str] = frozenset()
+    is_doubted: Callable[[ClusterView], bool] = lambda view: False  # then they wait for a new result
 
 
 @dataclass(frozen=True, slots=True)

@@ -118,7 +118,9 @@ class StepGuard:
         """Use the condition's watch if the step may. The user may have changed anything before an answer."""
         if not condition.watched_steps:
             return condition.check
-        is_watched = step.key in condition.watched_steps
+        is_watched = step.key in condition.watched_steps and not condition.is_doubted(
+            self._checker.context.view()
+        )
         if not is_watched or self._answer_count != self._session.answer_count:
             self.close_watches()
         self._answer_count = self._session.answer_count

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from functools import partial
 from urllib.parse import urlsplit
 
 from etcdtui.guidance.check_result import CheckResult
@@ -21,7 +22,7 @@ from etcdtui.procedures.restore.decision import (
     RestoreDecision,
     RestoreTargets,
 )
-from etcdtui.procedures.restore.off_hosts import check_hosts_are_off
+from etcdtui.procedures.restore.off_hosts import check_hosts_are_off, has_sign_of_life
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     check_restored_etcd_runs,
@@ -59,7 +60,13 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
         first_question = f"off {decision.powered_off_others[0].host}"
         from_question = select_steps(steps, first=first_question, last=SCRIPT_STEP_KEY)
         reversible = from_question - {SCRIPT_STEP_KEY}
-        yield Condition("hosts off", check_hosts_are_off(decision), from_question, watched_steps=reversible)
+        yield Condition(
+            "hosts off",
+            check_hosts_are_off(decision),
+            from_question,
+            watched_steps=reversible,
+            is_doubted=partial(has_sign_of_life, decision),
+        )
     yield Condition("hosts as left", check_hosts_as_left(decision), stopping)
     yield Condition("data in place", _check_data_in_place(decision), frozenset({"begin"}))
     yield Condition("no new host fault", check_no_new_host_fault(decision), frozenset({"begin"}))

@@ -51,6 +51,15 @@ def check_hosts_are_off(context: StepContext, decision: RestoreTargets) -> Check
     return CheckResult(True, " ".join(filter(None, reasons)))
 
 
+def has_sign_of_life(decision: RestoreTargets, view: ClusterView) -> bool:
+    """Return whether monitoring has heard from one of those hosts, or from its etcd."""
+    connected = {host.name for host in view.hosts if host.link.problem is None}
+    return any(
+        node.host in connected or not _check_etcd_is_silent(view, node, is_ssh_silent=True).allowed
+        for node in decision.powered_off_others
+    )
+
+
 def _check_host_is_off(context: StepContext, view: ClusterView, node: ControlPlaneNode) -> CheckResult:
     host = next((host for host in view.hosts if host.name == node.host), None)
     if host is None:  # its Node and its member are gone, and with them its address

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from etcdtui.procedures.engine.conditions import select_steps
-from etcdtui.procedures.engine.procedure import Step, StepContext
+from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, Step, StepContext
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
 from etcdtui.text import format_duration
 
@@ -22,10 +22,11 @@ def describe_expected_outage(decision: RestoreTargets, steps: Sequence[Step]) ->
 
 
 def describe_measured_outage(decision: RestoreTargets, context: StepContext) -> str:
-    """Return a sentence, or "" if the run has not seen the API return. It may have returned a bit earlier."""
+    """Return a sentence, or "" if the run has not seen both ends. The API may have returned a bit earlier."""
     started_at = context.get_step_history(_get_first_stop_key(decision)).reached_at
     ended_at = context.get_fact(API_STEP_KEY, API_SEEN_AT_FACT)
-    if not started_at or not ended_at or ended_at < started_at:
+    was_down = all(context.get_fact(f"stop etcd {n.host}", ALREADY_DONE_FACT) for n in decision.stopped_nodes)
+    if was_down or not started_at or not ended_at or ended_at < started_at:
         return ""
     return f"The API was back within {format_duration(ended_at - started_at)} of the first stop."
 

@@ -22,8 +22,8 @@ USUAL_STOP_SECONDS_BY_CONTAINER = {"etcd": 40.0, "etcdctl": 40.0, "kube-apiserve
 """The usual seconds until a container has stopped. etcd took about 30 on a busy host."""
 DEFAULT_USUAL_STOP_SECONDS = 40.0
 SLOW_STOP_ADVICE = (
-    "Keep waiting, read its log on {host} (sudo crictl logs ID), or stop it there (sudo crictl stop ID), "
-    "which loses no data."
+    "Keep waiting, read the container's log on {host} (sudo crictl logs ID), or stop it there "
+    "(sudo crictl stop ID), which loses no data."
 )
 
 

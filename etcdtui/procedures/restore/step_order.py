@@ -125,10 +125,10 @@ def _make_stop_phase(decision: RestoreTargets) -> Iterator[Step]:
     read_caches = (make_read_caches_step(decision),)
     return assign_phase(
         format_stop_phase(decision),
-        *(() if decision.etcd_only else read_caches),
         *make_confirm_off_steps(decision),
         make_wait_for_rollout_step(decision),
         make_confirm_stop_step(decision),
+        *(() if decision.etcd_only else read_caches),
         make_save_resources_step(decision),
         *make_stop_pods_steps(decision),
         *make_pod_label_steps(decision),

@@ -23,6 +23,7 @@ from etcdtui.text import sanitize
 
 _HOST_FIELDS = frozenset({"host", "second", "beside", "bare", "hosts_with_data", "unread_hosts"})
 _FILE_NAME_FIELDS = frozenset({"stamp", "folder", "origin"})
+_HOST_PATH_FIELDS = frozenset({"moved_data", "moved_manifests", "disabled", "moved_database", "path"})
 _PERSONAL_PATHS = ("backups", "other_backups")  # colleagues may set them differently
 
 
@@ -54,6 +55,8 @@ class DecisionAdapter:
             return tuple(self.adapt(item, field_name) for item in value)
         if isinstance(value, str) and field_name in _HOST_FIELDS:
             return self._host_names.get(value, value)
+        if field_name in _HOST_PATH_FIELDS and value and (value[0] != "/" or ".." in value.split("/")):
+            raise ValueError(f"“{value}” is not an absolute path")
         if not is_dataclass(value) or isinstance(value, type):
             return value
         parts = {f.name: self.adapt(getattr(value, f.name), f.name) for f in fields(value) if f.init}

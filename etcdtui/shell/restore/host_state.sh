@@ -35,6 +35,7 @@ printf '%s\n' "$listing" | tr '{,' '[\n*]' | awk -F '"' -v wanted=" $* " '
       if (name == "installer") print "installer"
       else if (index(wanted, " " name " ")) { print "running", name; print "seen", id, "Running", name }
     }
-    name = ""
-  }' || exit 1
+    name = ""; count++
+  }
+  END { if (id != "" && !count) print "no-runtime" }' || exit 1
 . ../common/end.sh

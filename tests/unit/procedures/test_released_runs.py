@@ -34,7 +34,11 @@ def test_killed_run_is_rebuilt_with_its_steps_and_shows_whether_the_restored_etc
     assert run.is_resumable and not run.unreadable_lines
     procedure = registry.rebuild_for_resume(run)
     recorded_keys = [step.key for step in run.steps if step.key != "by hand"]  # etcdtui now does that itself
-    assert [step.key for step in procedure.steps if step.key in recorded_keys] == recorded_keys
+    keys = [step.key for step in procedure.steps]
+    assert set(recorded_keys) <= set(keys)
+    before_wait, after_wait = keys[: keys.index("stopped")], keys[keys.index("stopped") :]
+    assert not any(key.startswith(("aside ", "safe")) for key in before_wait)
+    assert not any(key.startswith("stop ") for key in after_wait)
     if run.kind != "restore-undone":
         assert has_changes_to_undo(run)
         has_run_script = any(entry.step == SCRIPT_STEP_KEY for entry in run.entries)

@@ -30,7 +30,7 @@ TYPED_FORMS = {
     "sudo cp -a /data/member /safe/  # and moves the rest there": run_script(
         "restore/safety_copy", "/data", "/safe", "/kept", ""
     ),
-    "sudo cp -n /from/a.old.yaml /to/a.yaml": run_script("restore/start_pods", "/from", "/to", "a.old.yaml"),
+    "sudo cp -n LAST_MOVED_MANIFEST /to/a.yaml": run_script("restore/start_pods", "/from", "/to", "a.yaml"),
     """echo '{"maxRaftIndex":7}' | sudo tee /f""": run_script("restore/set_raft_index", "/f", "7"),
     "sudo /backup.sh --force /dir": (
         *(*SUDO, "timeout", "-k", "10", "900"),

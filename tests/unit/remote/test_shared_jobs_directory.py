@@ -51,13 +51,15 @@ class UserRunner:
     uid: int
     host: str = "masternode1"
 
-    def run(self, argv: Sequence[str], *, timeout: float) -> CommandResult:
+    def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         sudo, command = split_sudo_prefix(argv)
         env = {"PATH": f"{self.layout.root}:{os.defpath}"}
         if sudo and self.uid:
             env["SUDO_UID"] = str(self.uid)
         user = 0 if sudo else self.uid
-        result = subprocess.run(command, user=user, env=env, cwd="/", capture_output=True, timeout=timeout)
+        result = subprocess.run(
+            command, input=stdin, user=user, env=env, cwd="/", capture_output=True, timeout=timeout
+        )
         return CommandResult(tuple(argv), result.returncode, result.stdout, result.stderr)
 
 

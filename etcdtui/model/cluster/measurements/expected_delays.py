@@ -7,7 +7,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from etcdtui.model.cluster.measurements.delays import Delay, Episode, list_intervals, list_log_events
+from etcdtui.model.cluster.measurements.delays import (
+    Delay,
+    DelaySource,
+    Episode,
+    list_intervals,
+    list_log_events,
+)
 from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS
 from etcdtui.model.cluster.measurements.profile import LogEvent, LogEventKind
 from etcdtui.model.cluster.member_state import MemberHealth, MemberState
@@ -15,6 +21,7 @@ from etcdtui.model.cluster.view import ClusterView
 
 # How long the effects last: a started member catches up, and a backup's file is written to disk.
 START_SECONDS, AFTERMATH_SECONDS = 15.0, 5.0
+RESTART_SECONDS = 120.0  # from the stop of etcd's pod to the start of the next one
 MAX_UNFINISHED_SECONDS = 30.0  # A cancelled operation does not log its end.
 MAX_DEFRAGMENTATION_SECONDS = 300.0  # One that takes longer is itself the fault.
 MAX_EXPECTED_REPEATS = 3  # An operation that is repeated more often on one member is itself the fault.
@@ -44,7 +51,10 @@ class ActivityPeriod:
     is_repeated: bool = False
 
     def covers(self, delay: Delay) -> bool:
-        return self.start <= delay.end <= self.end
+        # The stop before a restart can cause an election, during which a read fails.
+        is_failed_read = delay.source is DelaySource.READS and not delay.is_completed
+        lead = RESTART_SECONDS if is_failed_read and self.activity is Activity.START else 0.0
+        return self.start - lead <= delay.end <= self.end
 
     def ends_outage(self, episode: Episode, member_id: int) -> bool:
         """Return whether the member's episode was part of an outage that lasted until this start."""

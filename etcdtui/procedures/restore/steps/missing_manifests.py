@@ -6,8 +6,6 @@ then, and the API stays down.
 
 from __future__ import annotations
 
-import posixpath
-
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
@@ -34,17 +32,16 @@ def make_start_pods_step(decision: RestoreTargets) -> Step:
     recovery = decision.recovery
     host = recovery.host
     manifests_directory = recovery.layout.resolve(recovery.layout.manifests)
-    old_paths = [decision.get_old_manifest_path(pod) for pod in decision.non_etcd_pods_to_stop]
-    old_directory = posixpath.dirname(old_paths[0])
+    manifest_names = [f"{pod}-pod.yaml" for pod in decision.non_etcd_pods_to_stop]
     copy_command = (
         *recovery.layout.sudo,
         "sh",
         "-c",
         _START_PODS_SCRIPT,
         "etcdtui-start",
-        old_directory,
+        decision.moved_manifests,
         manifests_directory,
-        *map(posixpath.basename, old_paths),
+        *manifest_names,
     )
     return Step(
         key="manifests",
@@ -63,8 +60,8 @@ def make_start_pods_step(decision: RestoreTargets) -> Step:
         goal=Goal(
             check_manifests_present(decision),
             MANIFEST_CHECK_TIMEOUT,
-            alternatives=f"Compare {manifests_directory} with {old_directory} on {host}, "
-            "and copy what is missing.",
+            alternatives=f"Copy what is missing on {host} to {manifests_directory}, from its newest revision "
+            f"in {recovery.layout.resolve(recovery.layout.resources)}.",
         ),
         estimate=5.0,
         changes=(
@@ -106,15 +103,4 @@ def check_manifests_present(context: StepContext, decision: RestoreTargets) -> C
         return CheckResult(
             True, f"The manifests of {join_with_and(decision.non_etcd_pods_to_stop)} are present on {host}."
         )
-    old_directory = posixpath.dirname(decision.get_old_manifest_path(missing[0]))
-    lost_pods = [pod for pod in missing if decision.get_old_manifest_path(pod) not in state.moved_manifests]
-    if lost_pods:
-        return CheckResult(
-            False,
-            f"On {host}, there is no manifest for {join_with_and(lost_pods)}, not even in {old_directory}.",
-        )
-    verb, location_text = ("has", "it is") if len(missing) == 1 else ("have", "they are")
-    return CheckResult(
-        False,
-        f"On {host}, {join_with_and(missing)} {verb} no manifest; {location_text} still in {old_directory}.",
-    )
+    return CheckResult(False, f"On {host}, there is no manifest for {join_with_and(missing)}.")

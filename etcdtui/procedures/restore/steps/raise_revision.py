@@ -83,7 +83,7 @@ def make_read_caches_step(decision: RestoreTargets) -> Step:
         if revision := max((server.value or 0 for server in servers), default=0):
             message = f"The API servers have seen revision {format_number(revision)}."
             return CheckResult(True, message, {HIGHEST_FACT: revision})
-        return CheckResult(True, "No API server's cache could be read.")
+        return pass_with_warnings("", "No API server's cache could be read.")
 
     return Step(
         key=CACHES_STEP_KEY,

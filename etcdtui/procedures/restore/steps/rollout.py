@@ -263,7 +263,9 @@ def _check_redeployed_or_blocked(
     awaited = [node.name for node in operators.parse_rollout(resource).nodes if node.target]
     if result.allowed or off_names.isdisjoint(awaited):
         return result
-    return pass_with_warnings(result.reason, f"It continues once {join_with_and(awaited)} is replaced.")
+    return pass_with_warnings(
+        result.reason, f"The other hosts lack this pod until {join_with_and(awaited)} is replaced."
+    )
 
 
 def check_installed(

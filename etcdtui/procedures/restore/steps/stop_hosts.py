@@ -135,7 +135,7 @@ def make_wait_for_stop_step(decision: RestoreTargets, later_step_key: str) -> St
             check_pods_stopped(decision),
             STOP_TIMEOUT_BY_POD[pod],
             usual_seconds=get_usual_stop_seconds(pod),
-            alternatives=SLOW_STOP_ADVICE.format(host="that host"),
+            alternatives=SLOW_STOP_ADVICE.format(host="its host"),
             polls=PollScope.NOTHING,
         ),
         skippable=False,

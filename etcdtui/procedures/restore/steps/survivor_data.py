@@ -77,7 +77,12 @@ def make_verify_survivor_steps(decision: RestoreDecision) -> tuple[Step, ...]:
         estimate=estimate_verification_seconds(decision),
         changes=(),
     )
-    return verify_step, make_deliver_step(decision)
+    return (verify_step,) if _delivers_after_stop(decision) else (verify_step, make_deliver_step(decision))
+
+
+def _delivers_after_stop(decision: RestoreDecision) -> bool:
+    """A run of an earlier release has no first copy on the host, and would have to upload it."""
+    return not (decision.stops_all_pods_first or decision.moved_database)
 
 
 def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
@@ -94,7 +99,9 @@ def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
         estimate=2.0,
         changes=(),
     )
-    after_copy = () if decision.moved_database else (verify_step,)
+    after_copy = [] if decision.moved_database else [verify_step]
+    if _delivers_after_stop(decision):
+        after_copy.append(make_deliver_step(decision))
     gate = _make_gate(decision, decision.lost, f"revision {format_number(decision.revision)}")
     return tuple(
         replace(step, gate=gate, make_gate=_make_current_gate(decision))
@@ -173,7 +180,11 @@ def _copy_database(context: StepContext, report: Reporter, decision: RestoreDeci
             code=Refusal.FILE_CHANGED,
         )
     if not result.ok:
-        raise NotFound(f"It could not be copied: {result.reason}.")
+        raise NotAllowed(
+            f"The database on {node.host} could not be copied to {copy}: {result.reason}.",
+            "Fix that and try again. Only if it cannot be read, abandon this run and choose other data.",
+            code=Refusal.FILE_CHANGED,
+        )
     if result.stdout:  # an interrupted download was of another copy
         snapshot = locate_local_backup(decision, context) / decision.backup.snapshot.name
         shutil.rmtree(database_copies.locate_download(snapshot, "current"), ignore_errors=True)

@@ -39,7 +39,7 @@ def make_usual_pod_steps(decision: QuorumDecision) -> tuple[Step, ...]:
     goal = replace(
         make_etcd_start_goal(decision, _check_usual_pod_runs(decision)),
         alternatives=f"Read the logs of the kubelet and the pod on {host}. Only if no other member has "
-        f"joined, you can run {decision.script_path} there again and skip this step. "
+        f"joined, you can run {decision.script_path} there again, restart the kubelet, and skip this step. "
         "etcd must then not restart until the operator has replaced that pod.",
     )
     wait_step = Step(

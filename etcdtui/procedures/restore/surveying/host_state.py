@@ -168,7 +168,7 @@ def _check_manifest_moved_in_state(
     manifest_note = f"its manifest is {manifest_path}." if has_manifest else NO_MANIFEST_CLAUSE
     return CheckResult(
         True,
-        f"{pod} on {node.host} is set to stop; {manifest_note}",
+        f"{pod} is disabled on {node.host}; {manifest_note}",
         {"paths": [manifest_path] if has_manifest else []},
     )
 

@@ -47,8 +47,8 @@ def test_record_of_a_released_version_has_the_lines_of_the_plan_that_resumes_it(
         step for step in registry.rebuild_for_resume(run).steps if step.key in {s.key for s in run.steps}
     ]
     results = list_step_results(run)
-    assert [[part.key for part in result.parts or (result,)] for result in results] == [
-        [step.key for step in phase.steps] for phase in group_into_phases(steps)
+    assert [{part.key for part in result.parts or (result,)} for result in results] == [
+        {step.key for step in phase.steps} for phase in group_into_phases(steps)
     ]
     assert [result.number for result in results] == [str(number + 1) for number in range(len(results))]
 
@@ -68,7 +68,7 @@ def test_restore_is_listed_under_the_numbers_of_its_plan_and_so_are_its_raw_reco
     ]
     text = " ".join(" ".join(format_run_details(run)).split())
     assert "1 min 12 s done Restore etcd on masternode1 Restored." in text and "precheck" not in text
-    assert "4.5 precheck: yes: All stopped." in " ".join(format_raw_records(run, results)[0].split())
+    assert "4.3 precheck: yes: All stopped." in " ".join(format_raw_records(run, results)[0].split())
 
 
 def test_step_that_a_later_version_added_on_resume_is_listed_in_its_place(restore_plan):
