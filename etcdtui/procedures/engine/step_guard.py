@@ -12,6 +12,7 @@ from functools import partial
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.checks import READING_CLUSTER_MESSAGE, Checker
 from etcdtui.procedures.engine.condition_watch import ConditionWatch
 from etcdtui.procedures.engine.conditions import (
@@ -102,7 +103,8 @@ class StepGuard:
         if not self._locks.are_still_held(step):
             return False
         if conditions := self._procedure.list_conditions(step):
-            context.refresh_view(intervals.refresh_timeout, step.polls)
+            if step.polls is not PollScope.NOTHING:
+                context.refresh_view(intervals.refresh_timeout, step.polls)
             checks = (self._choose_check(step, condition) for condition in conditions)
             if not all(evaluate_check(check, context).allowed for check in checks):
                 return False

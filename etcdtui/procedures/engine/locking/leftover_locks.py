@@ -33,7 +33,12 @@ def explain_lock(journal: Journal, lock: Lock) -> Lock:
         recovery_key: WriteKey | None = None
         if run.is_resumable or run.is_retriable:
             recovery_key = WriteKey.RESUME
-        elif run.kind in RESTORE_KINDS and not _has_later_restore(journal, run) and run.abandon_reason and not run.was_taken_over:
+        elif (
+            run.kind in RESTORE_KINDS
+            and not _has_later_restore(journal, run)
+            and run.abandon_reason
+            and not run.was_taken_over
+        ):
             recovery_key = WriteKey.UNDO_RESTORE
         return replace(lock, end_reason=_describe_run_end(run), recovery_key=recovery_key)
     return lock

@@ -1,7 +1,8 @@
 """Gets the kubelet to start etcd's new pod, and waits for that etcd.
 
 The kubelet first tries to delete the old mirror pod, through API servers that hang without etcd. That can
-take minutes. After a restart it knows no mirror pod, and running containers are not affected.
+take minutes. A restart ends the wait, and does not affect running containers. While the load balancer
+still leads to those servers, the kubelet can hang again.
 """
 
 from __future__ import annotations
@@ -14,8 +15,15 @@ from etcdtui.openshift.containers import ETCD_POD_FILTER
 from etcdtui.openshift.host.printed_values import group_by_keyword
 from etcdtui.openshift.json_values import parse_timestamp
 from etcdtui.procedures.engine.changes import StepChange
-from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import Check, Goal, HostCommand, Step, StepContext
+from etcdtui.procedures.engine.deferred import deferred, deferred_work, precheck
+from etcdtui.procedures.engine.procedure import (
+    Check,
+    Goal,
+    LocalWork,
+    Reporter,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.host_query import query_host_state
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.outage import API_STEP_KEY
@@ -30,6 +38,9 @@ from etcdtui.shell import load_script
 ETCD_START_TIMEOUT = 300.0  # seconds
 USUAL_START_SECONDS = 60.0
 KUBELET_RESTART_TIMEOUT = 120.0
+# After each restart, the pod gets this long to start. It grows, so that a slow kubelet is not kept from it.
+START_WAITS_SECONDS = (10.0, 15.0, 30.0, 0.0)
+POLL_INTERVAL = 1.0
 RESTORE_POD_STEP_KEY, USUAL_POD_STEP_KEY = POD_START_STEP_KEYS = ("start restore pod", "start usual pod")
 
 
@@ -40,7 +51,7 @@ def make_pod_start_step(decision: RestoreTargets, key: str = RESTORE_POD_STEP_KE
         key=key,
         title=f"Restart the kubelet on {node.host}",
         explanation="It would wait minutes for the API, which is down, before it starts etcd's pod.",
-        action=HostCommand(argv, KUBELET_RESTART_TIMEOUT, repeatable=True),
+        action=LocalWork(_restart_kubelet(node, argv), argv),
         host=node.host,
         skip_if=_check_restart_unneeded(node),
         prechecks=(make_host_identity_check(node),),
@@ -51,6 +62,24 @@ def make_pod_start_step(decision: RestoreTargets, key: str = RESTORE_POD_STEP_KE
         ),
         added_on_resume=True,
     )
+
+
+@deferred_work
+def _restart_kubelet(
+    context: StepContext, report: Reporter, node: ControlPlaneNode, argv: tuple[str, ...]
+) -> CheckResult:
+    restarted = CheckResult(True, f"The kubelet on {node.host} was restarted.")
+    for seconds in START_WAITS_SECONDS:
+        report.check_before_change()
+        result = context.runner(node.host).run(argv, timeout=KUBELET_RESTART_TIMEOUT)
+        if not result.ok:
+            return CheckResult(False, f"The kubelet on {node.host} failed to restart: {result.reason}.")
+        report.log(restarted.reason)
+        deadline = context.runtime.monotonic() + seconds
+        while context.runtime.monotonic() < deadline and not report.cancelled.wait(POLL_INTERVAL):
+            if not _is_pod_unstarted(context, node):
+                return restarted
+    return restarted
 
 
 @deferred
