@@ -7,13 +7,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
-from etcdtui.model.cluster.measurements.delays import (
-    Delay,
-    DelaySource,
-    Episode,
-    list_intervals,
-    list_log_events,
-)
+from etcdtui.model.cluster.measurements.delays import Delay, Episode, list_intervals, list_log_events
 from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS
 from etcdtui.model.cluster.measurements.profile import LogEvent, LogEventKind
 from etcdtui.model.cluster.member_state import MemberHealth, MemberState
@@ -21,7 +15,7 @@ from etcdtui.model.cluster.view import ClusterView
 
 # How long the effects last: a started member catches up, and a backup's file is written to disk.
 START_SECONDS, AFTERMATH_SECONDS = 15.0, 5.0
-RESTART_SECONDS = 120.0  # from the stop of etcd's pod to the start of the next one
+START_SCRIPT_SECONDS = 60.0  # etcd's process begins as a script, which waits for its ports.
 MAX_UNFINISHED_SECONDS = 30.0  # A cancelled operation does not log its end.
 MAX_DEFRAGMENTATION_SECONDS = 300.0  # One that takes longer is itself the fault.
 MAX_EXPECTED_REPEATS = 3  # An operation that is repeated more often on one member is itself the fault.
@@ -51,17 +45,17 @@ class ActivityPeriod:
     is_repeated: bool = False
 
     def covers(self, delay: Delay) -> bool:
-        # The stop before a restart can cause an election, during which a read fails.
-        is_failed_read = delay.source is DelaySource.READS and not delay.is_completed
-        lead = RESTART_SECONDS if is_failed_read and self.activity is Activity.START else 0.0
-        return self.start - lead <= delay.end <= self.end
+        return self.start <= delay.end <= self.end
 
     def ends_outage(self, episode: Episode, member_id: int) -> bool:
         """Return whether the member's episode was part of an outage that lasted until this start."""
         # With long intervals between the reads, each one that failed is an episode of its own.
         was_down = member_id == self.member_id and not any(delay.is_completed for delay in episode.delays)
-        is_outage = (was_down and not episode.is_confirmed) or self.start <= episode.end
-        return self.activity is Activity.START and is_outage and episode.end <= self.end
+        if self.activity is not Activity.START:
+            return False
+        if was_down and not episode.is_confirmed:
+            return episode.end <= self.end + START_SCRIPT_SECONDS
+        return self.start <= episode.end <= self.end
 
 
 def list_activities(view: ClusterView, rows: Sequence[MemberHealth]) -> list[ActivityPeriod]:

@@ -50,14 +50,13 @@ def test_step_is_already_done_if_the_script_started_all_pods(sandbox: RestoreSan
     assert check_manifests(sandbox)[1] == f"The manifests of {names} are present on masternode1."
 
 
-def test_missing_manifests_are_listed_with_their_location_before_the_prompt(sandbox: RestoreSandbox) -> None:
+def test_missing_manifests_are_listed_before_the_prompt(sandbox: RestoreSandbox) -> None:
     leave_pods_stopped(sandbox, *COMPANIONS)
-    step, stopped = make_start_pods_step(sandbox.decision), sandbox.decision.moved_manifests
+    step = make_start_pods_step(sandbox.decision)
     allowed, reason = check_manifests(sandbox)
     assert not allowed
     assert reason == (
-        "On masternode1, kube-apiserver, kube-controller-manager and kube-scheduler have no manifest; "
-        f"they are still in {stopped}."
+        "On masternode1, there is no manifest for kube-apiserver, kube-controller-manager and kube-scheduler."
     )
     assert step.make_gate is not None
     gate = step.make_gate(sandbox.context)
@@ -92,11 +91,7 @@ def test_check_fails_if_a_manifest_cannot_be_found_anywhere(sandbox: RestoreSand
     leave_pods_stopped(sandbox, *COMPANIONS)
     Path(sandbox.decision.get_old_manifest_path("kube-scheduler")).unlink()
     run_start_command(sandbox)
-    assert check_manifests(sandbox) == (
-        False,
-        f"On masternode1, there is no manifest for kube-scheduler, not even in "
-        f"{sandbox.decision.moved_manifests}.",
-    )
+    assert check_manifests(sandbox) == (False, "On masternode1, there is no manifest for kube-scheduler.")
 
 
 def test_manifests_are_checked_after_etcd_and_before_the_api(sandbox: RestoreSandbox) -> None:
@@ -128,3 +123,11 @@ def test_lab_script_can_be_patched_to_leave_pods_stopped(release: LabRelease) ->
 def test_lab_script_can_be_patched_to_fail_late(release: LabRelease) -> None:
     text = host_files.load_release_script(release, release.scripts["cluster-restore.sh"])
     assert sum(text.count(before) for before in disasters.LATE_FAILURE_EDITS) == 1
+
+
+def test_manifests_that_an_earlier_attempt_moved_are_copied_back(sandbox: RestoreSandbox) -> None:
+    for pod in COMPANIONS:
+        manifest = Path(sandbox.decision.recovery.get_manifest_path(pod))
+        manifest.rename(manifest.parents[1] / f"{pod}-pod.restore-20260101-000000.yaml")
+    run_start_command(sandbox)
+    assert check_manifests(sandbox)[0]
