@@ -1,15 +1,28 @@
 """A restore waits for all pods at once, and does not wait again for each host that is off."""
 
+from dataclasses import replace
+from functools import partial
+
 import pytest
 
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.engine.procedure import Goal
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.connections import CONNECT_TIMEOUT
 from tests.sim.faults import inject
 from tests.sim.hosts import STOP_SECONDS
 from tests.sim.user import User
-from tests.support.restore.simulated import back_up, leave_after
+from tests.support.restore.etcd_only_release import rebuild_as_released
+from tests.support.restore.simulated import (
+    BACKED_UP_KEYS,
+    LATER_KEYS,
+    back_up,
+    leave_after,
+    plan_undo,
+    read_wanted_keys,
+)
 
 CI = pytest.mark.tier("ci")
 
@@ -63,3 +76,38 @@ def test_second_attempt_starts_the_pods_that_the_first_one_stopped(simulate):
     etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "a good reason")
     etcdtui.wait(60)
     assert "The API was back" not in etcdtui.complete(etcdtui.plan_restore()).message and cluster.api.is_up
+
+
+def order_as_released(plan):
+    """Up to 0.5.0, each pod was waited for, and a host's data was moved before the next host stopped."""
+    plan = rebuild_as_released(plan)
+    decision, steps = plan.decision, {step.key: step for step in plan.steps}
+    stopping = []
+    for node in decision.stopped_nodes:
+        for pod in decision.list_stopped_pods(node):
+            goal = Goal(partial(wait_for_pod, pod))
+            stopping.append(replace(steps.pop(f"stop {pod} {node.host}"), goal=goal))
+        stopping.append(steps.pop("resources" if node is decision.recovery else f"aside {node.host}"))
+    kept = [step for step in steps.values() if not step.added_on_resume]
+    index = kept.index(steps["begin"]) + 1
+    return replace(plan, steps=(*kept[:index], *stopping, *kept[index:]))
+
+
+def wait_for_pod(pod, context):
+    context.runtime.sleep(STOP_SECONDS[pod] + 15)
+    return CheckResult(True, "")
+
+
+@CI
+@pytest.mark.parametrize("release", ["4.16", "4.19"])
+@pytest.mark.parametrize("step", [f"aside {NODE_2}", pytest.param("safe", marks=pytest.mark.tier("all"))])
+@pytest.mark.parametrize("is_undone", [False, True])
+def test_restore_that_stopped_one_host_at_a_time_is_resumed_or_undone(simulate, release, step, is_undone):
+    cluster, etcdtui = simulate(back_up, release=release)
+    plan = order_as_released(etcdtui.plan_restore(host=NODE_1))
+    etcdtui.run(plan, leave_after(step))
+    if is_undone:
+        etcdtui.complete(plan_undo(etcdtui, plan))
+    else:
+        etcdtui.resume(plan, leave_after("api"))
+    assert read_wanted_keys(cluster.state) == (LATER_KEYS if is_undone else BACKED_UP_KEYS)
