@@ -111,7 +111,7 @@ def _crash_member(world, host):
 
 def _damage_member(world, host):
     if host.data:
-        host.data.damage = "walpb: crc mismatch"
+        host.data.damage = host.data.damage or "walpb: crc mismatch"  # a damaged database stays so
         host.end_etcd(2, host.data.damage)
 
 

@@ -31,6 +31,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "lock of an undone restore that stays on a full disk": "enter-outage,4.16,3,ssh,resume,780057,"
+    "login=new-token,backups=on-host,faults=lasting,power-cut,restored-before,lagging,chooses-host,"
+    "fault-kubelet:1:0:planning:running:0,fault-disk-full:3:545:change:paused:0",
     "old data that its pod archives after planning": "undo-outage,4.19,3,ssh,resume,7073,hosts-return",
     "unreadable database that is deleted later": "restore-outage,4.16,3,ssh,resume,2025,chooses-host,"
     "restored-by-hand,two-backups,fault-wiped:1:27:decision:paused:0",

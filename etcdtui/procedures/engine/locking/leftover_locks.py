@@ -8,10 +8,11 @@ from dataclasses import replace
 
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.lock import Lock
+from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.jobs.unfinished_jobs import list_unfinished_jobs
 from etcdtui.procedures.journal.reader import JournalError, RunRecord
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.kinds import RESTORE_KINDS
+from etcdtui.procedures.kinds import RESTORE_KINDS, get_kind
 from etcdtui.procedures.states import Ending
 from etcdtui.text import sanitize
 
@@ -35,18 +36,22 @@ def explain_lock(journal: Journal, lock: Lock) -> Lock:
             recovery_key = WriteKey.RESUME
         elif (
             run.kind in RESTORE_KINDS
-            and not _has_later_restore(journal, run)
             and run.abandon_reason
             and not run.was_taken_over
+            and not _is_superseded(journal, run)
         ):
             recovery_key = WriteKey.UNDO_RESTORE
         return replace(lock, end_reason=_describe_run_end(run), recovery_key=recovery_key)
     return lock
 
 
-def _has_later_restore(journal: Journal, run: RunRecord) -> bool:
-    others = journal.list_runs(run.cluster) if run.abandon_reason else ()
-    return any(other.kind in RESTORE_KINDS and other.started_at > run.started_at for other in others)
+def _is_superseded(journal: Journal, run: RunRecord) -> bool:
+    """A later run leaves the old lock on a host that it cannot write to."""
+    return any(
+        get_kind(other.kind).attended and build_history(other.entries).has_side_effects
+        for other in journal.list_runs(run.cluster)
+        if other.started_at > run.started_at
+    )
 
 
 def _describe_run_end(run: RunRecord) -> str:
