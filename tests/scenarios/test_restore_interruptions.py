@@ -83,7 +83,7 @@ def test_restore_killed_around_a_command_resumes_without_repeating_it(simulate, 
 
 
 def confirm_undo(cluster, etcdtui):
-    undo = plan_undo(etcdtui, restore_after(lose_quorum, until=f"aside {NODE_2}")(cluster, etcdtui).plan)
+    undo = plan_undo(etcdtui, restore_after(lose_quorum, until=f"stop etcd {NODE_2}")(cluster, etcdtui).plan)
     etcdtui.run(undo, leave_after("begin"))
     return undo
 
