@@ -56,7 +56,7 @@ class Assessment:
 
     @cached_property
     def findings_with_cures(self) -> tuple[Finding, ...]:
-        """The findings for the run itself, which must not be told to wait for its own end."""
+        """The findings for the run itself, which must not wait for its own end."""
         from etcdtui.model.findings.all_rules import collect_findings
 
         return collect_findings(self.view, self.health)

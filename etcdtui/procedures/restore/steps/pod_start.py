@@ -77,7 +77,7 @@ def _restart_kubelet(
         report.log(restarted.reason)
         deadline = context.runtime.monotonic() + seconds
         while context.runtime.monotonic() < deadline and not report.cancelled.wait(POLL_INTERVAL):
-            if not _is_pod_unstarted(context, node):
+            if _is_pod_unstarted(context, node) is False:
                 return restarted
     return restarted
 
