@@ -11,7 +11,7 @@ HOST_IDENTITY = "system:admin"  # the user in every node's kubeconfig
 
 @dataclass(frozen=True, slots=True)
 class ApiRoute:
-    """The defaults describe a view that was stored before the hosts could stand in."""
+    """The defaults describe a login for which no host stands in."""
 
     has_login: bool = True  # whether a kubeconfig is configured
     allows_hosts: bool = False  # the setting host_api

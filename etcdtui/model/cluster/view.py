@@ -60,16 +60,6 @@ class EndpointTransport(StrEnum):
 
 
 @dataclass(frozen=True, slots=True)
-class PlannedSize:
-    """The size for a plan that takes up an abandoned replacement."""
-
-    voters: int = 0
-    # Only in the saved views of 0.5.0, whose size may be outdated and is ignored
-    cluster_id: int = 0
-    at: float = 0.0
-
-
-@dataclass(frozen=True, slots=True)
 class EndpointView:
     """A client URL with the status of the member behind it."""
 
@@ -179,7 +169,7 @@ class ClusterView:
     prometheus: PrometheusData = field(default_factory=PrometheusData, hash=False, repr=False)
     log_review: LogReview | None = None  # only where the whole logs were read
     origin: Origin | None = None  # None for a live cluster
-    planned_size: PlannedSize = field(default_factory=PlannedSize)
+    planned_voters: int = 0  # only for a plan that takes up an abandoned replacement
     api_route: ApiRoute = field(default_factory=ApiRoute)
 
     @property
@@ -207,7 +197,7 @@ class ClusterView:
         """How many voters the install-config or an unfinished replacement calls for, or 0 if unknown."""
         locks = (host.facts.value.lock for host in self.hosts if host.facts.value)
         sizes = (x.progress.voters for x in locks if x and x.progress.voters and not self.has_run_ended(x))
-        planned_count = max((0 if self.planned_size.at else self.planned_size.voters, *sizes))
+        planned_count = max((self.planned_voters, *sizes))
         return max(self.last_platform.seen_etcd_operator.replicas, planned_count)
 
     @property

@@ -25,20 +25,22 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import Unknown, UnknownReason
 from etcdtui.text import sanitize
 
-MAX_DEPTH = 40
+MAX_DEPTH = 20  # of dataclasses
+MAX_LOSSES = 100
+NOT_SAVED = object()  # in place of the JSON of a fact that its writer did not collect
 MAX_TEXT_CHARS = 20_000
 MAX_NUMBER = 2**64  # etcd's IDs have 64 bits
 _UNKNOWN_KEY = "$unknown"
 _NUMBERS_AS_TEXT = ("inf", "-inf", "nan")
 
+FieldPath = tuple[str, ...]
+
 
 class InvalidValue(Exception):
     """A value does not fit its type. ``path`` holds the names of the fields that lead to it."""
 
-    def __init__(self, reason: str) -> None:
-        super().__init__(reason)
-        self.reason = reason
-        self.path: list[str] = []
+    def __init__(self, path: FieldPath, reason: str) -> None:
+        super().__init__(f"{'.'.join(path)} {reason}")
 
 
 def to_json(value: Any, kind: Any, clean: Callable[[str], str], omitted: Collection[str] = ()) -> Any:
@@ -88,85 +90,99 @@ def _choose_alternative(value: Any, alternatives: tuple[Any, ...]) -> Any:
     return alternatives[0]  # a literal, or an int that is declared as a float
 
 
-def from_json(data: Any, kind: Any, omitted: Collection[str] = (), depth: int = 0) -> Any:
-    """Return the value of type ``kind``, with sanitized text. Raises InvalidValue."""
-    if depth > MAX_DEPTH:
-        raise InvalidValue("is nested too deeply")
-    if kind is Any:
-        return None
-    origin, arguments = get_origin(kind) or kind, get_args(kind)
-    if origin in (Union, UnionType):
-        return _read_union(data, arguments, depth)
-    if dataclasses.is_dataclass(origin):
-        return _read_dataclass(data, kind, tuple(omitted), depth)
-    if origin in (Mapping, dict):
-        return dict(from_json(data, tuple[tuple[arguments], ...], (), depth))  # type: ignore[valid-type]
-    if origin in (tuple, frozenset):
-        if not isinstance(data, list):
-            raise InvalidValue("is not a list")
-        kinds = _list_item_kinds(origin, arguments, len(data))
-        if len(kinds) != len(data):
-            raise InvalidValue(f"does not have {len(kinds)} items")
-        items = zip(data, kinds, strict=True)
-        return origin(from_json(item, declared, (), depth + 1) for item, declared in items)
-    if origin is Literal:
-        return _read_choice(data, {choice: choice for choice in arguments})
-    if issubclass(origin, Enum):
-        return _read_choice(data, {_get_stored_name(member): member for member in origin})
-    return _read_scalar(data, origin)
+class JsonReader:
+    """Reads values by their types, and sanitizes their text.
 
+    ``upgrade`` is applied to the JSON of each dataclass and enum. An invalid value costs the nearest value
+    around it whose type allows ``Unknown`` or is in ``stand_ins``, and is listed in ``losses``. A default is
+    never used, because it would claim that something was seen.
+    """
 
-def _read_union(data: Any, alternatives: tuple[Any, ...], depth: int) -> Any:
-    if data is None and (NoneType in alternatives or Any in alternatives):
-        return None
-    if isinstance(data, dict) and _UNKNOWN_KEY in data:
-        if Unknown not in alternatives:
-            raise InvalidValue("cannot be unknown")
-        return _read_dataclass(data[_UNKNOWN_KEY], Unknown, (), depth)
-    *others, last = [kind for kind in alternatives if kind not in (NoneType, Unknown)] or [Unknown]
-    for kind in others:
-        with suppress(InvalidValue):
-            return from_json(data, kind, (), depth)
-    return from_json(data, last, (), depth)
+    def __init__(self, upgrade: Callable[[type, Any], Any], stand_ins: Mapping[Any, Any]) -> None:
+        self._upgrade, self._stand_ins = upgrade, stand_ins
+        self.losses: list[str] = []
 
+    def read_dataclass(self, data: Any, kind: Any, path: FieldPath, omitted: tuple[str, ...] = ()) -> Any:
+        """Raises InvalidValue."""
+        if len(path) > MAX_DEPTH:
+            raise InvalidValue(path, "is nested too deeply")
+        if not isinstance(data, dict):
+            raise InvalidValue(path, "is not an object")
+        dataclass = get_origin(kind) or kind
+        data, values = self._upgrade(dataclass, data), {}
+        for name, declared in list_fields(kind, omitted).items():
+            values[name] = self.read(data.get(name, dataclasses.MISSING), declared, (*path, name))
+            if isinstance(values[name], float) and not math.isfinite(values[name]):
+                raise InvalidValue((*path, name), "is out of range")  # Only a series may hold infinity.
+        if dataclass is Reading and values["read_at"] is not None and values["value"] is None:
+            (value_kind,) = get_args(kind)
+            if value_kind is not Any and NoneType not in get_args(value_kind):
+                raise InvalidValue(path, "has a time but no value")
+        return dataclass(**values)
 
-def _read_dataclass(data: Any, kind: Any, omitted: tuple[str, ...], depth: int) -> Any:
-    if not isinstance(data, dict):
-        raise InvalidValue("is not an object")
-    dataclass = get_origin(kind) or kind
-    values = {}
-    for name, declared in list_fields(kind, omitted).items():
+    def read(self, data: Any, kind: Any, path: FieldPath) -> Any:
         try:
-            if name in data:
-                values[name] = from_json(data[name], declared, (), depth + 1)
-                if isinstance(values[name], float) and not math.isfinite(values[name]):
-                    raise InvalidValue("is out of range")  # Only a point of a series may be infinite.
-            elif Unknown in get_args(declared):  # Its default would claim that it was seen to be absent.
-                subject = f"the {name.replace('_', ' ')}"
-                values[name] = Unknown(subject, UnknownReason.NOT_SAVED)
-            elif not _has_default(dataclass.__dataclass_fields__[name]):
-                raise InvalidValue("is missing")
+            return self._read_strictly(data, kind, path)
         except InvalidValue as error:
-            error.path.insert(0, name)
-            raise
-    if dataclass is Reading and values.get("read_at") is not None and values.get("value") is None:
-        (value_kind,) = get_args(kind)
-        if value_kind is not Any and NoneType not in get_args(value_kind):
-            raise InvalidValue("has a time but no value")
-    return dataclass(**values)
+            stand_in = self._find_stand_in(kind, path)
+            if stand_in is dataclasses.MISSING or len(self.losses) >= MAX_LOSSES:
+                raise
+            if data is not NOT_SAVED:
+                self.losses.append(str(error))
+            return stand_in
+
+    def _find_stand_in(self, kind: Any, path: FieldPath) -> Any:
+        if get_origin(kind) in (Union, UnionType) and Unknown in get_args(kind):
+            return Unknown(f"the {path[-1].replace('_', ' ')}", UnknownReason.NOT_SAVED)
+        return self._stand_ins.get(kind, self._stand_ins.get(get_origin(kind), dataclasses.MISSING))
+
+    def _read_strictly(self, data: Any, kind: Any, path: FieldPath) -> Any:
+        if data is dataclasses.MISSING or data is NOT_SAVED:
+            raise InvalidValue(path, "is missing")
+        if kind is Any:
+            return None
+        origin, arguments = get_origin(kind) or kind, get_args(kind)
+        if origin in (Union, UnionType):
+            return self._read_union(data, arguments, path)
+        if dataclasses.is_dataclass(origin):
+            return self.read_dataclass(data, kind, path)
+        if origin in (Mapping, dict):
+            return dict(self._read_strictly(data, tuple[tuple[arguments], ...], path))  # type: ignore[valid-type]
+        if origin in (tuple, frozenset):
+            if not isinstance(data, list):
+                raise InvalidValue(path, "is not a list")
+            kinds = _list_item_kinds(origin, arguments, len(data))
+            if len(kinds) != len(data):
+                raise InvalidValue(path, f"does not have {len(kinds)} items")
+            return origin(self.read(item, declared, path) for item, declared in zip(data, kinds, strict=True))
+        if origin is Literal:
+            return _read_choice(data, {choice: choice for choice in arguments}, path)
+        if issubclass(origin, Enum):
+            members = {_get_stored_name(member): member for member in origin}
+            return _read_choice(self._upgrade(origin, data), members, path)
+        return _read_scalar(data, origin, path)
+
+    def _read_union(self, data: Any, alternatives: tuple[Any, ...], path: FieldPath) -> Any:
+        if data is None and (NoneType in alternatives or Any in alternatives):
+            return None
+        if isinstance(data, dict) and _UNKNOWN_KEY in data:
+            if Unknown not in alternatives:
+                raise InvalidValue(path, "cannot be unknown")
+            return self.read_dataclass(data[_UNKNOWN_KEY], Unknown, path)
+        *others, last = [kind for kind in alternatives if kind not in (NoneType, Unknown)] or [Unknown]
+        for kind in others:
+            with suppress(InvalidValue):
+                return self._read_strictly(data, kind, path)
+        return self._read_strictly(data, last, path)
 
 
-def _has_default(field: dataclasses.Field[Any]) -> bool:
-    return field.default is not dataclasses.MISSING or field.default_factory is not dataclasses.MISSING
-
-
-def _read_choice(data: Any, choices: Mapping[Any, Any]) -> Any:
+def _read_choice(data: Any, choices: Mapping[Any, Any], path: FieldPath) -> Any:
     if isinstance(data, str | int) and data in choices:
         return choices[data]
-    raise InvalidValue("has a value that this version does not know")
+    raise InvalidValue(path, "has a value that this version does not know")
 
 
-def _read_scalar(data: Any, kind: type) -> Any:
+def _read_scalar(data: Any, kind: type, path: FieldPath) -> Any:
     if kind is str and isinstance(data, str):
         # Line breaks stay, because rules read some messages line by line.
         return "\n".join(sanitize(line, MAX_TEXT_CHARS) for line in data[:MAX_TEXT_CHARS].split("\n"))
@@ -176,13 +192,13 @@ def _read_scalar(data: Any, kind: type) -> Any:
         return float(data)
     if (kind is float and type(data) is float) or (kind in (int, float) and type(data) is int):
         if not abs(data) <= MAX_NUMBER:
-            raise InvalidValue("is out of range")
+            raise InvalidValue(path, "is out of range")
         return data
     if kind is datetime and isinstance(data, str):
         with suppress(ValueError):
             if (moment := datetime.fromisoformat(data)).tzinfo is not None:
                 return moment
-    raise InvalidValue(f"is not of type {kind.__name__}")
+    raise InvalidValue(path, f"is not of type {kind.__name__}")
 
 
 def _get_stored_name(member: Enum) -> str:

@@ -1,28 +1,66 @@
 """The stored form of a ``ClusterView``: the evidence that the assessment reads, without its conclusions.
 
-The names of the fields are stored, so they never change. A new field needs a default. A reader ignores fields
-that it does not know, so ``FORMAT`` only rises if an older reader would misread the file.
+A change to any type in it needs a line in ``view_migration``.
 """
 
 from __future__ import annotations
 
 import json
+from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from etcdtui import __version__
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.view import ClusterView
-from etcdtui.monitoring.gather.typed_json import InvalidValue, from_json, to_json
+from etcdtui.model.backups.copy_readings import CopyReading
+from etcdtui.model.backups.locations import Location, LocationKind, LocationView
+from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.api_route import ApiRoute
+from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
+from etcdtui.model.cluster.invariants.observations import NetworkSurvey
+from etcdtui.model.cluster.measurements.history import MetricHistory
+from etcdtui.model.cluster.measurements.latency import ReadTimes
+from etcdtui.model.cluster.measurements.log_review import LogReview
+from etcdtui.model.cluster.measurements.profile import AuditSample, Profile
+from etcdtui.model.cluster.probes.probe import MemberProbeResult
+from etcdtui.model.cluster.view import ClusterView, EndpointTransport
+from etcdtui.model.membership.members import EndpointStatus
+from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.model.sources.readings import Reading
+from etcdtui.monitoring.gather.typed_json import InvalidValue, JsonReader, to_json
+from etcdtui.monitoring.gather.view_migration import FORMAT, upgrade_json
 from etcdtui.openshift.must_gather.layout import OWN_VIEW_FILE
 from etcdtui.redaction import make_redactor
 from etcdtui.text import format_size, sanitize
 
 VIEW_FILE = OWN_VIEW_FILE
-FORMAT = 1
 MAX_VIEW_BYTES = 16 * 1024 * 1024
-READER_FIELDS = ("hints", "read_only", "origin")  # They describe who opens the view.
+READER_FIELDS = ("hints", "read_only", "origin", "planned_voters")  # They belong to whoever uses the view.
 _MAX_EPOCH_SECONDS = 2**33
 _DAMAGED_HINT = "Copy the archive again, or gather a new one."
+
+_NOT_SAVED = Problem(Fault.NOT_SAVED, "The archive does not have it in a readable form.")
+# What replaces a part that cannot be read, by its type.
+_STAND_INS: dict[Any, Any] = {
+    Reading: Reading(problem=_NOT_SAVED),
+    Reading[EndpointStatus]: Reading(problem=Problem(Fault.NOT_QUERIED, _NOT_SAVED.message)),
+    Reading[ReadTimes]: Reading(),  # A problem would mean that the member is cut off.
+    Reading[float]: Reading(),  # the same for the link to a host
+    MemberProbeResult: MemberProbeResult(own_host_problem=_NOT_SAVED, duration=0.0),
+    LocationView: LocationView(Location(LocationKind.STORE, "unknown"), Reading(problem=_NOT_SAVED)),
+    # These are as if they had not been checked.
+    NetworkSurvey: NetworkSurvey(),
+    MetricHistory: MetricHistory(),
+    tuple[CopyReading, ...]: (),
+    CacheSurvey | None: None,
+    Profile | None: None,
+    AuditSample | None: None,
+    LogReview | None: None,
+    # These only say how the readings were taken.
+    EndpointTransport: EndpointTransport.NONE,
+    AccessMethod: AccessMethod.SSH,
+    ApiRoute: ApiRoute(),
+}
 
 
 def encode_view(view: ClusterView) -> bytes:
@@ -32,8 +70,8 @@ def encode_view(view: ClusterView) -> bytes:
     return json.dumps(document, separators=(",", ":"), allow_nan=False).encode() + b"\n"
 
 
-def decode_view(data: bytes) -> ClusterView:
-    """Read a stored view, which is outside input. Raises EtcdTuiError."""
+def decode_view(data: bytes, report_loss: Callable[[str], object]) -> ClusterView:
+    """Read a stored view, which is outside input. Raises EtcdTuiError if nothing of it is usable."""
     document = _parse_document(data)
     version = sanitize(str(document.get("etcdtui_version", "of an unknown version")), 40)
     if document["format"] > FORMAT:
@@ -41,14 +79,16 @@ def decode_view(data: bytes) -> ClusterView:
             f"{VIEW_FILE} was written by etcdtui {version}, in a format that {__version__} cannot read.",
             "Upgrade etcdtui, or unpack the archive and read etcdtui/report.md.",
         )
+    hint = _DAMAGED_HINT if version == __version__ else f"Open it with etcdtui {version}, which wrote it."
+    reader = JsonReader(partial(upgrade_json, document["format"]), _STAND_INS)
     try:
-        view: ClusterView = from_json(document.get("view"), ClusterView, READER_FIELDS)
+        view: ClusterView = reader.read_dataclass(document.get("view"), ClusterView, ("view",), READER_FIELDS)
     except InvalidValue as error:
-        hint = _DAMAGED_HINT if version == __version__ else f"Open it with etcdtui {version}, which wrote it."
-        field = ".".join(("view", *error.path))
-        raise EtcdTuiError(f"{VIEW_FILE} cannot be read: {field} {error.reason}.", hint) from error
+        raise EtcdTuiError(f"{VIEW_FILE} cannot be read: {error}.", hint) from error
     if not 0 <= view.now <= _MAX_EPOCH_SECONDS:
         raise EtcdTuiError(f"{VIEW_FILE} cannot be read: view.now is not a time.", _DAMAGED_HINT)
+    for loss in dict.fromkeys(reader.losses):
+        report_loss(f"A part of {VIEW_FILE} was left out: {loss}. {hint}")
     return view
 
 

@@ -70,7 +70,7 @@ def _load_own_view(files: SavedFiles) -> ClusterView | None:
     """Return the view that etcdtui gather saved. If it is unreadable, the rest is still a must-gather."""
     for path, file in files.select(FileRole.OWN_VIEW).items():
         try:
-            view = decode_view(files.read(path))
+            view = decode_view(files.read(path), files.problems.append)
         except READ_ERRORS as error:
             files.report_unreadable(path, describe_exception(error))
         except EtcdTuiError as error:

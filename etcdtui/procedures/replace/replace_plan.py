@@ -22,7 +22,7 @@ from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
-from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView, HostView, PlannedSize
+from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView, HostView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.obstacles.obstacle import Action
 from etcdtui.model.sources.unknown import get_seen
@@ -131,7 +131,7 @@ def _reopen_abandoned_place(
     for run in context.list_runs():
         decision = read_decision(run) if run.kind == KIND and run.abandon_reason else None
         if decision and any(member.target.name == request.node for member in decision.members):
-            view = replace(context.view, planned_size=PlannedSize(decision.members[0].platform.lasting_size))
+            view = replace(context.view, planned_voters=decision.members[0].platform.lasting_size)
             names = {node.name for node in assess_cluster(view).nodes} - known_names
             if names and request.node not in names:  # the place has no name, or that of a later attempt
                 request = replace(request, node=min(names))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import re
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from enum import Enum
@@ -14,12 +15,13 @@ from etcdtui.monitoring.gather.typed_json import list_fields, to_json
 from etcdtui.monitoring.gather.view_file import READER_FIELDS
 
 
-def make_filled_view(alternative=0, text="text", on_choices=lambda choices: None):
+def make_filled_view(alternative=0, text="text", on_type=lambda kind: None):
     """``alternative`` selects among the types of a union and the members of an enum."""
     scalars = {str: text, int: 7, float: 1.5, bool: True, datetime: datetime(2026, 1, 2, tzinfo=UTC)}
 
     def fill(kind, parents):
         origin, arguments = get_origin(kind) or kind, get_args(kind)
+        on_type(origin)
         if kind is Any:
             return None
         if origin in (Union, UnionType):
@@ -36,15 +38,28 @@ def make_filled_view(alternative=0, text="text", on_choices=lambda choices: None
             return origin(fill(argument, parents) for argument in arguments if argument is not Ellipsis)
         if origin is Literal or issubclass(origin, Enum):
             choices = arguments or list(origin)
-            on_choices(choices)
             return choices[alternative % len(choices)]
         return scalars[origin]
 
     return fill(ClusterView, ())
 
 
-def list_stored_choices():
-    """Return how the members of all enums in a view are stored."""
-    choices = []
-    make_filled_view(on_choices=choices.extend)
-    return sorted({to_json(choice, type(choice), str) for choice in choices})
+def describe_stored_types():
+    """Return the stored values of each enum in a view, and the type of each field of each dataclass."""
+    kinds, described = set(), {}
+    for alternative in range(3):
+        make_filled_view(alternative, on_type=kinds.add)
+    for kind in kinds:
+        if dataclasses.is_dataclass(kind):
+            bound = kind[Any] if getattr(kind, "__parameters__", ()) else kind
+            fields = list_fields(bound, READER_FIELDS if kind is ClusterView else ())
+            described[kind] = {name: _format_type(declared) for name, declared in fields.items()}
+        elif isinstance(kind, type) and issubclass(kind, Enum):
+            described[kind] = [to_json(member, kind, str) for member in kind]
+    return described
+
+
+def _format_type(kind):
+    if get_origin(kind) in (Union, UnionType):
+        return " | ".join(map(_format_type, get_args(kind)))
+    return re.sub(r"(\w+\.)+(?=\w)", "", str(kind)) if get_args(kind) else kind.__name__

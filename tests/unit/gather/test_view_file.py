@@ -2,8 +2,7 @@
 
 import json
 import math
-from dataclasses import replace
-from pathlib import Path
+from dataclasses import asdict, replace
 
 import pytest
 
@@ -16,41 +15,27 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.monitoring.gather.view_file import MAX_VIEW_BYTES, decode_view, encode_view
-from tests.support.clusters.filled_views import list_stored_choices, make_filled_view
+from tests.support.clusters.filled_views import make_filled_view
 from tests.support.clusters.finding_helpers import make_faulty_views
 
-STORED_VIEW = Path(__file__).parents[2] / "data/gather/view-1.json"
+
+def decode(data):
+    return decode_view(data, pytest.fail)
 
 
-def decode_with(**fields):
-    return decode_view(json.dumps({"format": 1, "view": {"name": "prod", "now": 1.0, **fields}}).encode())
+def decode_with(report_loss=pytest.fail, **fields):
+    document = json.loads(encode_view(ClusterView("prod", 1.0)))
+    document["view"] |= fields
+    return decode_view(json.dumps(document).encode(), report_loss)
 
 
 @pytest.mark.parametrize("alternative", range(3))
 def test_every_field_of_a_view_comes_back(alternative):
     """If this fails for a new field, give it a type that ``typed_json`` knows."""
     view = make_filled_view(alternative)
-    decoded = decode_view(encode_view(view))
+    decoded = decode(encode_view(view))
     assert decoded == view
     assert encode_view(decoded) == encode_view(view)  # also the fields that are not compared
-
-
-def list_values(value, path=""):
-    if not isinstance(value, dict | list):
-        return {(path, value)}
-    items = value.items() if isinstance(value, dict) else enumerate(value)
-    return {pair for name, inner in items for pair in list_values(inner, f"{path}.{name}")}
-
-
-def test_stored_file_of_format_1_still_opens_whole():
-    """Archives are kept. If this fails, a field or an enum's value was renamed or dropped: keep the old one.
-
-    The file is ``make_filled_view()`` when the format was defined, with ``list_stored_choices()``.
-    """
-    stored = json.loads(STORED_VIEW.read_bytes())
-    reopened = json.loads(encode_view(decode_view(STORED_VIEW.read_bytes())))
-    assert list_values(stored["view"]) - list_values(reopened["view"]) == set()
-    assert set(stored["choices"]) - set(list_stored_choices()) == set()
 
 
 def test_no_text_of_a_view_keeps_its_secret():
@@ -60,18 +45,18 @@ def test_no_text_of_a_view_keeps_its_secret():
 @pytest.mark.tier("ci")
 def test_decoded_view_gives_the_same_findings():
     for view in make_faulty_views():
-        assert assess_cluster(decode_view(encode_view(view))).findings == assess_cluster(view).findings
+        assert assess_cluster(decode(encode_view(view))).findings == assess_cluster(view).findings
 
 
 def test_failed_read_in_the_history_comes_back():
     history = MetricHistory().add_sample(GraphMetric.READ, "node1", 10.0, math.inf)
-    assert decode_view(encode_view(ClusterView("prod", 10.0, history=history))).history == history
+    assert decode(encode_view(ClusterView("prod", 10.0, history=history))).history == history
 
 
 def test_value_without_a_declared_type_is_left_out_but_its_age_is_kept():
     view = make_filled_view()
     facts = replace(view.api.value, readings={ApiPart.NODES: Reading(object(), 5.0)})
-    decoded = decode_view(encode_view(replace(view, api=Reading(facts))))
+    decoded = decode(encode_view(replace(view, api=Reading(facts))))
     assert decoded.api.value.readings == {ApiPart.NODES: Reading(None, 5.0)}
 
 
@@ -82,12 +67,15 @@ def test_hints_and_read_only_belong_to_the_reader():
     assert (view.read_only, view.hints) == (False, DASHBOARD_HINTS)
 
 
-def test_unknown_fields_are_ignored_and_missing_ones_get_their_defaults():
+def test_unknown_fields_are_ignored():
     assert decode_with(added_later={"a": [1]}) == ClusterView("prod", 1.0)
 
 
 def test_missing_part_of_the_api_is_unknown_and_not_absent():
-    facts = decode_with(api={"value": {"version": None}}).api.value
+    api = json.loads(encode_view(make_filled_view()))["view"]["api"]
+    del api["value"]["machine_set"], api["value"]["nodes"]
+    api["value"]["version"] = None
+    facts = decode_with([].append, api=api).api.value
     assert facts.version is None
     assert isinstance(facts.machine_set, Unknown) and isinstance(facts.nodes, Unknown)
 
@@ -106,13 +94,10 @@ def test_text_is_sanitized_and_shortened():
         ({"started": "inf"}, "view.started is out of range"),
         ({"started": 1e300}, "view.started is out of range"),
         ({"query_host_count": 1.5}, "view.query_host_count is not of type int"),
-        ({"members": {"read_at": 1.0}}, "view.members has a time but no value"),
-        ({"api": {"value": None, "read_at": 1.0}}, "view.api has a time but no value"),
         ({"hosts": {}}, "view.hosts is not a list"),
         ({"hosts": [{"name": "a"}]}, "view.hosts.address is missing"),
-        ({"endpoints": [{"url": "u", "transport": ["x"]}]}, "view.endpoints.transport has a value"),
         ({"probes": [[1]]}, "view.probes does not have 2 items"),
-        ({"profile": {"$unknown": {}}}, "view.profile cannot be unknown"),
+        ({"locations": [0] * 1000}, "view.locations is not an object"),
     ],
 )
 def test_value_of_the_wrong_type_is_refused_with_its_field(fields, message):
@@ -120,12 +105,27 @@ def test_value_of_the_wrong_type_is_refused_with_its_field(fields, message):
         decode_with(**fields)
 
 
-def test_deep_nesting_is_refused():
-    metrics = json.loads(encode_view(make_filled_view()))["view"]["endpoints"][0]["metrics"]["value"]
+@pytest.mark.parametrize(
+    ("fields", "message"),
+    [
+        ({"members": asdict(Reading(None, 1.0))}, "view.members has a time but no value"),
+        ({"api": asdict(Reading(None, 1.0))}, "view.api has a time but no value"),
+        ({"profile": {"$unknown": {}}}, "view.profile cannot be unknown"),
+    ],
+)
+def test_invalid_part_is_left_out_with_its_field(fields, message):
+    losses = []
+    decode_with(losses.append, **fields)
+    assert len(losses) == 1 and message in losses[0]
+
+
+def test_deeply_nested_reading_is_left_out():
+    (endpoint,) = json.loads(encode_view(make_filled_view()))["view"]["endpoints"]
+    reading, losses = endpoint["metrics"], []
     for _ in range(50):
-        metrics = {**metrics, "intervals": [[1.0, metrics]]}
-    with pytest.raises(EtcdTuiError, match="nested too deeply"):
-        decode_with(endpoints=[{"url": "u", "metrics": {"value": metrics}}])
+        reading["value"] = {**reading["value"], "intervals": [[1.0, reading["value"]]]}
+    assert decode_with(losses.append, endpoints=[endpoint]).endpoints[0].metrics.value is None
+    assert "nested too deeply" in losses[0]
 
 
 @pytest.mark.parametrize(
@@ -136,11 +136,11 @@ def test_deep_nesting_is_refused():
         (b"[" * 100_000, "not valid JSON"),
         (b"[]", "no format number"),
         (b'{"format": 1}', "view is not an object"),
-        (b'{"format": 2, "etcdtui_version": "9.0"}', "written by etcdtui 9.0.*Upgrade etcdtui"),
+        (b'{"format": 99, "etcdtui_version": "9.0"}', "written by etcdtui 9.0.*Upgrade etcdtui"),
         (b" " * (MAX_VIEW_BYTES + 1), "is larger than"),
     ],
     ids=lambda value: value if isinstance(value, str) else "",
 )
 def test_unusable_file_is_refused(data, message):
     with pytest.raises(EtcdTuiError, match=message):
-        decode_view(data)
+        decode(data)

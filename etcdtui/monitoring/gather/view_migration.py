@@ -1,0 +1,98 @@
+"""Upgrades the JSON of a view that an earlier release stored, so that the model is free to change.
+
+Each change to a stored dataclass or enum is one line at the end of ``CHANGES_BY_FORMAT``. A field with a new
+type is removed and added. A format is closed once it is released.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Any
+
+from etcdtui.model.backups.locations import BackupCopy
+from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.probes.api_server import ApiServerInspection
+from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.monitoring.gather.typed_json import NOT_SAVED
+
+
+@dataclass(frozen=True, slots=True)
+class Added:
+    """A new field. ``old_value`` is the JSON that is true of every earlier view.
+
+    A fact that earlier releases did not collect has none, so its type must be a ``Reading`` or allow
+    ``Unknown``.
+    """
+
+    owner: type
+    name: str
+    old_value: Any = NOT_SAVED
+
+
+@dataclass(frozen=True, slots=True)
+class Renamed:
+    """A field, or a value of an enum."""
+
+    owner: type
+    name: str
+    new_name: str
+
+
+@dataclass(frozen=True, slots=True)
+class Removed:
+    """A field, or a value of an enum. A reading that holds such a value is lost."""
+
+    owner: type
+    name: str
+
+
+_LOGIN_ONLY = {
+    "has_login": True,
+    "allows_hosts": False,
+    "host": "",
+    "login_problem": None,
+    "restriction": "",
+    "uses_token": False,
+}
+_NO_PROGRESS = {"step": "", "keep_off": [], "voters": 0, "nodes": [], "can_be_taken_over": False}
+
+# What leads to each format from the one before. 0.5.0 wrote format 1.
+CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
+    2: (
+        Removed(ClusterView, "planned_size"),
+        Added(ClusterView, "api_route", _LOGIN_ONLY),
+        Added(ClusterView, "copy_readings", []),
+        Added(ClusterView, "stored_member_ids", []),
+        Added(HostView, "offers_api", None),
+        Added(Lock, "progress", _NO_PROGRESS),
+        Added(ApiServerInspection, "internal_readiness", None),
+        Added(BackupCopy, "contents", None),
+        Added(BackupCopy, "damage", ""),
+        Added(BackupCopy, "read_error", ""),
+    ),
+}
+FORMAT = max(CHANGES_BY_FORMAT)
+
+
+def upgrade_json(stored_format: int, owner: type, data: Any) -> Any:
+    """Return one object or enum value in the current format, without upgrading what it contains."""
+    for number in range(stored_format + 1, FORMAT + 1):
+        for change in CHANGES_BY_FORMAT[number]:
+            if change.owner is owner:
+                data = _apply_change(change, data)
+    return data
+
+
+def _apply_change(change: Added | Renamed | Removed, data: Any) -> Any:
+    match change, data:
+        case Added(_, name, old_value), dict():
+            return {name: old_value, **data}
+        case Renamed(_, name, new_name), dict():
+            return {new_name if key == name else key: value for key, value in data.items()}
+        case Removed(_, name), dict():
+            return {key: value for key, value in data.items() if key != name}
+        case Renamed(_, name, new_name), str() if data == name:
+            return new_name
+        case Removed(_, name), str() if data == name:
+            return None
+    return data
