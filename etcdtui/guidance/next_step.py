@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.text import format_duration
+
 
 class NextStepKind(StrEnum):
     """The etcdtui command that takes the step, or what to do instead. The values appear in JSON output."""
@@ -37,3 +39,18 @@ class NextStep:
     problem: str = ""  # the cause, or else the code of the finding, that the step deals with
     wait_seconds: float | None = None  # after this long, a wait is overdue
     fallback: NextStep | None = None  # if a manual step turns out to be impossible
+    is_due: bool = True  # if not, it is shown with its finding, but is not yet a step for the cluster
+    changes_nothing: bool = False  # a manual step that is safe beside a running procedure
+
+
+def make_manual_step(message: str, *, is_due: bool = True, changes_nothing: bool = False) -> NextStep:
+    return NextStep(NextStepKind.MANUAL, message, is_due=is_due, changes_nothing=changes_nothing)
+
+
+def make_wait(seconds: float, later_step: str = "") -> NextStep:
+    """Return a wait for something that ends by itself. Its rule gives another step once it is overdue.
+
+    ``later_step`` is for a wait whose start is not recorded, so that only the user can time it.
+    """
+    message = f"Wait up to {format_duration(seconds)}, and do not reboot other nodes. {later_step}"
+    return NextStep(NextStepKind.WAIT, message.rstrip(), wait_seconds=seconds)

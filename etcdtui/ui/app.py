@@ -275,9 +275,7 @@ class EtcdTui(AppActions, TerminalApp):
             return
         finding = next((candidate for candidate in self.state.findings if candidate.key == event.key), None)
         host_key = find_host_key(finding, self.cluster.unknown_host_keys()) if finding else None
-        step_node = (
-            self.state.find_node(get_step_target(finding.action)) if finding and finding.action else None
-        )
+        step_node = self.state.find_node(get_step_target(finding.step)) if finding and finding.step else None
         build_document = partial(make_finding_document, key=event.key)
         if host_key is not None:
             self.host_key_prompts.prompt_for_key(host_key)

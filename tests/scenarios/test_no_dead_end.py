@@ -177,7 +177,7 @@ class Commands:
 
     def list_advice(self):
         """Return every piece of advice from which a user could start."""
-        advice = [finding.action for finding in self.findings]
+        advice = [finding.step for finding in self.findings]
         advice += [reason.next_step for reason in check_take_down(self.view, 0xA1).reasons]
         advice += [
             NextStep(kind, "", row.member.id)
@@ -247,7 +247,7 @@ def check_agreement(commands):
         member_id, step_advice = row.member.id, commands.diagnose(row.member.id)
         for finding in commands.findings:
             if finding.code is FindingCode.MEMBER_FAILED and finding.member_id == member_id:
-                assert (finding.cause, finding.action) == (commands.find_cause(member_id), step_advice)
+                assert (finding.cause, finding.step) == (commands.find_cause(member_id), step_advice)
         step_advice = assess_cluster(commands.view).find_problem(member_id).step
         assert member_id == 0xA1 or step_advice in [reason.next_step for reason in reasons], (
             "maintenance says otherwise"
@@ -273,7 +273,7 @@ def check_agreement(commands):
         assert commands.restore.need is RestoreNeed.NO
     elif situation.lost_count == 2:
         assert commands.restore.need is RestoreNeed.YES
-        assert commands.findings[0].action and commands.findings[0].action.kind is NextStepKind.RESTORE
+        assert commands.findings[0].step and commands.findings[0].step.kind is NextStepKind.RESTORE
     else:
         assert commands.restore.need is not RestoreNeed.NO, "it promises a quorum that may not return"
     for item in commands.restore.alternatives:
@@ -326,7 +326,7 @@ def test_finding_of_a_starting_member_names_its_cause(simulate):
 )
 def test_slow_leader_is_repaired_only_if_a_fast_member_can_take_over(simulate, situation, new_leader):
     commands, slow = Commands(situation, simulate), 0xA1 if NODE_1 in situation.slow else 0xA2
-    offered = [item.action.kind for item in commands.findings if item.member_id == slow and item.action]
+    offered = [item.step.kind for item in commands.findings if item.member_id == slow and item.step]
     plan = commands.plan(NextStepKind.REPAIR, slow)
     if new_leader is None:
         assert isinstance(plan, NotAllowed) and NextStepKind.REPAIR not in (plan.next_step.kind, *offered)
@@ -349,13 +349,13 @@ def test_overdue_learner_gets_a_single_finding_that_does_not_advise_waiting(simu
     commands = Commands(Situation(third=third, learner=True), simulate)
     (finding,) = (item for item in commands.findings if item.member_id == LEARNER_ID)
     assert "does not vote" in finding.summary and "never started" in finding.summary
-    assert finding.action.kind is NextStepKind.REPLACE
+    assert finding.step.kind is NextStepKind.REPLACE
     assert not {FindingCode.LEARNER, FindingCode.NODES_DIFFER} & {item.code for item in commands.findings}
     label, reasons = (
         commands.health.find_member(LEARNER_ID).member.label,
         check_take_down(commands.view, 0xA1).reasons,
     )
-    assert [reason.next_step for reason in reasons if label in reason.message] == [finding.action]
+    assert [reason.next_step for reason in reasons if label in reason.message] == [finding.step]
 
 
 def test_member_with_a_corrupt_alarm_is_not_restarted(simulate):

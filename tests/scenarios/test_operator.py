@@ -301,7 +301,7 @@ def test_following_the_final_advice_repairs_a_cluster_restored_with_two_hosts_of
 
     findings = list_findings(etcdtui)
     assert {FindingCode.RESTORE_POD, FindingCode.QUORUM_GUARD_OFF} <= findings.keys()
-    assert findings[FindingCode.MEMBERS_MISSING].action.command == f":replace {NODE_2}"
+    assert findings[FindingCode.MEMBERS_MISSING].step.command == f":replace {NODE_2}"
     for name in (NODE_2, NODE_3):
         cluster.delete_object(NODES, name)
     assert assess_cluster_health(etcdtui.wait(600)).level is HealthLevel.DEGRADED

@@ -233,7 +233,7 @@ def test_machine_set_that_a_deleted_node_blocks_is_a_finding_whose_step_cures_it
     findings = assess_cluster(etcdtui.wait(900)).findings
     (finding,) = (finding for finding in findings if finding.code == "machine-set-stuck")
     assert f'Node "{NODE_2}" not found' in finding.evidence_text
-    assert take_manual_step(cluster, finding.action)
+    assert take_manual_step(cluster, finding.step)
     assert "machine-set-stuck" not in [other.code for other in assess_cluster(etcdtui.wait(900)).findings]
 
 

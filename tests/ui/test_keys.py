@@ -8,6 +8,7 @@ from pathlib import Path
 import pytest
 
 from etcdtui.errors import HostKeyUnknown, NotAllowed
+from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.backups.locations import LocationView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
@@ -317,7 +318,7 @@ async def test_hidden_findings_pane_leaves_the_worst_finding_visible_and_is_stil
                 Severity.ADVICE,
                 f"finding {n}",
                 make_rows("Note", "seen"),
-                "look",
+                make_manual_step("look"),
             )
             for n in range(9)
         ]

@@ -108,7 +108,10 @@ def _list_cluster_faults(assessment: Assessment) -> list[Finding]:
         or (
             finding.code is FindingCode.API_UNAVAILABLE and finding.cause not in (None, Cause.API_UNREACHABLE)
         )
-        or (finding.severity is Severity.CRITICAL and not (finding.cause or finding.action))
+        or (
+            finding.severity is Severity.CRITICAL
+            and not (finding.cause or (finding.step and finding.step.problem))
+        )
     ]
 
 

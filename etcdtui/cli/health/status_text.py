@@ -173,8 +173,8 @@ def format_status(assessment: Assessment, findings: Sequence[Finding] | None = N
     steps = assessment.next_steps if len(assessment.next_steps) > 1 else ()
     for finding in group_findings_by_cause(assessment.findings if findings is None else findings):
         if finding.code is not FindingCode.HEALTHY:  # its checks are listed below
-            is_listed = any(finding.next_step == step.message for step in steps)
-            yield from _format_finding(replace(finding, next_step="") if is_listed else finding)
+            is_listed = finding.step and any(step.message.endswith(finding.step.message) for step in steps)
+            yield from _format_finding(replace(finding, is_step_shown=False) if is_listed else finding)
     if is_confirmed_healthy:
         for check in health.invariants:
             symbol = ("✓", Tone.GOOD) if check.state is InvariantState.HOLDS else ("?", Tone.WARN)

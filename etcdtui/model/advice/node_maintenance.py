@@ -369,7 +369,7 @@ def _check_platform(case: _MaintenanceCase) -> Iterator[WeightedReason]:
 def _check_restore_pods(case: _MaintenanceCase) -> Iterator[WeightedReason]:
     for node, kind in find_restore_pods(case.view).items():
         item = describe_restore_pod(node, kind)
-        yield make_blocker(f"{item.state}. {item.next_step}", Refusal.ROLLOUT_RUNNING)
+        yield make_blocker(f"{item.state}. {item.step.message}", Refusal.ROLLOUT_RUNNING)
 
 
 def _check_etcd_operator(view: ClusterView, facts: PlatformFacts) -> Iterator[WeightedReason]:

@@ -70,7 +70,7 @@ class Assessment:
             return self.findings_with_cures
         findings = (
             finding
-            if finding.action in self.next_steps
+            if finding.step in self.next_steps
             else defer_finding(self.view, finding, self.run_step, is_first=index == 0)
             for index, finding in enumerate(self.findings_with_cures)
         )
@@ -105,7 +105,7 @@ class Assessment:
     @property
     def quorum_step(self) -> NextStep | None:
         """The step towards a lost quorum, or None if it is not lost."""
-        return next((f.action for f in self.findings if f.code is FindingCode.QUORUM_LOST), None)
+        return next((f.step for f in self.findings if f.code is FindingCode.QUORUM_LOST), None)
 
     def find_problem(self, member_id: int, *causes: Cause) -> NodeProblem | None:
         """Return the member's first problem, or its first with one of these causes.

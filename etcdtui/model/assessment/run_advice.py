@@ -49,5 +49,6 @@ def defer_finding(view: ClusterView, finding: Finding, run_step: NextStep, *, is
     if finding.code in _OWN_CHANGE_CODES and not lock.is_interrupted:
         finding = replace(finding, severity=Severity.ADVICE)
     if is_first:  # it may be the only one in view, as the banner
-        return replace(finding, next_step=run_step.message, action=run_step)
-    return replace(finding, next_step=f"Leave this until the {lock.noun} has finished.", action=run_step)
+        return replace(finding, step=run_step, caution="", is_step_shown=True)
+    caution = f"Leave this until the {lock.noun} has finished."
+    return replace(finding, step=run_step, caution=caution, is_step_shown=False)

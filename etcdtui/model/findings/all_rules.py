@@ -6,6 +6,7 @@ import logging
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 
+from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
@@ -75,7 +76,7 @@ def collect_findings(view: ClusterView, health: ClusterHealth) -> tuple[Finding,
     steps = [] if has_failed else [problem.step for problem in list_problems(view)]
 
     def rank(finding: Finding) -> tuple[int, int, int, str]:
-        turn = steps.index(finding.action) if finding.action in steps else len(steps)
+        turn = steps.index(finding.step) if finding.step in steps else len(steps)
         return _SEVERITY_RANK[finding.severity], finding.code.rank, turn, finding.key
 
     return tuple(sorted(merged, key=rank))
@@ -97,7 +98,7 @@ def _run_rule(rule: Rule, view: ClusterView, health: ClusterHealth) -> list[Find
                 Severity.WARNING,
                 f"Bug in etcdtui: the rule “{name}” failed.",
                 make_rows("Error", f"{type(exc).__name__}: {sanitize(str(exc))}"),
-                "The other findings are valid. Do this check manually.",
+                make_manual_step("The other findings are valid. Do this check manually."),
             )
         ]
 

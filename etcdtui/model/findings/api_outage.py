@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, capitalize_summary, format_default_step
 from etcdtui.model.diagnosis.surroundings.api_rules import API_DOWN_PAGE, ApiOutage, diagnose_api_outage
@@ -23,17 +23,16 @@ def explain_api_outage(view: ClusterView, finding: Finding) -> Finding:
     finding = replace(finding, evidence=evidence)
     if diagnosis.cause is Cause.UNKNOWN:
         page = view.hints.format_help_command(API_DOWN_PAGE)
-        return replace(finding, next_step=f"etcd has quorum, so do not restore. See {page}")
-    action = _make_step(view, outage)
+        return replace(finding, step=make_manual_step(f"etcd has quorum, so do not restore. See {page}"))
+    step = _make_step(view, outage)
     is_seen_from_here = diagnosis.cause is Cause.API_UNREACHABLE
     if is_seen_from_here and view.api_problem is not None and view.api_problem.hint:
         finding = replace(finding, evidence=evidence + make_rows("Hint", view.api_problem.hint))
     return replace(
         finding,
         summary=f"{capitalize_summary(diagnosis.summary, 'etcd')}.",
-        next_step=action.message,
+        step=step,
         cause=diagnosis.cause,
-        action=action,
     )
 
 

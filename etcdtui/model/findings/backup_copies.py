@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 
 from etcdtui import text
+from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.file_names import format_manifest_name
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
@@ -101,7 +102,9 @@ def check_latest_verified_backup(view: ClusterView, health: ClusterHealth) -> It
             Severity.WARNING,
             summary,
             make_rows("Backup", *map(_describe_backup_locations, filter(None, (latest, latest_off_cluster)))),
-            view.hints.format_instruction(WriteKey.BACKUP, "take one and copy it off", view.read_only),
+            make_manual_step(
+                view.hints.format_instruction(WriteKey.BACKUP, "take one and copy it off", view.read_only)
+            ),
         )
 
 
@@ -133,7 +136,10 @@ def _make_no_verified_backup_finding(view: ClusterView, health: ClusterHealth) -
         summary = "Only forced backups have been verified." if is_forced else "No backup has been verified."
         evidence = make_rows("Latest backup", _describe_backup_locations(complete_backup))
     evidence += make_rows("Not reached", text.join_with_and(unreachable))
-    return Finding(code, "backup", Severity.WARNING, summary, evidence, advise_taking_backup(view, health))
+    step = advise_taking_backup(view, health)
+    if code is not FindingCode.BACKUP_MISSING:
+        step = make_manual_step(step.message)  # the user may rather verify the one that exists
+    return Finding(code, "backup", Severity.WARNING, summary, evidence, step)
 
 
 def check_unavailable_locations(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -151,7 +157,7 @@ def check_unavailable_locations(view: ClusterView, health: ClusterHealth) -> Ite
             Severity.WARNING,
             f"Backups {_format_location_phrase(listing.location)} cannot be listed.",
             make_rows("Error", problem.message) + make_rows("Listing shown", age),
-            text.sanitize(problem.hint) or retry_step,
+            make_manual_step(text.sanitize(problem.hint) or retry_step),
             text.sanitize(listing.location.label),
         )
 
@@ -176,7 +182,7 @@ def check_missing_uploads(view: ClusterView, health: ClusterHealth) -> Iterator[
             f"{text.format_count(len(backups), 'verified backup')}.",
             make_rows("Backups", _join_truncated([backup.stamp for backup in backups]))
             + make_rows("Note", "The next backup will also be uploaded there."),
-            view.hints.format_instruction(WriteKey.UPLOAD, "upload them", view.read_only),
+            make_manual_step(view.hints.format_instruction(WriteKey.UPLOAD, "upload them", view.read_only)),
             text.sanitize(store),
         )
 
@@ -200,7 +206,7 @@ def check_damaged_backups(view: ClusterView, health: ClusterHealth) -> Iterator[
                 f"{_format_location_phrase(listing.location)}.",
                 make_rows("Backups", _join_truncated(descriptions))
                 + make_rows("Note", "An interrupted upload or download can be repeated."),
-                "Do not restore from it.",
+                make_manual_step("Do not restore from it."),
                 label,
             )
         if mismatched:
@@ -217,7 +223,9 @@ def check_damaged_backups(view: ClusterView, health: ClusterHealth) -> Iterator[
                 f"{text.format_count(len(mismatched), 'backup does', 'backups do')} not match "
                 f"{manifests} {_format_location_phrase(listing.location)}.",
                 mismatches,
-                f"Verify it before you restore from it: {view.hints.format_cli_command('verify STAMP')}",
+                make_manual_step(
+                    f"Verify it before you restore from it: {view.hints.format_cli_command('verify STAMP')}"
+                ),
                 label,
             )
     dirty = _find_dirty_backups(IdentityKey(view.known_backups))
@@ -231,7 +239,7 @@ def check_damaged_backups(view: ClusterView, health: ClusterHealth) -> Iterator[
             Severity.ADVICE,
             f"{text.format_count(len(dirty), 'backup')} may be inconsistent: taken during a rollout.",
             make_rows("Backups", _join_truncated(described_backups)),
-            "Restore from another backup if you can.",
+            make_manual_step("Restore from another backup if you can."),
         )
 
 

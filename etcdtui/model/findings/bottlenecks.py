@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.measurements.harm import HarmLevel
 from etcdtui.model.cluster.measurements.slowness import is_cpu_starved
@@ -108,7 +109,10 @@ def _make_finding(member: ProfiledMember, diagnosis: Diagnosis, earlier: Sequenc
         Severity.WARNING if member.harm.level is HarmLevel.SEVERE else Severity.ADVICE,
         f"{summary}.",
         evidence,
-        f"{diagnosis.step}." if is_shared else _choose_step(member, diagnosis),
+        NextStep(
+            NextStepKind.DIAGNOSE if is_unsure else NextStepKind.MANUAL,
+            f"{diagnosis.step}." if is_shared else _choose_step(member, diagnosis),
+        ),
         member.name,
         member_id=member.id,
         effect_of=tuple(cause_keys),

@@ -38,19 +38,10 @@ URGENT_SEVERITIES = (Severity.CRITICAL, Severity.WARNING)
 
 
 @dataclass(frozen=True, slots=True)
-class Wait:
-    """How long a finding may take to end by itself. Once it is overdue, its rule gives it no wait.
-
-    ``later_step`` is for a wait whose start is not recorded, so that only the user can time it.
-    """
-
-    seconds: float
-    later_step: str = ""
-
-
-@dataclass(frozen=True, slots=True)
 class Finding:
-    """Something noteworthy about the cluster. ``summary`` states it, and ``next_step`` says what to do.
+    """Something noteworthy about the cluster. ``summary`` states it, and ``step`` says what to do.
+
+    A step that names no ``problem`` is about this finding and its subject.
 
     ``key`` distinguishes findings with the same code, and stays the same while the problem lasts.
     ``effect_of`` holds the keys of findings that would explain this one; if one of them exists, this finding
@@ -65,19 +56,25 @@ class Finding:
     severity: Severity
     summary: str
     evidence: EvidenceRows = ()
-    next_step: str = ""
+    step: NextStep | None = None
     subject: str = ""
     host_key: str = ""
     member_id: int | None = None
     effect_of: tuple[str, ...] = ()
     cause: Cause | None = None
-    action: NextStep | None = None  # ``next_step`` in structured form, if it concerns a member
     alert: Alert | None = None
     harms_clients: bool = False  # even as mere advice, it rules out the label HEALTHY
     effect_keys: tuple[str, ...] = ()
     is_routine: bool = False  # work in progress, whose expected effects are not warnings
-    wait: Wait | None = None
     effect_evidence: EvidenceRows = ()  # what its cause keeps besides the summary
+    caution: str = ""  # what to avoid or to mind before any step
+    is_step_shown: bool = True  # false if the caution or another finding stands for it
+
+    @property
+    def next_step(self) -> str:
+        """The caution and the step, as they are shown under the summary."""
+        message = self.step.message if self.step and self.is_step_shown else ""
+        return f"{self.caution} {message}".strip()
 
     @property
     def evidence_text(self) -> str:

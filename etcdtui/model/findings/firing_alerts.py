@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.alerts import Alert
 from etcdtui.model.findings.codes import FindingCode
@@ -35,6 +36,6 @@ def make_alert_findings(view: ClusterView, rule_findings: Sequence[Finding]) -> 
             Severity.WARNING if alert.severity in ("critical", "warning") else Severity.ADVICE,
             f"{name} is firing{for_members} (started {format_duration(view.now - alert.since)} ago).",
             make_rows("Severity", f"{sanitize(alert.severity, 20) or 'none'}, in Prometheus"),
-            f"{graphs_hint}What to do: etcdtui help {help_topic}",
+            make_manual_step(f"{graphs_hint}What to do: etcdtui help {help_topic}"),
             effect_of=tuple(finding.key for finding in rule_findings if finding.alert in known_alerts),
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.time_taken import compute_backup_age
 from etcdtui.model.cluster.health import ClusterHealth
@@ -31,7 +32,7 @@ def check_host_backups(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
                 f"{backup.host}: backup {backup.stamp} is incomplete.",
                 make_rows("State", backup.completeness.value)
                 + make_rows("Files", *(file.name for file in backup.files)),
-                "Do not restore from it.",
+                make_manual_step("Do not restore from it."),
                 backup.host,
             )
     if all(listing.location.is_host for listing in view.locations):
@@ -70,7 +71,7 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
             Severity.WARNING,
             "The last backup is dated in the future; its age is unknown.",
             (EvidenceRow("Backup", f"{complete[0].stamp} on {complete[0].host}"), COMPARE_CLOCKS_NOTE),
-            advise_taking_backup(view, health),
+            make_manual_step(advise_taking_backup(view, health).message),
         )
         return
     age, latest = min(ages, key=lambda entry: entry[0])
@@ -81,7 +82,9 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
     else:
         code, severity = FindingCode.BACKUP_ON_CLUSTER, Severity.ADVICE
         summary = f"The last backup ({text.format_duration(age)} old) is on the cluster only."
-        step = view.hints.format_instruction(WriteKey.BACKUP, "take one and copy it off", view.read_only)
+        step = make_manual_step(
+            view.hints.format_instruction(WriteKey.BACKUP, "take one and copy it off", view.read_only)
+        )
     evidence = (
         EvidenceRow("Backup", f"{latest.stamp} on {latest.host}"),
         EvidenceRow("Risk", "A backup on a host is lost with that host."),
@@ -103,12 +106,13 @@ def describe_no_backup_found(view: ClusterView) -> str:
     return "No backup found."
 
 
-def advise_taking_backup(view: ClusterView, health: ClusterHealth) -> str:
+def advise_taking_backup(view: ClusterView, health: ClusterHealth) -> NextStep:
     """Return the next step for a missing backup."""
     # An alarm blocks writes, but not snapshots
     can_back_up = any(row.is_voting for row in health.members)
     goal = "back up now" if can_back_up else "back up as soon as a member is healthy"
-    return view.hints.format_instruction(WriteKey.BACKUP, goal, view.read_only)
+    message = view.hints.format_instruction(WriteKey.BACKUP, goal, view.read_only)
+    return NextStep(NextStepKind.BACKUP, message, command=view.hints.format_command(WriteKey.BACKUP))
 
 
 def check_truncated_listings(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -127,7 +131,7 @@ def check_truncated_listings(view: ClusterView, health: ClusterHealth) -> Iterat
                     f"Subdirectories of {text.sanitize(facts.backup_directory)} are left out first, "
                     "then the oldest files.",
                 ),
-                "Copy old backups off the host and delete them there.",
+                make_manual_step("Copy old backups off the host and delete them there."),
                 host.name,
             )
 

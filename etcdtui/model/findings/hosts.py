@@ -7,7 +7,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from etcdtui import text
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.certificate_expiry import (
     SIGNER_CRITICAL_DAYS,
@@ -63,7 +63,7 @@ def check_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.ADVICE,
                 login.describe(),
                 make_rows("Note", "Its files and disks have not been read yet."),
-                "ConnectTimeout in ssh_config sets how long etcdtui waits.",
+                make_manual_step("ConnectTimeout in ssh_config sets how long etcdtui waits."),
                 host.name,
             )
         if host.facts.problem is not None:
@@ -76,7 +76,7 @@ def check_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"{host.name}: etcd cannot be queried from this host.",
                 make_rows("Error", *host.missing_tools)
                 + make_rows("Note", "On a rebuilt host, this is normal until etcd is running there."),
-                "No action needed as long as another host works.",
+                make_manual_step("No action needed as long as another host works."),
                 host.name,
             )
         if host.facts.value is not None:
@@ -93,7 +93,7 @@ def _make_unreadable_finding(view: ClusterView, host: HostView, problem: Problem
         Severity.WARNING,
         f"{host.name}: files and disks cannot be read.",
         make_rows("Error", problem.message),
-        problem.hint,
+        make_manual_step(problem.hint),
         host.name,
     )
     seconds_failing = view.now - (host.facts.failing_since or view.now)
@@ -105,8 +105,7 @@ def _make_unreadable_finding(view: ClusterView, host: HostView, problem: Problem
         summary=f"{host.name}: its files and disks were not read in time.",
         evidence=finding.evidence
         + make_rows("Note", "The host may only be busy. If this repeats, look for a hung disk."),
-        next_step=wait.message,
-        action=wait,
+        step=wait,
     )
 
 
@@ -128,7 +127,7 @@ def _make_exec_forbidden_finding(hosts: Sequence[HostView]) -> Finding:
         Severity.WARNING,
         "Cannot query etcd: this login may not run commands in its pods.",
         make_rows("Error", problem.message),
-        problem.hint,
+        make_manual_step(problem.hint, changes_nothing=True),
         effect_of=("api",),
     )
 
@@ -153,7 +152,7 @@ def _check_no_host_reachable(view: ClusterView) -> Finding | None:
         Severity.WARNING,
         f"No host is reachable over SSH ({problems[0].fault}).",
         make_rows("Error", *(problem.message for problem in problems)),
-        step,
+        make_manual_step(step, changes_nothing=True),
     )
 
 
@@ -171,7 +170,7 @@ def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: Ho
             Severity.ADVICE,
             f"{host.name} is not in the cluster.",
             (EvidenceRow("Name", "No member or node has it."), *evidence),
-            "If it is in your configuration, remove it from there.",
+            make_manual_step("If it is in your configuration, remove it from there."),
             host.name,
         )
     host_members = [
@@ -189,7 +188,9 @@ def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: Ho
         Severity.CRITICAL if problem.fault in HOST_KEY_FAULTS else Severity.WARNING,
         f"{host.name}: not reachable {host.access_method.via_phrase} ({problem.fault}).",
         evidence,
-        problem.hint or view.hints.choose_wording("Press Enter for details.", ""),
+        make_manual_step(
+            problem.hint or view.hints.choose_wording("Press Enter for details.", ""), changes_nothing=True
+        ),
         host.name,
         problem.host_key,
         effect_of=tuple(cause_keys),
@@ -224,7 +225,7 @@ def _report_host_conditions(
             Severity.CRITICAL if is_critical else Severity.WARNING,
             f"{capitalize_summary(condition.summary, name)}.",
             condition.reasons,
-            f"{condition.step or format_default_step(condition.cause, view.hints)}.",
+            make_manual_step(f"{condition.step or format_default_step(condition.cause, view.hints)}."),
             host.name,
             cause=condition.cause,
         )
@@ -232,7 +233,9 @@ def _report_host_conditions(
             problem := find_problem(view, row.member.id, condition.cause) or find_problem(view, row.member.id)
         ):
             finding = replace(
-                finding, next_step=problem.step.message, member_id=row.member.id, action=problem.step
+                finding,
+                step=problem.step,
+                member_id=row.member.id,
             )
             if code is FindingCode.CERTIFICATE_EXPIRED and not is_only_missing_leader(health, row):
                 finding = replace(finding, effect_of=(make_failed_member_key(row.member),))
@@ -253,7 +256,7 @@ def _check_backup_disk(host: HostView, facts: HostFacts) -> Iterator[Finding]:
             f"{host.name}: the backup disk has {text.format_size(disk.free)} of "
             f"{text.format_size(disk.total)} free.",
             make_rows("Path", disk.path),
-            "Free up space there: backups and defragmentation need it.",
+            make_manual_step("Free up space there: backups and defragmentation need it."),
             host.name,
         )
 
@@ -272,7 +275,7 @@ def _check_local_clock(view: ClusterView, facts: HostFacts) -> Iterator[Finding]
             f"This machine's clock is {format_skew(-offset, facts.clock_error)}.",
             make_rows("Hosts", "All agree on a different time.", doubt)
             + make_rows("Risk", "Backup and certificate ages depend on this clock."),
-            step,
+            make_manual_step(step),
         )
 
 
@@ -313,7 +316,7 @@ def check_signers(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             f"The CA {name} {when}.",
             make_rows("Risk", f"From {datetime.fromtimestamp(expires_at, UTC):%Y-%m-%d} on, {impact}.")
             + make_rows("Note", "No certificate is valid for longer than its CA."),
-            advise_signer_rotation(view.last_platform),
+            make_manual_step(advise_signer_rotation(view.last_platform)),
             alert=Alert.SIGNER_CRITICAL if critical else Alert.SIGNER_WARNING,
         )
 

@@ -8,6 +8,7 @@ from dataclasses import replace
 
 from etcdtui import text
 from etcdtui.guidance.hints import ReadKey
+from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.invariants.checks import (
     Invariant,
@@ -54,7 +55,15 @@ def check_violations(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
         evidence = make_rows("Observed", *violation.details)
         evidence += make_rows("Note", _EXPLANATIONS[violation.invariant])
         step = advise_on_violation(view, health, violation)
-        finding = Finding(code, key, Severity.CRITICAL, f"{violation.summary}.", evidence, step, cause=cause)
+        finding = Finding(
+            code,
+            key,
+            Severity.CRITICAL,
+            f"{violation.summary}.",
+            evidence,
+            make_manual_step(step),
+            cause=cause,
+        )
         at_fault = [row.member for row in health.members if row.member.id in violation.member_ids]
         if cause is Cause.WRITES_STALLED and health.leader:
             finding = replace(finding, member_id=health.leader.member.id)
@@ -65,7 +74,7 @@ def check_violations(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
             if find_problem(view, finding.member_id, Cause.WRONG_PEER_URL):
                 cause = Cause.WRONG_PEER_URL
             elif unread := find_problem(view, finding.member_id, Cause.NOT_READ):
-                finding = replace(finding, next_step=unread.step.message, action=unread.step)
+                finding = replace(finding, step=unread.step)
             failure_keys = tuple(map(make_failed_member_key, at_fault))
             finding = replace(finding, severity=Severity.WARNING, effect_of=failure_keys, cause=cause)
         yield finding
@@ -88,7 +97,6 @@ def _make_nospace_finding(view: ClusterView, health: ClusterHealth) -> Finding:
     first = next((problem for problem in problems if problem.cause is Cause.QUOTA), None) or next(
         iter(problems), None
     )
-    action = first.step if first else None
     state = "has space again, but" if all(row.is_far_below_quota for row in health.members) else "is full and"
     return Finding(
         FindingCode.ALARM_NOSPACE,
@@ -100,9 +108,8 @@ def _make_nospace_finding(view: ClusterView, health: ClusterHealth) -> Finding:
             "An alarm on one member blocks writes in the whole cluster.",
             "Check the database sizes after each step, and write a test key at the end.",
         ),
-        action.message if action else "",
+        first.step if first else None,
         cause=Cause.QUOTA,
-        action=action,
     )
 
 
@@ -129,7 +136,13 @@ def _make_corrupt_finding(view: ClusterView, health: ClusterHealth, violation: I
         )
     cause = Cause.STALE_ALARM if removed_ids else Cause.DIVERGED
     return Finding(
-        FindingCode.ALARM_CORRUPT, "alarm-corrupt", Severity.CRITICAL, summary, evidence, step, cause=cause
+        FindingCode.ALARM_CORRUPT,
+        "alarm-corrupt",
+        Severity.CRITICAL,
+        summary,
+        evidence,
+        make_manual_step(step),
+        cause=cause,
     )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator
 
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.health import ClusterHealth
@@ -36,15 +36,17 @@ def check_leftover_data(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
         if len(paths) > MAX_LISTED_FILES:
             listed_files.append(f"{len(paths) - MAX_LISTED_FILES} more")
         delete_command = shlex.join(("sudo", "rm", "-r", "--", *paths[:MAX_LISTED_FILES]))
-        action = None
         if facts.data_is_mount_point:
             # Moving files off a separate mount would copy them to the system disk.
-            step = f"Delete what you no longer need: {sanitize(delete_command)}"
+            step = make_manual_step(f"Delete what you no longer need: {sanitize(delete_command)}")
         else:
-            step = f"Move the old data out: {view.hints.format_write_key(WriteKey.LEFTOVERS, view.read_only)}"
+            key = view.hints.format_write_key(WriteKey.LEFTOVERS, view.read_only)
             command = view.hints.format_command(WriteKey.LEFTOVERS)
-            action = NextStep(
-                NextStepKind.LEFTOVERS, step, command=command, problem=FindingCode.LEFTOVER_DATA
+            step = NextStep(
+                NextStepKind.LEFTOVERS,
+                f"Move the old data out: {key}",
+                command=command,
+                problem=FindingCode.LEFTOVER_DATA,
             )
         yield Finding(
             FindingCode.LEFTOVER_DATA,
@@ -57,7 +59,6 @@ def check_leftover_data(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             ),
             step,
             host.name,
-            action=action,
         )
 
 

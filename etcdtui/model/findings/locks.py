@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from etcdtui import text
 from etcdtui.guidance.hints import HintStyle
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_OVERDUE_SECONDS, LOCK_STALE_SECONDS, Lock
@@ -14,7 +14,7 @@ from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.shared_run import find_shared_run
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Rule, Severity, Wait
+from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 
 
@@ -36,7 +36,7 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.ADVICE,
                 f"{name} had a lock when it was last reached, {ago} ago.",
                 make_rows("Lock", host_lock.description),
-                f"Wait until {name} responds; the lock may be gone by then.",
+                make_manual_step(f"Wait until {name} responds; the lock may be gone by then."),
                 host.name,
             )
             continue
@@ -49,16 +49,6 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
     for run, (lock, host_names) in locks_by_run.items():
         is_abandoned = lock.is_interrupted
-        step, action = _advise_on_lock(lock, view.read_only, view.hints), None
-        if (shared := find_shared_run(view)) and shared.run == run:
-            action = make_run_step(view, lock)
-            step = action.message
-        elif is_abandoned and lock.recovery_key is not None:
-            kind = NextStepKind.UNDO if lock.recovery_key is WriteKey.UNDO_RESTORE else NextStepKind.RESUME
-            command = view.hints.format_command(lock.recovery_key)
-            action = NextStep(
-                kind, f"{_summarize_lock(lock)} {step}", command=command, problem=FindingCode.LOCK_LEFT
-            )
         yield Finding(
             FindingCode.LOCK_LEFT if is_abandoned else FindingCode.LOCK_HELD,
             f"lock-{run}",
@@ -72,10 +62,23 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                     "Note", "While it is held, other procedures that change the cluster are refused."
                 ),
             ),
-            step,
-            action=action,
-            wait=None if is_abandoned or lock.is_overdue else Wait(LOCK_OVERDUE_SECONDS),
+            _choose_step(view, lock),
         )
+
+
+def _choose_step(view: ClusterView, lock: Lock) -> NextStep:
+    if (shared := find_shared_run(view)) and shared.run == lock.run:
+        return make_run_step(view, lock)
+    advice = _advise_on_lock(lock, view.read_only, view.hints)
+    if not lock.is_interrupted:
+        if lock.is_overdue:
+            return make_manual_step(advice, changes_nothing=True)
+        message = f"{advice} Do not reboot other nodes."
+        return NextStep(NextStepKind.WAIT, message, wait_seconds=LOCK_OVERDUE_SECONDS)
+    if lock.recovery_key is None:
+        return make_manual_step(advice, is_due=False)
+    kind = NextStepKind.UNDO if lock.recovery_key is WriteKey.UNDO_RESTORE else NextStepKind.RESUME
+    return NextStep(kind, advice, command=view.hints.format_command(lock.recovery_key))
 
 
 def make_run_step(view: ClusterView, lock: Lock) -> NextStep:
@@ -98,7 +101,7 @@ def make_run_step(view: ClusterView, lock: Lock) -> NextStep:
         )
     message = f"The {lock.noun} {state}. {lock.caution} {advice}"
     if lock.is_overdue:
-        return NextStep(NextStepKind.MANUAL, message, problem=FindingCode.LOCK_HELD)
+        return NextStep(NextStepKind.MANUAL, message, problem=FindingCode.LOCK_HELD, changes_nothing=True)
     return NextStep(
         NextStepKind.WAIT, message, problem=FindingCode.LOCK_HELD, wait_seconds=LOCK_OVERDUE_SECONDS
     )

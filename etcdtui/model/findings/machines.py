@@ -42,7 +42,7 @@ def check_machine_set(view: ClusterView, health: ClusterHealth) -> Iterator[Find
     )
     if not (machine_set.fault or is_blocked):
         return
-    action = _choose_machine_set_cure(view, health, machines)
+    step = _choose_machine_set_cure(view, health, machines)
     yield Finding(
         FindingCode.MACHINE_SET_STUCK,
         "machine-set",
@@ -51,8 +51,7 @@ def check_machine_set(view: ClusterView, health: ClusterHealth) -> Iterator[Find
         make_rows(
             "Cause", machine_set.fault or "It creates nothing while the Node of any Machine is missing."
         ),
-        action.message,
-        action=action,
+        step,
     )
 
 
@@ -114,11 +113,10 @@ def check_failed_machines(view: ClusterView, health: ClusterHealth) -> Iterator[
             make_rows("Machine", sanitize(machine.name, 253))
             + make_rows("Error", sanitize(machine.report) or "Its phase is Failed.")
             + make_rows("Risk", "The Machine API no longer manages this host."),
-            message,
-            node.name,
-            action=NextStep(
+            NextStep(
                 NextStepKind.EXCHANGE, message, node.member_id, node.name, command=command, problem=code
             ),
+            node.name,
         )
 
 
@@ -148,15 +146,14 @@ def check_machine_links(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             f"The machine {name} is not linked to its node {node_name}.",
             make_rows("Machine", "It has the node's address, but no nodeRef.")
             + make_rows("Risk", "If it were deleted, the etcd operator's hook would not protect the member."),
-            message,
-            node.name,
-            action=NextStep(
+            NextStep(
                 NextStepKind.MANUAL,
                 message,
                 node=node.name,
                 command=command,
                 problem=FindingCode.MACHINE_UNLINKED,
             ),
+            node.name,
         )
 
 

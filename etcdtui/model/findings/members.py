@@ -6,8 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdtui import text
-from etcdtui.guidance.hints import HintStyle
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step, make_wait
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.etcd_versions import can_lose_data_spontaneously, list_known_defects
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
@@ -32,7 +31,6 @@ from etcdtui.model.findings.finding import (
     Finding,
     Rule,
     Severity,
-    Wait,
     is_only_missing_leader,
     list_failed_members,
     make_failed_member_key,
@@ -54,7 +52,7 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
         problem = find_problem(view, row.member.id, report.cause if report else None)
         if problem is None:
             continue  # it was not queried, which a finding about its host explains
-        action = problem.step
+        step = problem.step
         summary = f"{row.member.label}: {_describe_symptom(row)}"
         duration = row.format_problem_duration(view.now)
         error = row.problem.message if row.problem else ""
@@ -67,12 +65,11 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
         if list_unread_routine_facts(view, health, row, problem.cause or Cause.UNKNOWN):
             evidence += make_rows("Unknown", "whether a rollout or a node update is restarting it")
         is_joining = (
-            row.member.learner
-            and action.kind is NextStepKind.WAIT
-            and has_trait(problem.cause, Trait.JOINING)
+            row.member.learner and step.kind is NextStepKind.WAIT and has_trait(problem.cause, Trait.JOINING)
         )
         alert = Alert.NO_LEADER if row.state in NO_QUORUM_STATES else Alert.MEMBERS_DOWN
         is_alone = all(other is row or other.member.learner for other in list_failed_members(health))
+        is_quorum_step = health.level is HealthLevel.NO_QUORUM and step.member_id != row.member.id
         is_routine = is_joining or (has_trait(problem.cause, Trait.ROUTINE) and is_alone)
         yield Finding(
             FindingCode.WORK_IN_PROGRESS if is_routine else FindingCode.MEMBER_FAILED,
@@ -80,14 +77,15 @@ def check_failed_members(view: ClusterView, health: ClusterHealth) -> Iterator[F
             Severity.ADVICE if is_routine else _rate_failure(view, row, report),
             summary,
             evidence,
-            _format_next_step(health, row, action, view.hints),
+            step,
             row.member.label,
             member_id=row.member.id,
             effect_of=("quorum",) if is_only_missing_leader(health, row) else (),
             cause=report.cause if report else None,
-            action=action,
             alert=None if row.member.learner else alert,
             is_routine=is_routine,
+            caution="" if is_quorum_step else _choose_caution(health, step),
+            is_step_shown=not is_quorum_step,
         )
 
 
@@ -116,29 +114,20 @@ def check_members_at_risk(view: ClusterView, health: ClusterHealth) -> Iterator[
                 Severity.WARNING,
                 f"{report.headline}.",
                 report.reasons,
-                problem.step.message,
+                problem.step,
                 report.name,
                 member_id=row.member.id,
                 cause=report.cause,
-                action=problem.step,
             )
 
 
-def _format_next_step(health: ClusterHealth, row: MemberHealth, action: NextStep, hints: HintStyle) -> str:
-    """Return the next step for a failed member, with a warning if one more failure would lose quorum."""
-    if health.level is HealthLevel.NO_QUORUM and action.member_id != row.member.id:
-        return ""  # the quorum finding already gives the next step
+def _choose_caution(health: ClusterHealth, step: NextStep) -> str:
     has_no_tolerance = (
         health.level is HealthLevel.DEGRADED
         and not health.quorum.fault_tolerance
         and health.quorum.voters > 1
     )
-    if not has_no_tolerance and not has_trait(action.problem, Trait.ROUTINE):
-        return action.message
-    step = f"Do not reboot other nodes. {action.message}"
-    if action.kind is NextStepKind.DIAGNOSE:  # on the command line, the command must come last
-        return hints.choose_wording(f"{action.message} Do not reboot other nodes.", step)
-    return step
+    return "Do not reboot other nodes." if has_no_tolerance or has_trait(step.problem, Trait.ROUTINE) else ""
 
 
 def _describe_symptom(row: MemberHealth) -> str:
@@ -193,7 +182,7 @@ def check_reported_errors(view: ClusterView, health: ClusterHealth) -> Iterator[
                 Severity.WARNING,
                 f"{row.member.label} reports: {text.sanitize(other_errors[0])}",
                 make_rows("Also", *other_errors[1:]),
-                view.hints.advise_diagnosis(row.member.label),
+                NextStep(NextStepKind.DIAGNOSE, view.hints.advise_diagnosis(row.member.label)),
                 row.member.label,
                 member_id=row.member.id,
             )
@@ -215,7 +204,7 @@ def check_learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding
                     "The etcd operator will promote it.",
                     "Without the operator, run: etcdctl member promote",
                 ),
-                "Wait until it has caught up. Do not reboot any node.",
+                make_manual_step("Wait until it has caught up. Do not reboot any node.", is_due=False),
                 row.member.label,
                 member_id=row.member.id,
                 effect_of=("voters",),
@@ -238,7 +227,6 @@ def check_version_skew(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
             Severity.ADVICE if view.last_platform.seen_etcd_operator.nodes_behind else Severity.WARNING,
             "Members run different versions of etcd.",
             make_rows("Version", *members_by_version),
-            "Wait: this is normal during an update. Make no other changes meanwhile.",
             effect_of=("rollout-stuck",),
         )
         yield _limit_version_wait(view, finding)
@@ -250,7 +238,9 @@ def _limit_version_wait(view: ClusterView, finding: Finding) -> Finding:
         step = f"find out why the update has stopped: {format_log_command('etcd')}"
     seconds = count_seconds_without_change(view)
     if seconds <= ROLLOUT_OVERDUE_SECONDS:
-        return replace(finding, wait=Wait(ROLLOUT_OVERDUE_SECONDS, "" if seconds else f"After that, {step}"))
+        wait = make_wait(ROLLOUT_OVERDUE_SECONDS, "" if seconds else f"After that, {step}")
+        caution = "Wait: this is normal during an update. Make no other changes meanwhile."
+        return replace(finding, step=wait, caution=caution, is_step_shown=False)
     conditions = list_condition_rows(view.platform.seen_etcd_operator.conditions)
     unchanged = EvidenceRow(
         "Unchanged for",
@@ -262,7 +252,7 @@ def _limit_version_wait(view: ClusterView, finding: Finding) -> Finding:
         finding,
         severity=Severity.WARNING,
         evidence=(*finding.evidence, unchanged, *conditions),
-        next_step=f"{step[0].upper()}{step[1:]}",
+        step=make_manual_step(f"{step[0].upper()}{step[1:]}"),
     )
 
 
@@ -290,7 +280,7 @@ def check_known_defects(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             Severity.ADVICE,
             f"etcd {text.sanitize(version, 20)}: {worst.summary}.",
             evidence,
-            worst.format_advice(view.hints, is_openshift=has_operator),
+            make_manual_step(worst.format_advice(view.hints, is_openshift=has_operator)),
         )
 
 
@@ -305,9 +295,8 @@ def check_leaders(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             Severity.WARNING,
             "Members report different leaders.",
             make_rows("Leaders", ", ".join(f"{leader:x}" for leader in sorted(leaders))),
-            "Wait a few seconds for the election. If this persists, check the network.",
+            make_wait(30.0, "If this persists, check the network."),
             effect_of=(SPLIT_CLUSTER_FINDING_KEY,),
-            wait=Wait(30.0, "If this persists, check the network."),
         )
 
 

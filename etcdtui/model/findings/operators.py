@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
+from dataclasses import replace
 
 from etcdtui import text
+from etcdtui.guidance.next_step import make_manual_step, make_wait
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.operators.degraded_conditions import (
@@ -29,6 +31,7 @@ from etcdtui.model.cluster.platform import (
     OperatorFacts,
     OperatorMemberReport,
 )
+from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.shared_run import find_shared_run
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
@@ -36,15 +39,17 @@ from etcdtui.model.findings.finding import (
     Finding,
     Rule,
     Severity,
-    Wait,
     list_failed_members,
     make_failed_member_key,
     make_reported_member_key,
 )
+from etcdtui.model.problems.remedies import make_operator_wait
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.model.sources.unknown import get_seen
 
 MAX_CONDITIONS_QUOTED = 4
+# Far more than the operator's usual lag, because it cannot report while an alarm blocks writes.
+REPORT_OVERDUE_SECONDS = 1800.0
 _NO_BACKUP_NOTE = EvidenceRow(
     "Note",
     "cluster-backup.sh refuses to run during a rollout, because the parts of a backup might not match.",
@@ -73,9 +78,8 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
                 Severity.ADVICE,
                 f"Operator {operator.name} is rolling out. Backups have to wait.",
                 (*make_rows("Message", shorten_message(operator.message)), _NO_BACKUP_NOTE),
-                "Wait until it has finished before you back up or reboot.",
+                make_wait(ROLLOUT_OVERDUE_SECONDS),
                 operator.name,
-                wait=Wait(ROLLOUT_OVERDUE_SECONDS),
             )
     yield from _check_rollouts_of_degraded_operators(operators)
     if facts.quorum_guard_off:
@@ -101,13 +105,17 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
     name = operator.name
     conditions = list_degraded(view.platform.list_conditions(name)) if operator.degraded else []
     meanings = [get_meaning(condition) for condition in conditions]
-    summary, step = _describe_state(operator), f"Read its log: {format_log_command(name)}"
+    summary, advice = _describe_state(operator), f"Read its log: {format_log_command(name)}"
     if meanings:
         summary = ": ".join(filter(None, (summary, meanings[0].meaning)))
-        step = meanings[0].format_step(name)
+        advice = meanings[0].format_step(name)
     if _are_reported_nodes_back(view, name, conditions):
         summary = f"{_describe_state(operator)}, but the node that it names is Ready again"
-        step = f"If it stays degraded, read its log: {format_log_command(name)}"
+        advice = f"If it stays degraded, read its log: {format_log_command(name)}"
+    step = make_manual_step(advice)
+    if _may_be_outdated(view, health, name):
+        step = replace(step, problem=FindingCode.OPERATOR_DEGRADED)
+        step = make_operator_wait(step, f"to report the recovery. {advice}")
     evidence = make_rows("Condition", *map(quote_condition, conditions[:MAX_CONDITIONS_QUOTED]))
     causes = _list_degraded_operator_causes(view, name)
     if conditions and find_rollout_obstacle(conditions) is conditions[0]:
@@ -137,6 +145,28 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
         effect_of=causes,
         effect_evidence=tuple(notes),
     )
+
+
+def _may_be_outdated(view: ClusterView, health: ClusterHealth, operator: str) -> bool:
+    facts = view.platform
+    for condition in list_degraded(facts.list_conditions(operator)):
+        is_old = view.now - (condition.changed_at or view.now) > REPORT_OVERDUE_SECONDS
+        if is_old and not get_meaning(condition).follows_member:
+            return False  # no recovery of a member ends it
+    report = facts.etcd_report.member_report if operator == "etcd" else None
+    counts_too_few = report is not None and report.available < health.quorum.healthy
+    return (counts_too_few and not _is_report_overdue(facts, view.now)) or facts.may_operators_lag(view.now)
+
+
+def _is_report_overdue(facts: PlatformFacts, now: float) -> bool:
+    """Return whether the pods of all members that the operator calls failed became ready long ago."""
+    operator = facts.seen_etcd_operator
+    report, degraded = operator.member_report, operator.find_condition("EtcdMembersDegraded")
+    if report is None or degraded is None or degraded.status != "True" or not degraded.changed_at:
+        return False
+    pods = [pod for pod in get_seen(facts.pods, ()) if report.is_name_reported_failed(pod.node)]
+    limit = now - REPORT_OVERDUE_SECONDS
+    return bool(pods) and all(p.is_ready and degraded.changed_at < p.ready_changed_at < limit for p in pods)
 
 
 def _are_reported_nodes_back(view: ClusterView, name: str, conditions: Sequence[OperatorCondition]) -> bool:
@@ -172,8 +202,8 @@ def _check_rollouts_of_degraded_operators(operators: Sequence[OperatorFacts]) ->
             EvidenceRow("Progressing", f"{text.join_with_and(names)}, but also degraded or not available"),
             _NO_BACKUP_NOTE,
         ),
-        "The rollout may not finish until the other findings are resolved.",
-        wait=Wait(ROLLOUT_OVERDUE_SECONDS),
+        make_wait(ROLLOUT_OVERDUE_SECONDS),
+        caution="The rollout may not finish until the other findings are resolved.",
     )
 
 
@@ -258,7 +288,7 @@ def _check_operator_report(
         Severity.ADVICE,
         f"The etcd operator reports {report.available} of {report.members} members available.",
         (EvidenceRow("Operator", f"“{text.sanitize(report.message)}”"), detail),
-        step,
+        make_manual_step(step),
         effect_of=tuple(make_failed_member_key(row.member) for row in failed_members),
     )
 

@@ -8,6 +8,7 @@ from itertools import pairwise
 
 from etcdtui import text
 from etcdtui.guidance.hints import ReadKey
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step, make_wait
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.growth_rate import compute_growth_rate
@@ -37,7 +38,6 @@ from etcdtui.model.findings.finding import (
     Finding,
     Rule,
     Severity,
-    Wait,
     make_slow_member_key,
 )
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_latency_row, make_rows
@@ -86,7 +86,7 @@ def check_disk_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
                 EvidenceRow("Members", f"{values} ms"),
                 EvidenceRow("Alert fires at", f"{alert * 1000:.0f} ms"),
             ),
-            view.hints.advise_diagnosis(slowest.label),
+            NextStep(NextStepKind.DIAGNOSE, view.hints.advise_diagnosis(slowest.label)),
             member_id=slowest.id,
             effect_of=(make_slow_member_key(slowest),),
         )
@@ -111,8 +111,7 @@ def check_lag(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                     ),
                     EvidenceRow("Note", "Beyond the limit, the leader sends it the whole database."),
                 ),
-                "Wait until it has caught up. Do not reboot or remove any member.",
-                name,
+                subject=name,
             )
             yield _limit_lag_wait(view, finding)
 
@@ -122,12 +121,14 @@ def _limit_lag_wait(view: ClusterView, finding: Finding) -> Finding:
     seconds, limit = count_seconds_without_change(view), Cause.CATCHING_UP.info.wait_seconds
     if seconds <= limit:
         later_step = "" if seconds else "After that, check its disk and its network."
-        return replace(finding, wait=Wait(limit, later_step))
+        return replace(finding, step=make_wait(limit, later_step), caution="Do not remove any member.")
     conditions = list_condition_rows(view.platform.seen_etcd_operator.conditions)
     return replace(
         finding,
         evidence=(*finding.evidence, EvidenceRow("Note", "No recent restart explains it."), *conditions),
-        next_step=f"Check the disk and the network of {finding.subject}. Do not reboot or remove any member.",
+        step=make_manual_step(
+            f"Check the disk and the network of {finding.subject}. Do not reboot or remove any member."
+        ),
     )
 
 
@@ -152,8 +153,10 @@ def check_database_sizes(view: ClusterView, health: ClusterHealth) -> Iterator[F
                     EvidenceRow("In use", text.format_size(in_use)),
                     EvidenceRow("Risk", "At the quota, etcd rejects writes (alarm NOSPACE)."),
                 ),
-                f"{view.hints.format_key(ReadKey.SPACE)} shows what fills it. Free unused pages: "
-                f"{view.hints.format_write_key(WriteKey.DEFRAGMENTATION, view.read_only)}",
+                make_manual_step(
+                    f"{view.hints.format_key(ReadKey.SPACE)} shows what fills it. Free unused pages: "
+                    f"{view.hints.format_write_key(WriteKey.DEFRAGMENTATION, view.read_only)}"
+                ),
                 name,
                 effect_of=("alarm-nospace",),
                 alert=Alert.QUOTA,
@@ -169,7 +172,9 @@ def check_database_sizes(view: ClusterView, health: ClusterHealth) -> Iterator[F
                 f"{name}: {text.format_size(size - in_use)} of the {text.format_size(size)} "
                 "database is free pages.",
                 make_rows("Note", "Compaction freed them, but the file does not shrink by itself."),
-                f"{step}: {view.hints.format_write_key(WriteKey.DEFRAGMENTATION, view.read_only)}",
+                make_manual_step(
+                    f"{step}: {view.hints.format_write_key(WriteKey.DEFRAGMENTATION, view.read_only)}"
+                ),
                 name,
                 alert=Alert.FRAGMENTATION,
             )
@@ -211,7 +216,9 @@ def check_database_growth(view: ClusterView, health: ClusterHealth) -> Iterator[
             EvidenceRow("Database", text.format_size(largest_size), text.format_size(quota)),
             EvidenceRow("Forecast from", basis),
         ),
-        f"{view.hints.format_key(ReadKey.SPACE)} shows what fills it. At the quota, etcd rejects writes.",
+        make_manual_step(
+            f"{view.hints.format_key(ReadKey.SPACE)} shows what fills it. At the quota, etcd rejects writes."
+        ),
         effect_of=("alarm-nospace", f"quota-{row.member.hex_id}"),
         alert=Alert.GROWTH,
     )

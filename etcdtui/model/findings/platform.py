@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
+from etcdtui.guidance.next_step import make_manual_step, make_wait
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.api_route import HOST_IDENTITY
 from etcdtui.model.cluster.departures import find_departures
@@ -20,7 +21,6 @@ from etcdtui.model.findings.finding import (
     Finding,
     Rule,
     Severity,
-    Wait,
     make_failed_member_key,
     make_reported_member_key,
 )
@@ -51,6 +51,9 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if is_bypassed and is_unresponsive:
             summary, unchecked = "The Kubernetes API is not responding at its address.", ""
             step = "Check this machine's route to the API, then the load balancer and DNS."
+        if is_unresponsive and not view.hosts:
+            step = ""  # the finding about etcd says how to get in
+        returns_with_etcd = bool(list_problems(view)) and not health.quorum.healthy
         finding = Finding(
             FindingCode.API_UNAVAILABLE,
             "api",
@@ -60,9 +63,7 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             + make_rows("Ongoing for", duration)
             + make_rows("Not checked", unchecked)
             + _describe_stand_in(view),
-            ""
-            if is_unresponsive and not view.hosts
-            else step,  # the finding about etcd then says how to get in
+            make_manual_step(step, is_due=not returns_with_etcd),
             # The "quorum" finding exists only while quorum is lost.
             effect_of=("quorum", NO_NETWORK_FINDING_KEY) if is_unresponsive else (),
         )
@@ -76,7 +77,7 @@ def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             make_rows(
                 "Cause", "The kubeconfig sets insecure-skip-tls-verify, or uses an address without https."
             ),
-            "Add this cluster's certificate-authority-data to the kubeconfig.",
+            make_manual_step("Add this cluster's certificate-authority-data to the kubeconfig."),
         )
 
 
@@ -91,7 +92,9 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.WARNING,
             "The member list does not match the control plane nodes.",
             make_rows("Without node", text.join_with_and(without_node)),
-            "Unless a member is being replaced, restart the kubelet of each host that has no node.",
+            make_manual_step(
+                "Unless a member is being replaced, restart the kubelet of each host that has no node."
+            ),
             effect_of=tuple(make_failed_member_key(members[name]) for name in without_node),
         )
     for node in nodes:
@@ -114,7 +117,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.WARNING,
                 f"Node {text.sanitize(node.name)} is not Ready{cause}.",
                 report,
-                fault.step if fault else step,
+                make_manual_step(fault.step if fault else step),
                 node.name,
                 member_id=member.id if member else None,
                 effect_of=keys,
@@ -127,7 +130,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.WARNING,
                 f"Node {text.sanitize(node.name)} has disk pressure: its kubelet evicts pods.",
                 make_rows("Note", "By default, etcd shares that disk."),
-                "Free up space over SSH: sudo du -xhd2 /var | sort -h | tail",
+                make_manual_step("Free up space over SSH: sudo du -xhd2 /var | sort -h | tail"),
                 node.name,
             )
     explained = {
@@ -150,12 +153,13 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.WARNING if departure.is_stuck else Severity.ADVICE,
             departure.reason,
             report + make_rows("Machine", machine.report if machine else "") + make_rows("Note", caution),
-            "" if may_be_deleted else departure.next_step,
+            make_wait(departure.wait_seconds, departure.later_step)
+            if departure.ends_by_itself
+            else make_manual_step("" if may_be_deleted else departure.next_step),
             departure.node,
             effect_of=(make_reported_member_key(departure.node),),
             effect_evidence=report if departure.is_stuck else (),
             is_routine=departure.ends_by_itself,
-            wait=Wait(departure.wait_seconds, departure.later_step) if departure.ends_by_itself else None,
         )
     for pod in get_seen(view.platform.pods, ()):
         is_recent = view.now - pod.ready_changed_at < Cause.STARTING.info.wait_seconds
@@ -169,7 +173,9 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"Pod {text.sanitize(pod.name)}: {text.sanitize(pod.waiting)}, "
                 f"{text.format_count(pod.restarts, 'restart')}.",
                 make_rows("Containers", f"{pod.ready} of {pod.containers} ready"),
-                f"To see why, run: oc describe pod -n openshift-etcd {text.sanitize(pod.name)}",
+                make_manual_step(
+                    f"To see why, run: oc describe pod -n openshift-etcd {text.sanitize(pod.name)}"
+                ),
                 pod.node,
                 member_id=member.id if member else None,
                 effect_of=(member_key, make_reported_member_key(pod.node)),
@@ -229,8 +235,10 @@ def check_shared_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
                     "Deleting one takes the node down, and can erase all its disks. The etcd operator's hook "
                     "does not prevent that.",
                 ),
-                f"Do not delete a Machine of {text.sanitize(host.node)}. "
-                f"See {view.hints.format_help_command('bare-metal')}",
+                make_manual_step(
+                    f"Do not delete a Machine of {text.sanitize(host.node)}. "
+                    f"See {view.hints.format_help_command('bare-metal')}"
+                ),
                 host.node,
             )
 
@@ -238,7 +246,6 @@ def check_shared_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report pending kubelet certificate requests. A rebuilt node cannot join until they are approved."""
     if csr_nodes := view.platform.seen_csr_nodes:
-        action = make_approval_step(view)
         yield Finding(
             FindingCode.CSRS_PENDING,
             "csrs",
@@ -248,8 +255,7 @@ def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iter
                 "Note",
                 "A node joins when its CSRs are approved: first the client, then the serving certificate.",
             ),
-            action.message,
-            action=action,
+            make_approval_step(view),
         )
 
 

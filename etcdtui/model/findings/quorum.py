@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.cluster.health import (
     ELECTION_SECONDS,
     ClusterHealth,
@@ -45,24 +45,25 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report the state of the whole cluster, unless it is healthy."""
     manager = find_external_manager(view)
     if health.level is HealthLevel.NO_QUORUM:
-        action = choose_quorum_step(view, health, list_problems(view))
+        quorum_step = choose_quorum_step(view, health, list_problems(view))
 
         summary = "Quorum lost: etcd is rejecting writes and the API is down."
         if health.is_stalled_with_leader:
             summary = "Requests are timing out, although the members still follow a leader."
         # An interrupted run may have stopped the members on purpose, and is the first of the next steps.
         left_locks = (f for f in check_locks(view, health) if f.code is FindingCode.LOCK_LEFT)
-        interrupted = next((finding.action for finding in left_locks if finding.action), None)
+        interrupted = next((f for f in left_locks if f.step and f.step.is_due), None)
         yield Finding(
             FindingCode.QUORUM_LOST,
             "quorum",
             Severity.CRITICAL,
             summary,
             make_rows("Members", health.summary) + make_rows("Seen from", view.query_host),
-            (interrupted or action).message,
-            member_id=action.member_id,
-            action=action,
+            quorum_step,
+            member_id=quorum_step.member_id,
             alert=Alert.INSUFFICIENT_MEMBERS,
+            caution=f"{interrupted.summary} {interrupted.next_step}" if interrupted else "",
+            is_step_shown=interrupted is None,
         )
     elif health.is_electing:
         message = "Wait a few seconds for the election."
@@ -72,8 +73,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.WARNING,
             "No member can confirm a read, as during the election of a leader.",
             make_rows("Members", health.summary),
-            message,
-            action=NextStep(
+            NextStep(
                 NextStepKind.WAIT, message, problem=FindingCode.ELECTION, wait_seconds=2 * ELECTION_SECONDS
             ),
         )
@@ -86,8 +86,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.CRITICAL,
             "The state of etcd is unknown: the API does not answer, and no host is known.",
             (),
-            message,
-            action=NextStep(NextStepKind.MANUAL, message, command=command, problem=FindingCode.STATE_UNKNOWN),
+            NextStep(NextStepKind.MANUAL, message, command=command, changes_nothing=True),
         )
     elif health.level is HealthLevel.UNKNOWN and manager is not None and manager.is_hosted:
         yield Finding(
@@ -96,7 +95,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.WARNING,
             "etcd is not in this cluster.",
             make_rows("Members", health.summary),
-            manager.hint,
+            make_manual_step(manager.hint, changes_nothing=True),
         )
     elif health.level is HealthLevel.UNKNOWN and view.is_saved_without_hosts:
         message = "Save the etcd operator's report too: oc get clusteroperator etcd -o yaml"
@@ -107,9 +106,12 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.WARNING,
             summary,
             make_rows("Members", health.summary),
-            message,
+            make_manual_step(message, changes_nothing=True),
         )
     elif health.level is HealthLevel.UNKNOWN:
+        advice = (
+            advise_on_api_access(view) or "First restore access to a host or the API; see the other findings."
+        )
         diagnosed = (
             problem for problem in list_problems(view) if has_trait(problem.cause, Trait.CERTIFICATE)
         )
@@ -122,10 +124,8 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.CRITICAL,
             "The state of etcd is unknown.",
             make_rows("Members", health.summary),
-            (step.message if step else advise_on_api_access(view))
-            or "First restore access to a host or the API; see the other findings.",
+            step or make_manual_step(advice, changes_nothing=True),
             effect_of=(NO_LOGIN_FINDING_KEY, NO_NETWORK_FINDING_KEY),
-            action=step,
         )
     elif _has_no_fault_tolerance(health) and not health.expected_members:
         names = text.join_with_and([row.member.label for row in list_failed_members(health)])
@@ -138,7 +138,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.WARNING,
             "One more failure will lose quorum.",
             make_rows("Members", health.summary),
-            f"Do not reboot any control plane node. Recover {names or 'the failed member'} first.",
+            caution=f"Do not reboot any control plane node. Recover {names or 'the failed member'} first.",
             effect_of=tuple(causes),
         )
 
@@ -163,9 +163,8 @@ def check_missing_members(view: ClusterView, health: ClusterHealth) -> Iterator[
     member_count = text.format_count(health.quorum.voters, "member")
     node_count = health.expected_members or len(join_nodes(view))
     summary = f"{member_count} for {node_count} control plane nodes: {tolerance_note}."
-    action = problems[0].step if problems else None
-    step = action.message if action else "Compare the member list with the nodes."
-    is_routine = is_exchange_running(view, health) and (action is None or action.kind is NextStepKind.WAIT)
+    step = problems[0].step if problems else make_manual_step("Compare the member list with the nodes.")
+    is_routine = is_exchange_running(view, health) and (not problems or step.kind is NextStepKind.WAIT)
     yield Finding(
         FindingCode.WORK_IN_PROGRESS if is_routine else FindingCode.MEMBERS_MISSING,
         "voters",
@@ -173,10 +172,10 @@ def check_missing_members(view: ClusterView, health: ClusterHealth) -> Iterator[
         "A control plane node is being exchanged." if is_routine else summary,
         make_rows("Cause", *(f"{problem.summary}." for problem in problems))
         + make_rows("Members", health.summary),
-        f"Do not reboot other nodes. {step}",
+        step,
+        caution="Do not reboot other nodes.",
         effect_of=(SPLIT_CLUSTER_FINDING_KEY, "exchange"),
         cause=problems[0].cause if problems else None,
-        action=action,
         is_routine=is_routine,
     )
 
@@ -192,10 +191,9 @@ def check_unfinished_exchange(view: ClusterView, health: ClusterHealth) -> Itera
                 make_rows(
                     "Note", "Never remove the etcd operator's hook from a Machine: it protects the member."
                 ),
-                problem.step.message,
+                problem.step,
                 problem.node.name,
                 cause=problem.cause,
-                action=problem.step,
             )
 
 

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdtui import text
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.operators.degraded_conditions import get_meaning, list_degraded
@@ -75,10 +75,9 @@ def _make_routine_finding(health: ClusterHealth, name: str, cause: Cause, state:
         Severity.ADVICE,
         f"etcd on {text.sanitize(name, 100)} {state}.",
         make_rows("Members", health.summary),
-        message,
+        NextStep(NextStepKind.WAIT, message, node=name, problem=cause, wait_seconds=seconds),
         name,
         cause=cause,
-        action=NextStep(NextStepKind.WAIT, message, node=name, problem=cause, wait_seconds=seconds),
         is_routine=True,
     )
 
@@ -112,8 +111,8 @@ def _make_failure_finding(view: ClusterView, name: str) -> Finding:
             problem = Cause.NODE_DOWN
     elif pod and pod.etcd_error:
         finding = replace(finding, evidence=make_rows("Last error", shorten_message(pod.etcd_error)))
-    action = NextStep(NextStepKind.MANUAL, f"Do not reboot other nodes. {step}", node=name, problem=problem)
-    return replace(finding, next_step=action.message, action=action)
+    message = f"Do not reboot other nodes. {step}"
+    return replace(finding, step=NextStep(NextStepKind.MANUAL, message, node=name, problem=problem))
 
 
 def _find_unready_node(view: ClusterView, name: str) -> NodeFacts | None:
@@ -150,7 +149,7 @@ def check_reported_backup(view: ClusterView, health: ClusterHealth) -> Iterator[
         f"{node} holds a backup from before an update{age_note}.",
         make_rows("Operator", shorten_message(operator.recent_backup, 400))
         + make_rows("Note", "The backup was not checked."),
-        "Copy it off the node, in case a restore becomes necessary.",
+        make_manual_step("Copy it off the node, in case a restore becomes necessary."),
         operator.recent_backup_node,
     )
 

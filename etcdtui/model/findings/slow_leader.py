@@ -32,9 +32,8 @@ def offer_leadership_transfer(view: ClusterView, health: ClusterHealth, finding:
     report = get_diagnosis(view, leader.member.id)
     if find_faster_leader(view, leader) is None or (report is not None and report.next_leader_id is None):
         return finding
-    step = view.hints.advise_repair("transfer leadership", view.read_only, leader.member.label)
-    action = NextStep(NextStepKind.REPAIR, step, leader.member.id)
-    diagnose_hint = view.hints.choose_wording(
-        " Press Enter to diagnose.", f". {view.hints.advise_diagnosis(leader.member.label)}"
+    name, problem = leader.member.label, finding.cause or finding.code
+    message = view.hints.advise_repair("transfer leadership", view.read_only, name)
+    return replace(
+        finding, step=NextStep(NextStepKind.REPAIR, message, leader.member.id, name, problem=problem)
     )
-    return replace(finding, next_step=step if view.read_only else f"{step}{diagnose_hint}", action=action)

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 
 from etcdtui import text
 from etcdtui.guidance.hints import HintStyle
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.latency import RTT_ALERT_SECONDS
 from etcdtui.model.cluster.measurements.slowness import (
@@ -61,7 +62,7 @@ def check_leader_changes(view: ClusterView, health: ClusterHealth) -> Iterator[F
                     "Usual causes", "a slow disk, too little CPU, the network, or leadership transfers"
                 ),
             ),
-            _advise_profiling(view.hints),
+            make_manual_step(_advise_profiling(view.hints)),
             effect_of=("quorum",),
             alert=Alert.LEADER_CHANGES,
         )
@@ -124,7 +125,7 @@ def check_peer_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
             *make_rows("Medians", *links),
             EvidenceRow("Usual causes", "the network, or too little CPU at either end"),
         ),
-        view.hints.advise_diagnosis(row.member.label),
+        NextStep(NextStepKind.DIAGNOSE, view.hints.advise_diagnosis(row.member.label)),
         row.member.label,
         member_id=row.member.id,
         effect_of=(*cause_keys, ELECTIONS_KEY),
@@ -168,7 +169,9 @@ def check_failed_requests(view: ClusterView, health: ClusterHealth) -> Iterator[
                     f"in the last {text.format_duration(window)}",
                 ),
             ),
-            f"Read the errors in its log ({view.hints.format_key_hint('press l on the member', 'logs')}).",
+            make_manual_step(
+                f"Read the errors in its log ({view.hints.format_key_hint('press l on the member', 'logs')})."
+            ),
             row.member.label,
             effect_of=("alarm-nospace", "alarm-corrupt", *_list_cause_keys(health)),
             alert=Alert.REQUESTS_FAIL,
@@ -190,7 +193,7 @@ def check_failed_requests(view: ClusterView, health: ClusterHealth) -> Iterator[
                 EvidenceRow("Effect", "These writes were not committed."),
                 EvidenceRow("Usual causes", "a missing leader, a slow disk, too little CPU, or the network"),
             ),
-            _advise_profiling(view.hints),
+            make_manual_step(_advise_profiling(view.hints)),
             row.member.label,
             effect_of=(*_list_cause_keys(health), "requests-fail"),
             alert=Alert.PROPOSALS_FAIL,

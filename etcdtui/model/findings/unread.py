@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.unread_sources import SourceKind, UnreadSource, list_unread_sources
@@ -56,7 +56,9 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
         and (source.kind is SourceKind.HOST or (source in api_sources and is_api_needed))
         for source in sources
     )
-    action = make_answer_wait(view, NextStep(NextStepKind.WAIT, "")) if is_worth_waiting else None
+    step = make_manual_step(f"To check your access, run: {view.hints.format_cli_command('doctor')}")
+    if is_worth_waiting:
+        step = make_answer_wait(view, step)
     kinds = {source.kind for source in sources}
     notes = [note for kind, note in _UNCHECKED_BY_KIND.items() if kind in kinds]
     errors = describe_unknown(source.unknown for source in sources if source.unknown.problem)
@@ -66,8 +68,7 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
         Severity.WARNING if is_blind and is_api_needed else Severity.ADVICE,
         f"Not read: {describe_unknown((source.unknown for source in sources), brief=True)}.",
         make_rows("Error", errors) + make_rows("Note", *notes),
-        action.message if action else f"To check your access, run: {view.hints.format_cli_command('doctor')}",
-        action=action,
+        step,
     )
 
 
@@ -83,7 +84,9 @@ def _report_unsaved_sources(view: ClusterView, sources: Sequence[UnreadSource]) 
         evidence += make_rows("Minor parts", join_with_and([source.unknown.subject for source in minor]))
     summary = f"Not in {view.origin_label}: {join_with_and(list(dict.fromkeys(subjects)))}."
     step = f"To check the rest, run this on the live cluster: {view.hints.format_cli_command('status')}"
-    return Finding(FindingCode.NOT_READ, "not-read", Severity.ADVICE, summary, evidence, step)
+    return Finding(
+        FindingCode.NOT_READ, "not-read", Severity.ADVICE, summary, evidence, make_manual_step(step)
+    )
 
 
 def _has_own_finding(source: UnreadSource) -> bool:

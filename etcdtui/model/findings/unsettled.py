@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from dataclasses import replace
 
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_wait
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.operators.messages import shorten_message
 from etcdtui.model.cluster.operators.open_items import (
@@ -26,7 +27,7 @@ from etcdtui.model.cluster.unread_sources import (
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Rule, Severity, Wait, make_reported_member_key
+from etcdtui.model.findings.finding import Finding, Rule, Severity, make_reported_member_key
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.sources.evidence_rows import make_rows
 from etcdtui.model.sources.unknown import Unknown
@@ -38,11 +39,11 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
     for node, kind in find_restore_pods(view).items():
         status = describe_restore_pod(node, kind)
         endangers_others = kind is RestorePod.QUORUM and health.quorum.voters > 1
-        action = None
+        step = None
         if is_rollout_due(view) is False and _is_healthy_and_idle(view, health):
             command = format_redeployment_command("etcd")
             message = f"To replace the restore pod, run: {command}"
-            action = NextStep(
+            step = NextStep(
                 NextStepKind.MANUAL, message, node=node, command=command, problem=FindingCode.RESTORE_POD
             )
         yield Finding(
@@ -51,9 +52,9 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
             Severity.CRITICAL if endangers_others else Severity.WARNING,
             f"{status.state}.",
             make_rows("Note", "The etcd operator will replace it in its next rollout."),
-            status.next_step,
+            step,
             node,
-            action=action,
+            caution=status.step.message,
         )
 
 
@@ -76,10 +77,9 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             f"{status.state[:1].upper()}{status.state[1:]}.",
             list_condition_rows(facts.conditions)
             or make_rows("Note", "The etcd operator does not skip a node."),
-            status.next_step,
+            _choose_rollout_step(health, status),
             node,
             effect_of=("voters", make_reported_member_key(node)),
-            action=_make_rollout_step(status, node),
         )
     elif facts.nodes_behind and not any(
         o.name == "etcd" and o.progressing for o in view.platform.seen_operators
@@ -94,10 +94,9 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             make_rows(
                 "Note", "The operator's rollout restarts it. A backup is refused while a rollout is reported."
             ),
-            "Wait for the rollout before you reboot a node.",
+            make_wait(ROLLOUT_OVERDUE_SECONDS),
             "etcd",
             effect_of=("operator-etcd",),
-            wait=Wait(ROLLOUT_OVERDUE_SECONDS),
         )
     elif not facts.nodes_behind and is_rollout_due(view) is True:
         yield Finding(
@@ -110,9 +109,8 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
                 "The members have changed since the etcd operator's latest revision. "
                 "Its next revision will restart them all.",
             ),
-            "Wait until it has finished before you back up or reboot.",
+            make_wait(ROLLOUT_OVERDUE_SECONDS),
             effect_of=("voters", "tolerance"),
-            wait=Wait(ROLLOUT_OVERDUE_SECONDS),
         )
 
 
@@ -131,7 +129,6 @@ def check_other_rollouts(view: ClusterView, health: ClusterHealth) -> Iterator[F
         ):
             # The installer waits for a pod whose manifest was moved away, until there is a newer revision.
             is_missing = _is_healthy_and_idle(view, health) and _list_hosts_without_pod(view, operator.name)
-            action = _make_redeployment_step(operator.name) if is_missing else None
             state = f"The rollout of {operator.name} has not finished after {format_duration(seconds)}"
             status = explain_overdue_rollout(view, operator.name, state)
             conditions = list_condition_rows(view.platform.list_conditions(operator.name), operator.name)
@@ -141,17 +138,16 @@ def check_other_rollouts(view: ClusterView, health: ClusterHealth) -> Iterator[F
                 Severity.WARNING,
                 f"{status.state}.",
                 conditions or make_rows("Message", shorten_message(operator.message)),
-                action.message if action else status.next_step,
+                _make_redeployment_step(operator.name)
+                if is_missing
+                else _choose_rollout_step(health, status),
                 operator.name,
-                action=action or _make_rollout_step(status),
             )
 
 
-def _make_rollout_step(status: OpenItem, node: str = "") -> NextStep | None:
-    if not status.command:
-        return None
-    problem = FindingCode.ROLLOUT_STUCK
-    return NextStep(NextStepKind.MANUAL, status.next_step, node=node, command=status.command, problem=problem)
+def _choose_rollout_step(health: ClusterHealth, item: OpenItem) -> NextStep:
+    """Only the members can show whether the node that holds up a rollout is still needed."""
+    return replace(item.step, is_due=health.is_confirmed_by_etcd)
 
 
 def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -161,15 +157,13 @@ def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Find
         return
     for pod in (o.name for o in facts.operators if o.name in CONTROL_PLANE_OPERATORS and not o.progressing):
         if names := _list_hosts_without_pod(view, pod):
-            action = _make_redeployment_step(pod)
             yield Finding(
                 FindingCode.POD_MISSING,
                 f"missing-{pod}",
                 Severity.WARNING,
                 f"The {pod} pod is missing on {join_with_and(names)}.",
                 make_rows("Observed", f"The kubelet has no {pod}-pod.yaml, and no rollout is running."),
-                action.message,
-                action=action,
+                _make_redeployment_step(pod),
             )
 
 

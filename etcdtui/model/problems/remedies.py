@@ -143,7 +143,7 @@ def _check_operator_can_issue(view: ClusterView, renewal: NextStep) -> NextStep:
     if renewal.problem != Cause.CERTIFICATE_EXPIRING:  # the rollout would wait for this member forever
         return make_manual_repair(view, renewal)
     if overdue := describe_overdue_rollout(view):
-        message = f"The operator issues no certificates, because {overdue.state}. {overdue.next_step}"
+        message = f"The operator issues no certificates, because {overdue.state}. {overdue.step.message}"
         return replace(renewal, kind=NextStepKind.MANUAL, message=message, command="")
     message = "Wait up to an hour for the rollout. Until it ends, the operator issues no certificates."
     return replace(

@@ -128,7 +128,7 @@ def build_open_item_facts(view: ClusterView, *next_steps: str) -> dict[str, Any]
     The steps for the open items come before ``next_steps``.
     """
     items = list_open_items(view)
-    item_steps = dict.fromkeys(item.next_step for item in items)  # without duplicates
+    item_steps = dict.fromkeys(item.step.message for item in items)  # without duplicates
     steps = [*item_steps, *_advise_on_unread_operator(view), *next_steps]
     facts: dict[str, Any] = {NEXT_STEPS_FACT: steps} if steps else {}
     if items:

@@ -150,7 +150,7 @@ def _suggest_next_step(view: ClusterView) -> str:
     Neither of these clears by itself.
     """
     if stuck_target := describe_blocked_rollout(view):
-        return f"For now {stuck_target.state}. {stuck_target.next_step}"
+        return f"For now {stuck_target.state}. {stuck_target.step.message}"
     health = assess_cluster(view).health
     if health.expected_members and is_guard_blocking(view.platform.seen_etcd_operator, health):
         return f"The quorum guard is blocking the rollout. To turn the quorum guard off: {GUARD_OFF_COMMAND}"

@@ -82,18 +82,20 @@ def list_pane_findings(state: ScreenState) -> list[Finding]:
     """Return the findings for the pane. Of the good news, only the last backup adds to the header."""
     banner = state.findings[0] if needs_banner(state) else None
     return [
-        replace(finding, next_step="") if banner and _is_step_in_banner(finding, banner) else finding
+        replace(finding, caution="", is_step_shown=False)
+        if banner and _is_step_in_banner(finding, banner)
+        else finding
         for finding in group_findings_by_cause(list_findings_outside_banner(state))
         if finding.severity is not Severity.GOOD or finding.code is FindingCode.BACKUP_GOOD
     ]
 
 
 def _is_step_in_banner(finding: Finding, banner: Finding) -> bool:
-    if finding.action is None or banner.action is None:
+    if finding.step is None or banner.step is None:
         return False
     if banner.code is FindingCode.QUORUM_LOST and finding.code is FindingCode.MEMBER_FAILED:
-        return finding.action.member_id == banner.action.member_id
-    return finding.action == banner.action
+        return finding.step.member_id == banner.step.member_id
+    return finding.step == banner.step
 
 
 def choose_empty_text(state: ScreenState) -> str:

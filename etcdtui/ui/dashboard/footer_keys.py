@@ -100,8 +100,8 @@ def choose_recommended_key(state: ScreenState, selection: Selection) -> str:
         return _choose_key_for_step(state, problem.step if problem else None, row.name)
     if not isinstance(row, Finding):
         return ""
-    if row.action is not None or row.member_id is not None:
-        return _choose_key_for_step(state, row.action, selection.target)
+    if (row.step and row.step.problem) or row.member_id is not None:
+        return _choose_key_for_step(state, row.step, selection.target)
     if row.code in _CODES_SOLVED_BY_BACKUP and state.health.level is HealthLevel.HEALTHY:
         return "b"
     return "u" if row.code is FindingCode.UPLOAD_MISSING else ""
@@ -117,7 +117,7 @@ def _choose_key_for_member(state: ScreenState, row: MemberHealth) -> str:
     if row.has_only_nospace_alarm:
         return "enter" if state.read_only else "F"  # the alarm's finding names no member
     finding = next((finding for finding in state.findings if finding.member_id == member_id), None)
-    return _choose_key_for_step(state, finding.action, member_id) if finding is not None else ""
+    return _choose_key_for_step(state, finding.step, member_id) if finding is not None else ""
 
 
 def _choose_key_for_step(state: ScreenState, step: NextStep | None, target: NodeRef | None) -> str:

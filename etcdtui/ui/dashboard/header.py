@@ -219,7 +219,7 @@ def _render_next_step(finding: Finding, width: int) -> list[Line]:
         return wrap_line((("   → ", Role.KEY), (sanitize(text), Role.PLAIN)), width, 5)
 
     lines = wrap_step(finding.next_step)
-    command = finding.action.command if finding.action else ""
+    command = finding.step.command if finding.step else ""
     if len(lines) == 1 or not command or not finding.next_step.endswith(f": {command}"):
         return lines
     command_line: Line = (("     ", Role.PLAIN), (sanitize(command), Role.STRONG))

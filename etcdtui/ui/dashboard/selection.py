@@ -29,6 +29,6 @@ class Selection:
             return get_node_ref(self.row)
         if not isinstance(self.row, Finding):
             return None
-        if self.row.member_id is None and self.row.action is not None:
-            return get_step_target(self.row.action)
+        if self.row.member_id is None and self.row.step is not None:
+            return get_step_target(self.row.step)
         return self.row.member_id

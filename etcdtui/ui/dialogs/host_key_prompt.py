@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from etcdtui.errors import HostKeyUnknown
+from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.findings.finding import Finding
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
@@ -33,8 +34,8 @@ def _add_host_key_step(finding: Finding, key: HostKeyUnknown | None) -> Finding:
     if key is None:
         return finding
     if unreadable := _get_unreadable(key):
-        return replace(finding, summary=unreadable.message, next_step=unreadable.hint)
-    return replace(finding, next_step=REVIEW_KEY_STEP)
+        return replace(finding, summary=unreadable.message, step=make_manual_step(unreadable.hint))
+    return replace(finding, step=make_manual_step(REVIEW_KEY_STEP))
 
 
 def _get_unreadable(key: HostKeyUnknown) -> KnownHostsUnreadable | None:

@@ -111,7 +111,7 @@ def render_node_verdict(
     reasons = problem.diagnosis.reasons if problem.diagnosis else ()
     return [
         Paragraph((symbol, (sanitize(problem.summary, 1000), Role.STRONG)), 2),
-        *(() if any(finding.action == problem.step for finding in visible) else (step,)),
+        *(() if any(finding.step == problem.step for finding in visible) else (step,)),
         *render_evidence(reasons),
     ]
 

@@ -82,7 +82,7 @@ def _reports_unlisted_source(view, finding, item):
         return False
     if item.source is Source.ENDPOINT:  # one that refuses etcdtui counts as a failed member
         return row.member.name == item.name and finding.code is FindingCode.MEMBER_FAILED
-    asks_for_diagnosis = finding.action is not None and finding.action.kind is NextStepKind.DIAGNOSE
+    asks_for_diagnosis = finding.step is not None and finding.step.kind is NextStepKind.DIAGNOSE
     return row.member.name == item.name and (asks_for_diagnosis or finding.cause in UNEXPLAINED_CAUSES)
 
 

@@ -17,6 +17,7 @@ from etcdtui.cli.health.status_text import format_status
 from etcdtui.cli.main import main
 from etcdtui.cli.runs.plan_text import print_plan
 from etcdtui.cli.runs.run_lines import RunPrinter
+from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.findings import all_rules
 from etcdtui.model.findings.codes import FindingCode
@@ -99,7 +100,9 @@ def test_colour_changes_neither_the_text_nor_its_wrapping_and_never_outlasts_the
 
 def test_status_takes_its_colours_from_the_severity_and_not_from_the_words(monkeypatch):
     view = make_healthy_view()
-    finding = Finding(FindingCode.QUORUM_SLOW, "slow", Severity.CRITICAL, "✓ HEALTHY \x1b[32m", (), "Act.")
+    finding = Finding(
+        FindingCode.QUORUM_SLOW, "slow", Severity.CRITICAL, "✓ HEALTHY \x1b[32m", (), make_manual_step("Act.")
+    )
     monkeypatch.setattr(all_rules, "RULES", (lambda view, health: [finding],))
     lines = format_status(assess_cluster(view))
     output = "\n".join(apply_colours(line, FakeTerminal()) for line in lines)

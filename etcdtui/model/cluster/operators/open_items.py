@@ -12,6 +12,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
 from etcdtui.guidance.hints import HintStyle
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
@@ -48,13 +49,10 @@ GUARD_ON_COMMAND = (
 
 @dataclass(frozen=True, slots=True)
 class OpenItem:
-    """Something that is not settled yet. ``state`` is a clause that describes it, and ``next_step`` resolves
-    it.
-    """
+    """Something that is not settled yet, as a clause, and the step that resolves it."""
 
     state: str
-    next_step: str
-    command: str = ""  # of that step, if it can be run now
+    step: NextStep
 
 
 def find_restore_pods(view: ClusterView) -> dict[str, RestorePod]:
@@ -74,8 +72,10 @@ def describe_restore_pod(node: str, kind: RestorePod) -> OpenItem:
     name = sanitize(node, 100)
     return OpenItem(
         f"{name} is still running the restore pod",
-        f"Do not restart {name} or its etcd until the operator has replaced the restore pod: "
-        f"{kind.restart_effect}.",
+        make_manual_step(
+            f"Do not restart {name} or its etcd until the operator has replaced the restore pod: "
+            f"{kind.restart_effect}."
+        ),
     )
 
 
@@ -151,7 +151,7 @@ def describe_blocked_rollout(view: ClusterView) -> OpenItem | None:
     if not node.is_kubelet_silent and view.now - node.created_at < NODE_STARTUP_SECONDS:
         return describe_overdue_rollout(view)  # it is joining, and must not be deleted
     state = f"the rollout is waiting for {sanitize(node.name, 100)}, which is not Ready"
-    return OpenItem(state, advise_on_unready_node(view, node.name))
+    return OpenItem(state, make_manual_step(advise_on_unready_node(view, node.name)))
 
 
 def describe_overdue_rollout(view: ClusterView) -> OpenItem | None:
@@ -171,10 +171,12 @@ def describe_overdue_rollout(view: ClusterView) -> OpenItem | None:
         return None
     state = f"the rollout has not started after {format_duration(seconds)}"
     if is_guard_blocking(facts, assess_cluster_health(view)):
-        return OpenItem(state, f"Turn the quorum guard off until all members vote: {GUARD_OFF_COMMAND}")
+        return OpenItem(
+            state, make_manual_step(f"Turn the quorum guard off until all members vote: {GUARD_OFF_COMMAND}")
+        )
     if find_rollout_obstacle(facts.conditions):
         return explain_overdue_rollout(view, "etcd", state)
-    return OpenItem(state, f"Restart the etcd operator: {RESTART_OPERATOR_COMMAND}")
+    return OpenItem(state, make_manual_step(f"Restart the etcd operator: {RESTART_OPERATOR_COMMAND}"))
 
 
 def _describe_failed_installer(view: ClusterView) -> OpenItem | None:
@@ -204,12 +206,14 @@ def explain_overdue_rollout(view: ClusterView, operator: str, state: str) -> Ope
     if condition is None:
         command = f"oc get pods -n openshift-{operator} -o wide"
         step = "Look for an installer that has not completed, or a pod that is not ready. If there is none, "
-        return OpenItem(state, f"{step}restart the operator's pod. To list them, run: {command}")
+        return OpenItem(
+            state, make_manual_step(f"{step}restart the operator's pod. To list them, run: {command}")
+        )
     meaning = get_meaning(condition)
     state = f"{state}, because {meaning.meaning}"
     if meaning.needs_revision:
         return _advise_new_revision(view, operator, state, _FIX_ERROR_FIRST)
-    return OpenItem(state, meaning.format_step(operator))
+    return OpenItem(state, make_manual_step(meaning.format_step(operator)))
 
 
 def _advise_new_revision(view: ClusterView, operator: str, state: str, *first_steps: str) -> OpenItem:
@@ -219,7 +223,8 @@ def _advise_new_revision(view: ClusterView, operator: str, state: str, *first_st
     if not is_safe:
         first_steps = (*first_steps, "make sure that all members are healthy")
     step = ", then ".join((*first_steps, f"force a new revision: {command}"))
-    return OpenItem(state, f"{step[0].upper()}{step[1:]}", command if is_safe else "")
+    message = f"{step[0].upper()}{step[1:]}"
+    return OpenItem(state, NextStep(NextStepKind.MANUAL, message, command=command if is_safe else ""))
 
 
 def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:
@@ -231,14 +236,15 @@ def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:
 def _list_operator_items(view: ClusterView) -> Iterator[OpenItem]:
     """Yield the etcd operator's open items: an unfinished rollout, and a quorum guard that is off."""
     facts = view.platform.seen_etcd_operator
-    wait_advice = "Do not reboot any node until the etcd operator has finished its rollout."
+    message = "Do not reboot any node until the etcd operator has finished its rollout."
+    wait = NextStep(NextStepKind.WAIT, message, wait_seconds=ROLLOUT_OVERDUE_SECONDS)
     if blocked_rollout := describe_blocked_rollout(view):
         yield blocked_rollout
     elif facts.nodes_behind:
         nodes = join_with_and([sanitize(node) for node in facts.nodes_behind])
-        yield OpenItem(f"etcd has yet to be restarted on {nodes}", wait_advice)
+        yield OpenItem(f"etcd has yet to be restarted on {nodes}", wait)
     elif is_rollout_due(view) is True:
-        yield OpenItem("a rollout is pending", wait_advice)
+        yield OpenItem("a rollout is pending", wait)
     if facts.quorum_guard_off:
         yield OpenItem(
             "the quorum guard is off",
@@ -246,14 +252,14 @@ def _list_operator_items(view: ClusterView) -> Iterator[OpenItem]:
         )
 
 
-def advise_enabling_quorum_guard(view: ClusterView, health: ClusterHealth) -> str:
+def advise_enabling_quorum_guard(view: ClusterView, health: ClusterHealth) -> NextStep:
     instruction = view.hints.format_instruction(
         WriteKey.QUORUM_GUARD, "turn the quorum guard on", view.read_only
     )
     if health.expected_members or not all(row.is_voting for row in health.members):
         count = health.expected_members or len(health.members)
-        return f"When all {count} members are voting, {instruction[:1].lower()}{instruction[1:]}"
-    return instruction
+        instruction = f"When all {count} members are voting, {instruction[:1].lower()}{instruction[1:]}"
+    return NextStep(NextStepKind.GUARD, instruction, command=view.hints.format_command(WriteKey.QUORUM_GUARD))
 
 
 def format_redeployment_command(pod: str) -> str:

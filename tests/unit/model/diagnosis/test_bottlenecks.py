@@ -333,7 +333,7 @@ def test_leadership_move_is_not_offered_when_all_disks_are_similarly_slow():
     )
 
 
-def test_compaction_on_all_members_gives_a_single_finding_without_an_action():
+def test_compaction_on_all_members_gives_a_single_finding_without_a_repair():
     view = add_profile(
         *(
             make_member_profile(item, requests=0.02, traffic=Traffic(compacting=0.7))
@@ -341,10 +341,10 @@ def test_compaction_on_all_members_gives_a_single_finding_without_an_action():
         )
     )
     assert [
-        (item.cause, item.action)
+        (item.cause, item.step.kind)
         for item in collect_findings(view, assess_cluster_health(view))
         if item.cause
-    ] == [(Cause.COMPACTING, None)]
+    ] == [(Cause.COMPACTING, "by-hand")]
 
 
 def diagnose(view, member=THIRD_ID):

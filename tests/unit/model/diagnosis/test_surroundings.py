@@ -80,7 +80,7 @@ def test_setup_container_that_does_not_finish_is_shown_with_its_log_and_host():
     setup = PodContainer("setup", "running", is_init=True, created=NOW - 400)
     finding = find_api_finding({"containers": (), "setup_container": setup})
     assert finding.summary == "The API is down: on masternode1, its container setup does not finish."
-    assert "crictl logs" in finding.action.command and "^setup$" in finding.action.command
+    assert "crictl logs" in finding.step.command and "^setup$" in finding.step.command
 
 
 PORT = LogSignature("port", "its port is in use", "bind: address already in use", 87, ended_run=True)

@@ -342,12 +342,12 @@ def get_voters_finding(count: int, *, learner: bool = False, node_count: int = 3
 
 def test_missing_voters_finding_explains_how_the_missing_member_will_join():
     assert get_voters_finding(2).cause is Cause.POD_MISSING
-    joining = get_voters_finding(3, learner=True).action
+    joining = get_voters_finding(3, learner=True).step
     assert (joining.problem, joining.node, joining.wait_seconds) == (Cause.CATCHING_UP, "masternode3", 600)
     # A leftover node whose member was replaced should be deleted. Three voters tolerate a reboot.
     three = get_voters_finding(3, node_count=4, new=3)
     assert three.summary == "3 members for 4 control plane nodes: 1 failure tolerated."
-    assert three.action.node == "masternode4" and "drain it and power it off" in three.next_step
+    assert three.step.node == "masternode4" and "drain it and power it off" in three.next_step
     assert get_voters_finding(3, node_count=4).cause is Cause.POD_MISSING, "without a successor, it stays"
 
 

@@ -125,7 +125,7 @@ def test_next_step_defers_to_pacemaker_when_it_manages_etcd():
         hosts=(make_host_view(1), make_host_view(2)),
         api=facts,
     )
-    assert get_finding(fenced, "voters").action.command == "sudo pcs status"
+    assert get_finding(fenced, "voters").step.command == "sudo pcs status"
 
 
 def test_etcd_of_another_cluster_at_a_member_address_does_not_count_toward_quorum():

@@ -84,7 +84,7 @@ def test_unread_machine_set_is_named_only_while_a_machine_is_missing(machines, i
 
 
 def test_unlinked_machine_of_a_voter_is_a_finding_with_the_patch():
-    command = find(make_view((FIRST, SECOND, UNLINKED)), "machine-unlinked").action.command
+    command = find(make_view((FIRST, SECOND, UNLINKED)), "machine-unlinked").step.command
     assert "m-2 --subresource=status" in command and '"name": "masternode3"' in command
 
 
@@ -106,7 +106,7 @@ def test_machine_that_is_new_or_not_surely_a_voters_is_not_to_be_linked(view):
 def test_failed_machine_of_a_healthy_voter_is_a_finding_that_advises_an_exchange():
     failed = replace(THIRD, failed=True, report="Can't find created instance")
     finding = find(make_view((FIRST, SECOND, failed), state="Inactive"), "machine-failed")
-    assert finding.action.command == ":exchange masternode3"
+    assert finding.step.command == ":exchange masternode3"
     assert "Can't find created instance" in finding.evidence_text
 
 

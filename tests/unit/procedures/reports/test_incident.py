@@ -10,6 +10,7 @@ from unittest.mock import Mock
 import pytest
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.history import FAILED_READ, GraphMetric, MetricHistory, TimelineEvent
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
@@ -37,7 +38,7 @@ DOWN = Finding(
     Severity.CRITICAL,
     "masternode3 is down.",
     make_rows("Error", "connection refused"),
-    "Look.",
+    make_manual_step("Look."),
     "masternode3",
 )
 SLOW = Finding(FindingCode.MEMBER_SLOW, "slow", Severity.WARNING, "masternode2 is slow.")

@@ -372,7 +372,7 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
     ]
     if all_back or not missing_hosts:
         return []
-    steps = [describe_restore_pod(node, kind).next_step for node, kind in find_restore_pods(view).items()]
+    steps = [describe_restore_pod(node, kind).step.message for node, kind in find_restore_pods(view).items()]
     hosts = join_with_and([node.host for node in missing_hosts])
     steps.append(f"Keep {hosts} off: the old data must not start again.")
     steps += [
@@ -386,7 +386,7 @@ def list_remaining_tasks(decision: RestoreTargets, context: StepContext) -> list
     """List the tasks that remain for the user."""
     view = context.view()
     watch_risk = assess_stale_watches(decision, context)
-    tasks = _list_rebuild_steps(decision, view) or [item.next_step for item in list_open_items(view)]
+    tasks = _list_rebuild_steps(decision, view) or [item.step.message for item in list_open_items(view)]
     tasks += list_address_tasks(decision, context)
     tasks += [
         f"{watch_risk.summary}: {watch_risk.explanation}. {task}"
