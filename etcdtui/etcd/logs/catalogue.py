@@ -70,6 +70,7 @@ FILE_OPERATION_REFUSED = Symptom("file-refused", 89, "its file system refused an
 # Their weight is low, because the next start may succeed.
 ETCD_BUG = Symptom("bug", 14, "a bug in etcd")
 BAD_PAGE = Symptom("bad-page", 14, "its database may be damaged")
+DATABASE_PANIC = Symptom("database-panic", 14, "either a bug in etcd or a fault in its database")
 OUTSIDE_ERROR = Symptom("outside", 14, "an error outside etcd")
 UNEXPLAINED_CRASH = Symptom("crash", 13, "it crashed")
 

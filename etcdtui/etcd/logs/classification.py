@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from functools import lru_cache
 
 from etcdtui.etcd.logs.catalogue import CATEGORIES, DELAYS, EVENTS, SYMPTOMS
 from etcdtui.etcd.logs.categories import CLOSED_CONNECTION
+from etcdtui.etcd.logs.crashes import Crash, judge_crash
 from etcdtui.model.cluster.measurements.profile import LogEventKind
 from etcdtui.model.logs import warning_codes
 from etcdtui.model.logs.entries import LogEvent, LogLevel, MessageKind, WarningCategory
@@ -31,7 +33,22 @@ _UNKNOWN_MEANING = "etcdtui has no explanation for this message."
 @lru_cache(maxsize=_CACHE_SIZE)
 def classify_message(level: LogLevel | None, message: str) -> MessageKind:
     """Return the kind of a message, which includes its error. ``level`` is None for text without one."""
-    return _classify_template(level, _VARIABLE_PATTERN.sub("0", message))
+    kind = _classify_template(level, _VARIABLE_PATTERN.sub("0", message))
+    if kind.level is not LogLevel.FATAL:
+        return kind
+    title = _mask_numbers(sanitize(kind.template, _MAX_TITLE_CHARS))
+    category = WarningCategory(warning_codes.CRASH, title, _explain_crash(message))
+    return replace(kind, category=category, is_problem=True)
+
+
+def _explain_crash(message: str) -> str:
+    """Name the cause as the diagnosis would. One line lacks the context that could make it certain."""
+    symptom = SYMPTOMS.search(message)
+    if symptom is None or not symptom.can_be_fatal:
+        symptom, _ = judge_crash(Crash(message))
+    if symptom is None or not symptom.can_be_fatal:
+        return _CRASH_MEANING
+    return f"{_CRASH_MEANING} Its usual cause in etcd: {symptom.description}."
 
 
 @lru_cache(maxsize=_CACHE_SIZE)
@@ -63,9 +80,7 @@ def _infer_level(template: str) -> LogLevel:
 def _choose_category(level: LogLevel, template: str) -> WarningCategory | None:
     if level < LogLevel.WARN and "lost leader" not in template and "a new election" not in template:
         return None  # Raft logs the loss of a leader as mere information.
-    title = sanitize(template.partition(": ")[0] if level < LogLevel.FATAL else template, _MAX_TITLE_CHARS)
-    if level is LogLevel.FATAL:
-        return WarningCategory(warning_codes.CRASH, _mask_numbers(title), _CRASH_MEANING)
+    title = sanitize(template.partition(": ")[0], _MAX_TITLE_CHARS)
     if category := CATEGORIES.search(template):
         return category
     return WarningCategory(UNKNOWN_CATEGORY_CODE, _mask_numbers(title), _UNKNOWN_MEANING)

@@ -76,15 +76,24 @@ _RUNTIME_ERROR_PATTERN = re.compile(
 _WILD_READ_PATTERN = re.compile(r"unexpected fault address|(index|bounds|len|cap) out of range")
 # etcd's storage checked what it read, and found it wrong.
 _FAILED_CHECK_PATTERN = re.compile(
-    r"crc mismatch|checksum|invalid database|freepages: |\bwal(pb)?: (?!failed|cannot)|cannot be repaired"
-    r"|state\.commit \d+ is out of range"
+    r"crc mismatch|checksum|invalid database|all reachable pages|\bwal(pb)?: (?!failed|cannot)"
+    r"|cannot be repaired|state\.commit \d+ is out of range"
 )
+# bbolt read a page, and it was not what it should be.
 _BAD_PAGE_PATTERN = re.compile(
+    r"Page expected to be|unexpected type/flags|invalid (page type|freelist page|meta pages)"
+    r"|non-freelist page|read: zero-length"
+)
+# bbolt walks the file in these functions, before etcd has used it.
+_FILE_CHECK_PATTERN = re.compile(r"b?bolt\.(Open$|.*\.(freepages|check|recursivelyCheck))")
+_MISUSE_PATTERN = re.compile(r"tx closed|managed tx|tx not writable|database not open")
+# What bbolt keeps in memory is inconsistent. A race in etcd does that to a sound file too.
+_PAGE_ACCOUNTING_PATTERN = re.compile(
     r"\b([Pp]ages?|pgid)\b(?! not found| size)|freelist\b(?![ -]type)|circular dependency"
 )
 _BAD_CONTENT_PATTERN = re.compile(
     r"unmarshal|proto: |corrupt|version mismatch|is out of range|unexpected (EOF|smaller)|too small"
-    r"|none as id|assertion failed|\bsnap: |recover(ing)? (v3 )?backend"
+    r"|none as id|\bsnap: |recover(ing)? (v3 )?backend"
 )
 # A read of a key found something other than the index promised, which a damaged file explains too.
 _KEY_READ_PATTERN = re.compile(r"mvcc\..*([rR]ange|storeTxn)")
@@ -150,8 +159,10 @@ def judge_crash(crash: Crash) -> tuple[Symptom | None, CrashSite]:
         return (catalogue.ETCD_BUG if is_bug else None), site
     if site.phase is CrashPhase.STARTING:
         site = CrashSite(CrashPhase.OPENING, site.place)
-    if not _shows_damage(crash, site):
-        return None, site
+    if not _shows_damage(crash, site, stack):
+        if _MISUSE_PATTERN.search(crash.message):
+            return catalogue.ETCD_BUG, site
+        return (catalogue.DATABASE_PANIC if _BBOLT_PATTERN.match(site.place) else None), site
     return (catalogue.DAMAGED_LOG if is_in_log else catalogue.DAMAGED_DATABASE), site
 
 
@@ -175,12 +186,14 @@ def _find_phase(crash: Crash, stack: Stack) -> CrashPhase:
     return CrashPhase.SERVING if stack.place else CrashPhase.UNKNOWN
 
 
-def _shows_damage(crash: Crash, site: CrashSite) -> bool:
+def _shows_damage(crash: Crash, site: CrashSite, stack: Stack) -> bool:
     """Return whether etcd, before it ran, read its own files and found them wrong."""
     if _FAILED_CHECK_PATTERN.search(crash.message) or _BAD_PAGE_PATTERN.search(crash.message):
         return True
     # A running etcd reports these too, so they count only if it is known to have been opening its files.
     if site.phase is not CrashPhase.OPENING:
+        return False
+    if _BBOLT_PATTERN.match(site.place) and not any(map(_FILE_CHECK_PATTERN.match, stack.functions)):
         return False
     if _WILD_READ_PATTERN.search(crash.message):
         return _DECODING_PATTERN.match(site.place) is not None
@@ -194,11 +207,15 @@ def _judge_running_crash(crash: Crash, site: CrashSite) -> Symptom | None:
     if "SIGBUS" in crash.stack_text:
         return None  # a mapped file could not be read
     is_in_bbolt = _BBOLT_PATTERN.match(site.place)
-    if (is_in_bbolt or not site.place) and _BAD_PAGE_PATTERN.search(crash.message):
-        return catalogue.BAD_PAGE
+    if is_in_bbolt or not site.place:
+        if _BAD_PAGE_PATTERN.search(crash.message) or "all reachable pages" in crash.message:
+            return catalogue.BAD_PAGE
+        if _PAGE_ACCOUNTING_PATTERN.search(crash.message):
+            return catalogue.DATABASE_PANIC
     # bbolt trusts the offsets in a page, so a damaged one leads to a wild read, but not to a nil pointer.
-    is_wild_read = is_in_bbolt and _WILD_READ_PATTERN.search(crash.message)
-    if is_wild_read or _FAILED_CHECK_PATTERN.search(crash.message) or not site.place:
+    if is_in_bbolt and _WILD_READ_PATTERN.search(crash.message):
+        return catalogue.DATABASE_PANIC
+    if _FAILED_CHECK_PATTERN.search(crash.message) or not site.place:
         return None
     if _KEY_READ_PATTERN.match(site.place) and _BAD_KEY_PATTERN.search(crash.message):
         return None

@@ -345,11 +345,16 @@ def _diagnose_crash(
         summary, step = f"{symptom}: {crash.description}", "Keep the member. Fix the error that its log names"
         return Diagnosis(Cause.CRASH_LOOP, summary, reasons, step=step, log_entries=(crash,))
     if crash.name != "bug":
-        explanation = crash.description if crash.name == "bad-page" else "cause unknown"
+        is_in_database = crash.name in ("bad-page", "database-panic")
+        explanation = crash.description if is_in_database else "cause unknown"
         diagnosis = _make_unexplained_crash(f"{symptom}{_format_exit_code(exited)}: {explanation}", reasons)
         if others and site.phase is not CrashPhase.OPENING:
             step = "Keep all members. Look for what their hosts, storage or clients have in common"
             return replace(diagnosis, step=step, may_need_replacement=False)
+        if is_in_database:
+            verify = evidence.view.hints.format_cli_command("verify ./db")
+            step = f"Keep the member for now. Copy its member/snap/db, and check the copy with {verify}"
+            return replace(diagnosis, step=step)
         return diagnosis
     logs = evidence.view.hints.format_key(ReadKey.LOGS)
     step = (

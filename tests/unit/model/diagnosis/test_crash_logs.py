@@ -14,6 +14,7 @@ import pytest
 
 from etcdtui.etcd.log_signatures import find_signatures
 from etcdtui.etcd.logs.line_formats import split_line
+from etcdtui.etcd.logs.parser import LogParser
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.probes.probe import (
@@ -28,6 +29,7 @@ from etcdtui.model.cluster.probes.probe import (
 )
 from etcdtui.model.diagnosis.causes import Cause, Confidence, RecommendedAction
 from etcdtui.model.diagnosis.member_rules import diagnose_member
+from etcdtui.model.logs.entries import LogLevel
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.openshift.host.probe_output import parse_member_probe
 from etcdtui.openshift.host.probe_scripts import build_member_script
@@ -230,6 +232,7 @@ BACKEND, MAIN = "etcd/server/v3/mvcc/backend.newBackend", "etcd/server/v3/etcdma
 STARTED, READY = (make_line("info", text) for text in ("starting an etcd server", "serving client traffic"))
 BAD_VALUE, NIL = "proto: illegal tag 0", "runtime error: invalid memory address or nil pointer dereference"
 RANGE = "etcd/server/v3/mvcc.(*storeTxnRead).rangeKeys"
+CURSOR, BAD_INDEX = "bbolt.(*Cursor).Seek", "runtime error: index out of range [3] with length 0"
 SITES = {
     "bad value at the start": (make_panic(BAD_VALUE, RESTORE, NEW_SERVER), Cause.DATA_DAMAGED),
     "bad value in the leader's snapshot": (make_panic(BAD_VALUE, RESTORE, APPLY), Cause.ETCD_BUG),
@@ -272,7 +275,25 @@ SITES = {
         Cause.CRASH_LOOP,
     ),
     "raft gives up": ([STARTED, *make_panic("removed all voters", "raft/v3.(*node).run")], Cause.ETCD_BUG),
-    "bad page in every run": ([READY, *make_panic("page 9 already freed", COMMIT)], Cause.DATA_DAMAGED),
+    "bad page in every run": ([READY, *make_panic("invalid page type: 9: 10", COMMIT)], Cause.DATA_DAMAGED),
+    "page freed twice": ([READY, *make_panic("page 9 already freed", COMMIT)], Cause.CRASH_LOOP),
+    "page freed twice at the start": (
+        make_panic("page 9 already freed", COMMIT, NEW_SERVER),
+        Cause.CRASH_LOOP,
+    ),
+    "closed transaction at the start": (
+        make_panic("assertion failed: tx closed", CURSOR, RESTORE, NEW_SERVER),
+        Cause.ETCD_BUG,
+    ),
+    "bad index in a cursor": (make_panic(BAD_INDEX, CURSOR, RESTORE, NEW_SERVER), Cause.CRASH_LOOP),
+    "bad index in the check of the file": (
+        make_panic(BAD_INDEX, CURSOR, "bbolt.(*Tx).checkBucket", BACKEND),
+        Cause.DATA_DAMAGED,
+    ),
+    "check of the file did not start": (
+        make_panic("freepages: failed to open read only tx", "bbolt.(*DB).freepages"),
+        Cause.CRASH_LOOP,
+    ),
 }
 
 
@@ -299,6 +320,23 @@ def test_bad_page_in_a_running_member_is_not_damage_until_it_recurs():
     log, _ = SITES["bad page in every run"]
     report = diagnose_log(log, previous={"log": [READY, SIGNAL], "exit_code": 0})
     assert report.cause is Cause.CRASH_LOOP and "may be damaged" in report.summary
+
+
+def test_panic_in_bbolt_without_a_sign_of_damage_leads_to_a_check_of_the_file():
+    report = diagnose_log(SITES["page freed twice"][0])
+    assert "corrupt" not in report.summary and "etcdtui verify" in report.step
+
+
+def test_log_summary_calls_only_damaged_data_corrupt():
+    causes = [
+        case["cause"]
+        for case in CASES.values()
+        for entry in LogParser("m", NOW).parse(case["log"])
+        if entry.kind.level is LogLevel.FATAL
+        and entry.kind.category
+        and "corrupt" in entry.kind.category.meaning
+    ]
+    assert set(causes) == {Cause.DATA_DAMAGED}
 
 
 def test_run_that_lasted_for_hours_was_not_opening_its_files():
