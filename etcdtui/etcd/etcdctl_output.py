@@ -57,16 +57,20 @@ def parse_member_list(output: str) -> MemberList:
 
 def parse_endpoint_statuses(output: str) -> dict[str, EndpointStatus]:
     """Parse ``endpoint status -w json``, keyed by endpoint. Members that did not respond are left out."""
+    return dict(parse_status_entries(output))
+
+
+def parse_status_entries(output: str) -> tuple[tuple[str, EndpointStatus], ...]:
+    """Return each endpoint with its status. In a masked file, the endpoints are all the same."""
     entries = json_fields.require_list(
         json_fields.parse_json(output, "etcdctl endpoint status"), "The endpoint status"
     )
-    statuses: dict[str, EndpointStatus] = {}
+    statuses = []
     for item in entries:
         entry = json_fields.require_object(item, "An entry of the endpoint status")
         status = json_fields.parse_endpoint_status(entry.get("Status"))
-        endpoint = json_fields.require_string(entry.get("Endpoint"), "Endpoint")
-        statuses[endpoint] = status
-    return statuses
+        statuses.append((json_fields.require_string(entry.get("Endpoint"), "Endpoint"), status))
+    return tuple(statuses)
 
 
 def parse_endpoint_health(output: str) -> tuple[EndpointHealth, ...]:

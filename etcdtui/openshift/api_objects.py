@@ -269,6 +269,8 @@ def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
         backup = conditions["RecentBackup"] if "RecentBackup" in true_conditions else None
         since = conditions["Progressing"].changed_at if progressing else None
         operator = OperatorFacts(name, available, progressing, degraded, message, progressing_since=since)
+        if operator.is_failing and worst in conditions:
+            operator = replace(operator, failing_since=conditions[worst].changed_at)
         if backup:
             operator = replace(
                 operator,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping, Sequence
 from typing import Any
 
+from etcdtui.etcd.logs.line_formats import PANIC_PREFIXES
 from etcdtui.etcd.logs.quotes import quote_log_message, quote_log_text
 from etcdtui.model.cluster.probes.host_evidence import PodContainer
 from etcdtui.model.cluster.probes.probe import ContainerInfo
@@ -70,7 +71,17 @@ def _parse_container(
         finished=parse_timestamp(state.get("finishedAt")),
         reason=sanitize(str(state.get("reason") or ""), 60),
     )
-    return add_log(container, log.splitlines(), now)
+    return add_log(container, log.splitlines() or _read_termination_log(state), now)
+
+
+def _read_termination_log(state: Mapping[str, Any]) -> list[str]:
+    """Return the end of a failed container's log, which the kubelet copies into its status."""
+    if state.get("reason") not in ("Error", "OOMKilled"):  # otherwise, the message is the runtime's own
+        return []
+    lines = text_at(state, "message").splitlines()
+    # The copy may start inside a line. Without its level, a harmless one could be taken for the cause.
+    is_cut = len(lines) > 1 and lines[0].endswith("}") and not lines[0].startswith(("{", *PANIC_PREFIXES))
+    return lines[1:] if is_cut else lines
 
 
 def list_pod_containers(pod: Mapping[str, Any]) -> tuple[PodContainer, ...]:

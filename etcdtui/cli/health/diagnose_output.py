@@ -31,6 +31,8 @@ from etcdtui.procedures.reports.findings_json import evidence_to_json, step_to_j
 from etcdtui.terminal_output import ColouredText, Tone, print_wrapped, wrap_for_terminal
 from etcdtui.text import sanitize
 
+_ROUTINE_CODES = (FindingCode.WORK_IN_PROGRESS, FindingCode.OPERATOR_PROGRESSING, FindingCode.NODE_LEAVING)
+
 
 def list_diagnoses(view: ClusterView, name: str | None) -> list[DiagnosisReport]:
     """Return the main diagnosis of the node ``name`` or of all nodes, the most urgent first."""
@@ -39,14 +41,15 @@ def list_diagnoses(view: ClusterView, name: str | None) -> list[DiagnosisReport]
         list_members(view)
     nodes = [find_node(view, name)] if name else assessment.nodes
     order = [problem.node for problem in assessment.problems]
+    has_hosts = view.host_gap is None  # Otherwise, the last line says once what was not checked.
     diagnoses = []
     for node in sorted(nodes, key=lambda node: order.index(node) if node in order else len(order)):
-        if view.is_saved_without_hosts and node.row and node.row.state is MemberState.UNKNOWN:
-            continue  # It is among what was not read.
+        if not has_hosts and node.row and node.row.state is MemberState.UNKNOWN:
+            continue
         if node.member_id is not None:
             probe = view.probes.get(node.member_id, MemberProbeResult(view.now, duration=0.0))
             diagnosis = assessment.diagnose(node.member_id, probe)
-            diagnoses.append(_mark_unsure_if_unmeasured(view, diagnosis))
+            diagnoses.append(_mark_unsure_if_unmeasured(view, diagnosis) if has_hosts else diagnosis)
         elif missing_member := assessment.problems[order.index(node)].diagnosis:
             diagnoses.append(missing_member)
     return diagnoses
@@ -60,6 +63,8 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
     if as_json:
         document = {
             "cluster": view.name,
+            "headline": assessment.headline[0],
+            "sentence": assessment.health.summary,
             "diagnoses": [_diagnosis_to_json(view, diagnosis) for diagnosis in diagnoses],
             "findings": [
                 {
@@ -82,7 +87,7 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
             if finding.cause:
                 lines += format_evidence(finding.evidence, indent=4)
         if view.origin is not None:
-            lines.insert(0, _make_line(describe_origin(view), Tone.MUTED))
+            lines[:0] = [_make_line(describe_origin(view), Tone.MUTED), *_format_reported_state(assessment)]
             lines += [_make_line(f"? {problem}", Tone.WARN) for problem in view.origin.problems]
         if unread := describe_unread_sources(view):
             lines.append(_make_line(f"? Not read: {unread}.", Tone.WARN))
@@ -90,14 +95,24 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
             print(wrap_for_terminal(line))
         for step in format_next_steps(assessment.next_steps if findings or assessment.problems else ()):
             print(wrap_for_terminal(step))
-    is_fault_saved = view.is_saved_without_hosts and assessment.health.level is not HealthLevel.UNKNOWN
+    is_fault_saved = view.host_gap is not None and assessment.health.level is not HealthLevel.UNKNOWN
     return EXIT_PARTIAL if findings and (exit_code == EXIT_OK or is_fault_saved) else exit_code
+
+
+def _format_reported_state(assessment: Assessment) -> Iterator[ColouredText]:
+    """Yield the operator's verdict and its routine work, where the members themselves gave no answer."""
+    if assessment.health.source != "operator":
+        return
+    yield _make_line(f"{assessment.headline[0]}. {assessment.health.summary}", Tone.STRONG)
+    for finding in assessment.findings:
+        if finding.code in _ROUTINE_CODES and finding.severity not in URGENT_SEVERITIES:
+            yield _make_line(f"… {finding.summary}", Tone.WARN)
 
 
 def _list_cluster_faults(assessment: Assessment) -> list[Finding]:
     """Return the serious findings that no node's diagnosis covers."""
     unsettled_codes = (FindingCode.RESTORE_POD, FindingCode.ROLLOUT_STUCK)
-    if assessment.view.is_saved_without_hosts:  # Often only the findings can tell.
+    if assessment.view.host_gap is not None:  # Often only the findings can tell.
         diagnosed_ids = {problem.node.member_id for problem in assessment.problems} - {None}
         urgent = (finding for finding in assessment.findings if finding.severity in URGENT_SEVERITIES)
         return [finding for finding in urgent if finding.member_id not in diagnosed_ids]
@@ -127,11 +142,10 @@ def _choose_exit_code(assessment: Assessment, diagnoses: Sequence[DiagnosisRepor
     causes |= {diagnosis.cause for diagnosis in diagnoses if diagnosis.advice is RecommendedAction.REPAIR}
     if not all(has_trait(cause, Trait.UNEXAMINED) for cause in causes):
         return EXIT_PARTIAL
-    is_partly_saved = assessment.view.is_saved_without_hosts and not assessment.health.is_confirmed_by_etcd
     if (
         causes
         or not diagnoses
-        or is_partly_saved
+        or (assessment.view.origin and not assessment.health.is_confirmed_by_etcd)
         or any(diagnosis.confidence is Confidence.UNSURE for diagnosis in diagnoses)
     ):
         return EXIT_UNKNOWN
@@ -149,8 +163,6 @@ def _list_node_problems(view: ClusterView, diagnosis: DiagnosisReport) -> list[N
 def _mark_unsure_if_unmeasured(view: ClusterView, diagnosis: DiagnosisReport) -> DiagnosisReport:
     """Mark a healthy diagnosis as unsure if the member's performance or its host was not checked in time."""
 
-    if view.is_saved_without_hosts:  # The last line says once what was not checked.
-        return diagnosis
     cluster_checks = [LOAD_CHECK] if view.profile is None else []
     if not are_invariants_checked(view):
         cluster_checks.append(INVARIANTS_CHECK)
@@ -182,9 +194,10 @@ def _describe_next_step(view: ClusterView, diagnosis: DiagnosisReport) -> str:
 
 
 def _diagnosis_to_json(view: ClusterView, diagnosis: DiagnosisReport) -> dict[str, Any]:
+    row = assess_cluster(view).health.find_member(diagnosis.member_id)
     return {
         "member": diagnosis.name,
-        "id": format(diagnosis.member_id, "x") if diagnosis.member_id else None,
+        "id": row.member.listed_id if row else None,
         "cause": diagnosis.cause,
         "certainty": diagnosis.confidence,
         "summary": diagnosis.headline,

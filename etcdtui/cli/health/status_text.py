@@ -149,9 +149,11 @@ def format_status(assessment: Assessment, findings: Sequence[Finding] | None = N
 
     ``findings`` are shown instead of those of the assessment.
     """
-    view, health, quorum = assessment.view, assessment.health, assessment.health.quorum
+    view, health = assessment.view, assessment.health
     if health.source == "operator":
         voters = format_reported_count(view, health)
+    elif health.level is HealthLevel.UNKNOWN:
+        voters = ""  # a member that was not seen is not unhealthy
     elif health.write_outage:
         voters = f"{health.write_outage}, {format_member_count(health)}"
     else:
@@ -161,7 +163,7 @@ def format_status(assessment: Assessment, findings: Sequence[Finding] | None = N
     label, level = assessment.headline
     name = text.sanitize(view.name)
     yield ColouredText(
-        (name, Tone.STRONG), ": ", (label, _LEVEL_TONES[level]), f", {voters}" if quorum.voters else ""
+        (name, Tone.STRONG), ": ", (label, _LEVEL_TONES[level]), f", {voters}" if voters else ""
     )
     if view.origin is not None:
         yield ColouredText((f"  {describe_origin(view)}", Tone.MUTED))
@@ -234,7 +236,7 @@ def _member_to_json(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
     endpoint = row.endpoint
     diagnosis = assess_cluster(view).get_diagnosis(row.member.id)
     return {
-        "id": row.member.hex_id,
+        "id": row.member.listed_id,
         "name": row.member.name,
         "state": row.state.value,
         "cause": diagnosis.cause if diagnosis else None,

@@ -26,7 +26,7 @@ from etcdtui.model.cluster.quorum import Quorum, compute_quorum
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Fault
-from etcdtui.model.sources.unknown import get_seen
+from etcdtui.model.sources.unknown import Unknown, get_seen
 
 
 @cache_per_view
@@ -157,7 +157,7 @@ def _is_query_host_reachable(view: ClusterView) -> bool:
 
 def _describe_members(view: ClusterView, rows: list[MemberHealth]) -> str:
     def describe(state: MemberState) -> str:
-        is_unsaved = state is MemberState.UNKNOWN and view.is_saved_without_hosts
+        is_unsaved = state is MemberState.UNKNOWN and view.origin is not None
         return "has no saved status" if is_unsaved else describe_member_state(state)
 
     return ", ".join(f"{row.member.label} {describe(row.state)}" for row in rows)
@@ -172,22 +172,23 @@ def _assess_from_operator_report(
     report = view.platform.etcd_report.member_report
     if report is None:
         return None
-    voter_count = max(report.members, observed_quorum.voters)
+    most_voters = max(report.members, observed_quorum.voters)
+    voter_count = report.members if isinstance(view.member_list, Unknown) else most_voters
     # The report lags behind saved failures. Live, a member that has failed here was queried only earlier.
     failed_states = (MemberState.DOWN, MemberState.UNRESPONSIVE, *NO_QUORUM_STATES)
     voters = [row for row in rows if not row.member.learner]
-    down = [row for row in voters if row.state in failed_states and view.is_saved_without_hosts]
-    quorum = Quorum(voter_count, min(report.available, voter_count - len(down)))
+    down = [row for row in voters if row.state in failed_states and view.host_gap is not None]
+    quorum = Quorum(voter_count, min(report.available, most_voters - len(down)))
     summary = f"The etcd operator reports: {report.message}."
-    if not view.is_saved_without_hosts:
+    if view.origin is None:
         summary += " etcd itself was not queried."
-    if quorum.healthy < report.available:
+    if down and (quorum.healthy < report.available or quorum.healthy == quorum.voters):
         summary = f"{_describe_members(view, down)}. {summary}"
     node_count = 0
     if not quorum.has_majority:
         # Without a quorum the operator cannot update its report, so this one is outdated.
         level = HealthLevel.UNKNOWN
-    elif quorum.healthy == quorum.voters:
+    elif quorum.healthy == quorum.voters and not down:
         node_count = _count_nodes_if_more_than_voters(view, quorum)
         level = HealthLevel.DEGRADED if node_count else HealthLevel.HEALTHY
     else:
@@ -200,8 +201,6 @@ def _explain_unknown_health(view: ClusterView) -> str:
     manager = find_external_manager(view)
     if manager is not None and manager.is_hosted:
         return f"Not in this cluster: {manager.reason}."
-    if view.is_saved_without_hosts:
-        return f"Neither the members' answers nor the etcd operator's report are in {view.origin_label}."
     link_problems = [host.link.problem for host in view.hosts if host.link.problem]
     if view.hosts and len(link_problems) == len(view.hosts):
         return f"No host is reachable {view.hosts[0].access_method.via_phrase}: {link_problems[0].message}"
@@ -226,4 +225,6 @@ def _explain_unknown_health(view: ClusterView) -> str:
         return f"The API is not responding: {view.api.problem.message}"
     if are_nodes_forbidden(view) and not view.hosts:
         return "This login cannot see any control plane nodes."
+    if view.origin is not None:
+        return f"Neither the members' answers nor the etcd operator's report are in {view.origin_label}."
     return "No response yet."

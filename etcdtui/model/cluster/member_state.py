@@ -12,7 +12,7 @@ from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.membership.members import EndpointStatus, Member
 from etcdtui.model.sources.problems import Fault, Problem
-from etcdtui.model.sources.unknown import get_seen
+from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import format_duration
 
 SLOW_READ_SECONDS = 0.1  # etcd logs "apply request took too long" from 100 ms
@@ -282,10 +282,10 @@ def _determine_state(
 
 def _check_member_identity(view: ClusterView, member: Member, status: EndpointStatus) -> Problem | None:
     """Return a problem if a different member responds at this member's address, and None otherwise."""
-    member_list = view.members.value
-    if member_list is None or not member.listed:
+    member_list = view.member_list
+    if isinstance(member_list, Unknown) or not member.listed:
         return None
-    if member_list.cluster_id and status.cluster_id and status.cluster_id != member_list.cluster_id:
+    if status.cluster_id and status.cluster_id != member_list.cluster_id:
         return Problem(
             Fault.UNEXPECTED_RESPONSE,
             f"{member.label} is not at its address: the etcd responding there belongs to cluster "

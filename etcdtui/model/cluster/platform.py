@@ -317,6 +317,7 @@ class OperatorFacts:
     recent_backup_at: float | None = None
     # What the messages of a control plane operator quote from its own resource.
     quoted: OperatorReport | None = None
+    failing_since: float | None = None  # if that is known
 
     @property
     def is_failing(self) -> bool:

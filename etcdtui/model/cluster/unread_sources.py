@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from etcdtui.model.backups.listing import is_manifest
@@ -40,13 +40,9 @@ class UnreadSource:
 
 @cache_per_view
 def list_unread_sources(view: ClusterView) -> tuple[UnreadSource, ...]:
-    return (
-        *_iter_api(view),
-        *_iter_hosts(view),
-        *_iter_members(view),
-        *_iter_unsaved_logs(view),
-        *_iter_locations(view),
-    )
+    if (gap := view.host_gap) is not None:
+        return (*_iter_api(view), *_iter_without_hosts(view, gap))
+    return (*_iter_api(view), *_iter_hosts(view), *_iter_members(view), *_iter_locations(view))
 
 
 def describe_unread_sources(view: ClusterView) -> str:
@@ -103,9 +99,6 @@ def _list_cluster_hosts(view: ClusterView) -> list[HostView]:
 
 
 def _iter_hosts(view: ClusterView) -> Iterator[UnreadSource]:
-    if view.is_saved_without_hosts:
-        yield UnreadSource(SourceKind.HOST, "", Unknown("the hosts", UnknownReason.NOT_SAVED))
-        yield UnreadSource(SourceKind.LOCATION, "", Unknown("the backups", UnknownReason.NOT_SAVED))
     for host in _list_cluster_hosts(view):
         if isinstance(facts := view.observe_host_files(host), Unknown):
             yield UnreadSource(SourceKind.HOST, host.name, facts)
@@ -113,9 +106,6 @@ def _iter_hosts(view: ClusterView) -> Iterator[UnreadSource]:
 
 def _iter_members(view: ClusterView) -> Iterator[UnreadSource]:
     rows = assess_cluster_health(view).members
-    if view.is_saved_without_hosts and all(row.state is MemberState.UNKNOWN for row in rows):
-        yield UnreadSource(SourceKind.MEMBER, "", Unknown("etcd's own answers", UnknownReason.NOT_SAVED))
-        return
     for row in rows:
         unknown = _explain_unknown_state(view, row) if row.state is MemberState.UNKNOWN else None
         if unknown is not None:
@@ -124,22 +114,29 @@ def _iter_members(view: ClusterView) -> Iterator[UnreadSource]:
             yield UnreadSource(SourceKind.CONTAINERS, row.member.label, containers)
 
 
-def _iter_unsaved_logs(view: ClusterView) -> Iterator[UnreadSource]:
-    if not view.is_saved_without_hosts:
-        return
+def _iter_without_hosts(view: ClusterView, gap: Unknown) -> Iterator[UnreadSource]:
+    """Yield the hosts, and what only they could still tell."""
+
+    def make_source(kind: SourceKind, subject: str, name: str = "") -> UnreadSource:
+        return UnreadSource(kind, name, replace(gap, subject=subject))
+
+    yield UnreadSource(SourceKind.HOST, "", gap)
+    yield make_source(SourceKind.LOCATION, "the backups")
+    rows = assess_cluster_health(view).members
+    if all(row.state is MemberState.UNKNOWN for row in rows):
+        yield make_source(SourceKind.MEMBER, "etcd's own answers")
+    else:
+        yield from (make_source(x.kind, x.unknown.subject, x.name) for x in _iter_members(view))
     if view.log_review is None:
-        yield UnreadSource(SourceKind.CONTAINERS, "", Unknown("etcd's logs", UnknownReason.NOT_SAVED))
+        yield make_source(SourceKind.CONTAINERS, "etcd's logs")
         return
-    for row in assess_cluster_health(view).members:
+    for row in rows:
         if row.member.name and row.member.name not in view.log_review.members:
-            unknown = Unknown(f"the log of {row.member.name}", UnknownReason.NOT_SAVED)
-            yield UnreadSource(SourceKind.CONTAINERS, row.member.name, unknown)
+            yield make_source(SourceKind.CONTAINERS, f"the log of {row.member.name}", row.member.name)
 
 
 def _explain_unknown_state(view: ClusterView, row: MemberHealth) -> Unknown:
     subject = f"etcd on {row.member.label}"
-    if view.is_saved_without_hosts:
-        return Unknown(subject, UnknownReason.NOT_SAVED)
     if row.problem is None:
         return Unknown(subject, UnknownReason.OUTDATED if row.status else UnknownReason.PENDING)
     if row.problem.fault is not Fault.NOT_QUERIED:

@@ -137,6 +137,7 @@ class ClusterView:
 
     name: str
     now: float
+    # Whom to poll and show, which may be provisional. Rules read IDs and counts from ``member_list``.
     members: Reading[MemberList] = field(default_factory=Reading)
     endpoints: tuple[EndpointView, ...] = ()
     hosts: tuple[HostView, ...] = ()
@@ -173,9 +174,21 @@ class ClusterView:
     api_route: ApiRoute = field(default_factory=ApiRoute)
 
     @property
-    def is_saved_without_hosts(self) -> bool:
-        """Whether the view is of files that were collected through the API, so that no more will arrive."""
-        return self.origin is not None and not self.origin.has_hosts
+    def host_gap(self) -> Unknown | None:
+        """Why no host can be read at all, or None if each host has a state of its own."""
+        if self.origin is None or self.origin.has_hosts:
+            return None
+        return Unknown("the hosts", UnknownReason.NOT_SAVED)
+
+    @property
+    def member_list(self) -> MemberList | Unknown:
+        """The list that etcd itself has reported, however old."""
+        subject, members = "the member list", self.members
+        if members.value is not None and not members.value.is_provisional:
+            return members.value
+        if members.problem is not None:
+            return Unknown.from_problem(subject, members.problem)
+        return Unknown(subject, UnknownReason.NOT_SAVED if self.origin else UnknownReason.PENDING)
 
     @property
     def origin_label(self) -> str:

@@ -45,6 +45,7 @@ from etcdtui.model.diagnosis.uninspected_host_rules import diagnose_uninspected_
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
 from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.text import format_count, format_duration, format_number, join_with_and
 
 # openssl's error codes for invalid certificates
@@ -78,7 +79,7 @@ def _diagnose_other_etcd_at_address(evidence: Evidence) -> Diagnosis | None:
     problem = evidence.row.problem
     if evidence.row.state is not MemberState.FOREIGN or problem is None:
         return None
-    member_list, status = evidence.view.members.value, evidence.row.status
+    member_list, status = get_seen(evidence.view.member_list, None), evidence.row.status
     is_other_cluster = bool(member_list and status and status.cluster_id != member_list.cluster_id)
     mismatch = evidence.find_signature("alien")  # of the cluster IDs
     runs_on_own_host = evidence.is_container_running and mismatch is not None
@@ -459,9 +460,7 @@ def _diagnose_healthy_member(evidence: Evidence) -> Diagnosis | None:
     own_host = evidence.probe.own_host
     # A slow response has no clock reading, and an earlier reading is outdated.
     clock_unknown = own_host is not None and own_host.clock_offset is None
-    caveat = (
-        "; its clock could not be read" if clock_unknown and not evidence.view.is_saved_without_hosts else ""
-    )
+    caveat = "; its clock could not be read" if clock_unknown and evidence.row.host else ""
     if evidence.probe.own_host_problem is not None:
         caveat = (
             "; its host cannot be read through the API"

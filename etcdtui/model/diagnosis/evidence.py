@@ -231,9 +231,10 @@ class Evidence:
 
     @property
     def is_accessed_via_api(self) -> bool:
-        if self.view.is_saved_without_hosts:
-            return True
-        return self.row.host is not None and self.row.host.access_method is not AccessMethod.SSH
+        if self.row.host is None:  # only the API reports a silent kubelet
+            problem = self.probe.own_host_problem
+            return problem is not None and problem.fault is Fault.KUBELET
+        return self.row.host.access_method is not AccessMethod.SSH
 
     @property
     def kubelet_problem(self) -> str:

@@ -39,7 +39,7 @@ def list_host_observations(evidence: Evidence) -> tuple[HostObservation, ...]:
     containers = [describe_container(container) for container in host.containers or ()]
     if host.containers == ():
         containers = ["none in etcd's pod"]
-    if evidence.view.is_saved_without_hosts:
+    if evidence.row.host is None:
         return (HostObservation("containers", tuple(containers)),)
     units = [] if host.failed_units is None else [join_with_and(host.failed_units) or "none"]
     kernel_span = "hour" if host.kernel_log_seconds == 3600 else format_duration(host.kernel_log_seconds)

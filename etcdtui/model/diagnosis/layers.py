@@ -60,7 +60,7 @@ def check_layers(evidence: Evidence) -> tuple[Layer, ...]:
     """Check every layer, outermost first."""
     layers = []
     for name, check in _LAYERS:
-        if evidence.view.is_saved_without_hosts and check not in (_check_raft, _check_container, _check_node):
+        if evidence.view.host_gap is not None and check not in (_check_raft, _check_container, _check_node):
             continue
         title = "API" if evidence.is_accessed_via_api and check is _check_host_access else name
         status, summary, details = check(evidence)

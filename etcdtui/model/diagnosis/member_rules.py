@@ -227,7 +227,7 @@ def _fill_in_command(evidence: Evidence, template: str) -> str:
     values = {
         "name": evidence.row.member.name,
         "mount": mounts.missing_path if mounts else "",
-        "id": evidence.row.member.hex_id,
+        "id": evidence.row.member.listed_id or "",
         "container": evidence.container.id[:13] if evidence.container else "",  # as crictl shortens it
         "peer_url": evidence.expected_peer_url,
         "disk": data_directory,

@@ -224,7 +224,7 @@ def list_ruled_out_causes(evidence: Evidence, diagnosis: Diagnosis) -> tuple[Rev
 
     Any that is part of the diagnosis, or of an alternative to it, is left out.
     """
-    if evidence.row.is_current or not evidence.host_was_inspected or evidence.view.is_saved_without_hosts:
+    if evidence.row.is_current or not evidence.host_was_inspected or evidence.row.host is None:
         return ()
     open_causes = (diagnosis.cause, *diagnosis.alternative_causes)
     involved = {topic for cause in open_causes for topic in _TOPICS_BY_CAUSE.get(cause, ())}
@@ -252,7 +252,7 @@ def gate_irreversible_advice(evidence: Evidence, diagnosis: Diagnosis) -> Diagno
     subject = join_with_and(open_causes) if len(open_causes) <= 2 else "host"
     step = f"Check its {subject} first. Its data may be intact"
     command = "; ".join(_COMMAND_BY_CHECK[cause] for cause in open_causes if cause in _COMMAND_BY_CHECK)
-    if evidence.view.is_saved_without_hosts and not found:
+    if evidence.view.host_gap is not None and not found:
         diagnose = evidence.view.hints.format_cli_command("diagnose")
         step, command = f"Check its host first, with {diagnose} on the live cluster", ""
     return replace(

@@ -530,7 +530,7 @@ def diagnose_failed_probe(evidence: Evidence) -> Diagnosis | None:
     """Report that no host was able to probe the member."""
     if evidence.client_attempts or evidence.row.is_current:
         return None
-    if evidence.view.is_saved_without_hosts:
+    if evidence.view.host_gap is not None:
         label = evidence.view.origin_label
         summary = f"{evidence.name} did not answer, and there is no cause in {label}"
         if evidence.row.state is MemberState.UNKNOWN:

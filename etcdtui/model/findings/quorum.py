@@ -97,7 +97,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             make_rows("Members", health.summary),
             make_manual_step(manager.hint, changes_nothing=True),
         )
-    elif health.level is HealthLevel.UNKNOWN and view.is_saved_without_hosts:
+    elif health.level is HealthLevel.UNKNOWN and view.host_gap is not None:
         message = "Save the etcd operator's report too: oc get clusteroperator etcd -o yaml"
         summary = "The state of etcd is unknown."
         yield Finding(

@@ -38,7 +38,7 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
         )
     if not sources:
         return
-    if view.is_saved_without_hosts:
+    if view.host_gap is not None:
         yield _report_unsaved_sources(view, sources)
         return
     api_sources = [

@@ -31,6 +31,11 @@ class Member:
         return format(self.id, "x")
 
     @property
+    def listed_id(self) -> str | None:
+        """The ID to show, or to put in a command. It is None if ``id`` is a placeholder."""
+        return self.hex_id if self.listed else None
+
+    @property
     def started(self) -> bool:
         return bool(self.name) or not self.listed
 

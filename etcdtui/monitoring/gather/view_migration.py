@@ -11,6 +11,7 @@ from typing import Any
 
 from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.monitoring.gather.typed_json import NOT_SAVED
@@ -69,6 +70,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(BackupCopy, "contents", None),
         Added(BackupCopy, "damage", ""),
         Added(BackupCopy, "read_error", ""),
+        Added(OperatorFacts, "failing_since", None),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

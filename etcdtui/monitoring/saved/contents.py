@@ -24,7 +24,7 @@ T = TypeVar("T")
 
 _ETCD_INFO_PARSERS: dict[str, tuple[str, Callable[[str], Any]]] = {
     "member_list": ("members", etcdctl_output.parse_member_list),
-    "endpoint_status": ("statuses", etcdctl_output.parse_endpoint_statuses),
+    "endpoint_status": ("statuses", etcdctl_output.parse_status_entries),
     "endpoint_health": ("health", etcdctl_output.parse_endpoint_health),
     "alarm_list": ("alarms", etcdctl_output.parse_alarm_list),
 }

@@ -105,6 +105,7 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
     members = info.members or list_configured_members(list(pods.values()))
     _mark_partial_resources(api, members, has_etcd_info=info != EtcdInfo())
     _mark_selections(api, files)
+    files.problems.extend(info.describe_unmatched_failures(members) if members else ())
     platform = api.read_facts(now)
     endpoints = (
         build_endpoint(member, info, platform, pods.get(format_pod_name(member.name), {}), now)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from typing import Any
 
 from etcdtui.etcd.etcdctl_output import EndpointHealth
@@ -32,7 +32,7 @@ class EtcdInfo:
     """The answers in etcd_info/. One that is missing, empty or unreadable is empty here."""
 
     members: MemberList | None = None
-    statuses: Mapping[str, EndpointStatus] = field(default_factory=dict)
+    statuses: Sequence[tuple[str, EndpointStatus]] = ()  # each with its URL
     health: Sequence[EndpointHealth] = ()
     alarms: Sequence[MemberAlarm] = ()
 
@@ -42,6 +42,40 @@ class EtcdInfo:
         reports = [alarm.kind for alarm in self.alarms]
         reports += [entry.error for entry in self.health if entry.error.startswith(_ALARM_PREFIX)]
         return tuple(kind for kind in ("CORRUPT", "NOSPACE") if any(kind in report for report in reports))
+
+    def find_answers(self, member: Member) -> tuple[EndpointStatus | None, EndpointHealth | None]:
+        """Return the member's status and health check. Each is None if it is missing or may be another's."""
+        url = member.client_urls[0]
+        statuses = [status for endpoint, status in self.statuses if endpoint == url]
+        checks = [entry for entry in self.health if entry.endpoint == url]
+        if len({status.member_id for status in statuses}) < 2 and len(checks) < 2 and not self._has_one_url:
+            return next(iter(statuses), None), next(iter(checks), None)
+        # The addresses are masked. A status names its member, but the health checks can only be counted.
+        own = next((status for status in statuses if member.listed and status.member_id == member.id), None)
+        passed = [entry for entry in checks if _has_answered(entry)]
+        failed = [entry for entry in checks if not _has_answered(entry)]
+        if passed and failed:
+            if not member.listed or len(passed) != sum(bool(status.leader_id) for status in statuses):
+                return own, None
+            checks = passed if own and own.leader_id else failed
+        return own, max(checks, key=lambda entry: entry.took or 0.0, default=None)
+
+    @property
+    def _has_one_url(self) -> bool:
+        members = self.members.members if self.members else ()
+        urls = [member.client_urls[0] for member in members if member.client_urls]
+        return len(urls) > 1 and len(set(urls)) == 1
+
+    def describe_unmatched_failures(self, members: MemberList) -> list[str]:
+        """Return a sentence for each failed health check that masked addresses leave without a member."""
+        started = (member for member in members.members if member.client_urls)
+        urls = {member.client_urls[0] for member in started if self.find_answers(member)[1] is None}
+        return [
+            f"A member failed its health check ({sanitize(entry.error, 100)}), "
+            "but the masked addresses do not show which."
+            for entry in self.health
+            if entry.endpoint in urls and not _has_answered(entry)
+        ]
 
 
 def list_configured_members(pods: Sequence[Mapping[str, Any]]) -> MemberList | None:
@@ -63,10 +97,8 @@ def build_endpoint(
     member: Member, info: EtcdInfo, platform: PlatformFacts, pod: Mapping[str, Any], now: float
 ) -> EndpointView:
     """Return the endpoint of a member that has a client URL. ``pod`` is empty if it was not saved."""
-    url = member.client_urls[0]
-    status = info.statuses.get(url)
-    health = next((entry for entry in info.health if entry.endpoint == url), None)
-    endpoint = EndpointView(url, member.id, transport=EndpointTransport.ETCDCTL)
+    status, health = info.find_answers(member)
+    endpoint = EndpointView(member.client_urls[0], member.id, transport=EndpointTransport.ETCDCTL)
     if status is None:
         problem = _explain_missing_status(member, info, health, platform)
         failure: Reading[Any] = Reading(None, None, problem, _find_failure_time(member, platform, now))

@@ -118,7 +118,7 @@ def _format_member_row(row: MemberHealth, now: float) -> str:
     state = f"{row.state.value} for {duration}" if duration else row.state.value
     cells = (
         row.member.label,
-        row.member.hex_id,
+        row.member.listed_id or "unknown",
         state,
         row.role or "–",
         f"{format_size(status.db_size)} / {format_size(status.db_in_use)}" if status else "–",

@@ -104,8 +104,7 @@ def render_health(state: ScreenState) -> Line:
             quorum = state.assessment.dependable_quorum
             text = describe_fault_tolerance(state.view, quorum)
             spans.append((text, Role.PLAIN if quorum.fault_tolerance else Role.WARN))
-    # For saved files, one finding lists what they lack.
-    if not state.view.is_saved_without_hosts and (missing_checks := describe_missing_checks(health)):
+    if missing_checks := describe_missing_checks(health):
         spans += [(" · ", Role.MUTED), (missing_checks, Role.WARN)]
     spans.append((" · ", Role.MUTED))
     spans.append(_format_data_age(state))

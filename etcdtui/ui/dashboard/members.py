@@ -147,7 +147,7 @@ class MembersPane(SortableTable[ClusterNode]):
         if needs_node:
             state = "No node was reached" if view.hosts else "No node is known"
             empty_text = f"{state}. Press Enter to connect to one over SSH."
-        if view.is_saved_without_hosts:
+        if view.origin is not None and problem is None:
             empty_text = "The member list was not saved."
         if empty_text != self.empty_text:
             self.empty_text = empty_text
@@ -298,7 +298,7 @@ def _rank_by_urgency(row: MemberHealth | None) -> int:
 
 
 def _format_id_cell(row: MemberHealth) -> Span:
-    return row.member.hex_id if row.member.listed else "–", Role.MUTED
+    return row.member.listed_id or "–", Role.MUTED
 
 
 def _format_endpoint_cell(row: MemberHealth) -> Span:

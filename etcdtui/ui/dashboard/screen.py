@@ -150,9 +150,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
         # While keys act on the selected finding, a worse one must not take the cursor from it.
         self.findings.stick_to_top = self._get_focused_pane_number() != FINDINGS
         self.findings.show_findings(list_pane_findings(state), choose_empty_text(state))
-        self.latency.show_latencies(
-            state.health, state.view.now, is_measured=not state.view.is_saved_without_hosts
-        )
+        self.latency.show_latencies(state.health, state.view.now, is_measured=state.view.host_gap is None)
         self._rearrange_panes()
         self._follow_selection()
         self._update_graphs(state)
@@ -483,7 +481,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
 
 
 def _list_empty_panes(state: ScreenState) -> tuple[int, ...]:
-    if state.view.is_saved_without_hosts:
+    if state.view.host_gap is not None:
         return (LATENCY, BACKUPS) if state.view.history.series else (LATENCY, BACKUPS, GRAPHS)
     # Without quorum, every read fails. If the members still follow a leader, the latencies may show why.
     has_no_reads = state.health.level is HealthLevel.NO_QUORUM and not state.health.is_stalled_with_leader

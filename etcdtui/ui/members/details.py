@@ -74,8 +74,8 @@ def make_member_document(state: ScreenState, member_id: int) -> Document | None:
         *_render_identity(row),
         *_render_status(row, state),
     ]
-    if state.view.is_saved_without_hosts:
-        paragraphs += _render_pod(row, state)
+    if (gap := state.view.host_gap) is not None:
+        paragraphs += [*_render_pod(row, state), *_render_unread("Host and latency", gap)]
     else:
         paragraphs += [*make_heading("Latency"), *_render_latency(row)]
         paragraphs += [*_render_pod(row, state), *_render_host(row, state)]
@@ -135,11 +135,12 @@ def _mute_if_stale(paragraphs: Iterable[Paragraph], is_stale: bool) -> list[Para
 
 def _render_identity(row: MemberHealth) -> list[Paragraph]:
     member = row.member
+    voting = "no (learner)" if member.learner else "yes"
     return [
-        make_titled_row("Member ID", member.hex_id),
+        make_titled_row("Member ID", member.listed_id or "unknown"),
         *make_titled_rows("Client URLs", member.client_urls),
         *make_titled_rows("Peer URLs", member.peer_urls),
-        make_titled_row("Voting", "no (learner)" if member.learner else "yes"),
+        make_titled_row("Voting", voting if member.listed else "unknown"),
     ]
 
 
@@ -193,8 +194,8 @@ def _render_size_charts(view: ClusterView, size: int, quota: int | None) -> Iter
 
 
 def _describe_transport(endpoint: EndpointView, view: ClusterView) -> str:
-    if view.is_saved_without_hosts:
-        return "etcdctl, when the files were collected"
+    if endpoint.transport is EndpointTransport.ETCDCTL and not view.hosts:
+        return "etcdctl"
     host = sanitize(endpoint.gateway_host or view.query_host, 100) or "no host at the moment"
     if endpoint.transport is EndpointTransport.ETCDCTL:
         return f"{host}, using etcdctl: {explain_etcdctl_fallback(view)}"
@@ -257,13 +258,17 @@ def _render_disk_metrics(metrics: DiskMetrics | None) -> list[Paragraph]:
     ]
 
 
+def _render_unread(heading: str, unknown: Unknown) -> list[Paragraph]:
+    return [*make_heading(heading), make_titled_row("", f"Not read: {unknown.explanation}.", Role.MUTED)]
+
+
 def _render_pod(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
     pod = row.pod
     view = state.view
     if pod is None:
         pods = view.platform.pods
         if isinstance(pods, Unknown) and view.api_configured:
-            return [*make_heading("Pod"), make_titled_row("", f"Not read: {pods.explanation}.", Role.MUTED)]
+            return _render_unread("Pod", pods)
         return []
     own_reading = view.last_platform.readings.get(ApiPart.PODS)
     reading = own_reading if own_reading is not None and view.api.problem is None else view.api

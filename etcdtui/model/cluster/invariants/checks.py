@@ -9,10 +9,11 @@ from enum import StrEnum
 
 from etcdtui.model.cluster.invariants.api_caches import CacheState, CacheSurvey
 from etcdtui.model.cluster.invariants.observations import PeerPortCheck, PortState, UnlistedEndpoint
-from etcdtui.model.cluster.invariants.revisions import RevisionComparison, compare_revisions
+from etcdtui.model.cluster.invariants.revisions import RevisionGap, compare_revisions
 from etcdtui.model.cluster.member_state import MemberHealth, MemberState, build_member_rows
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
 from etcdtui.model.membership.members import Member, parse_url_host
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import format_count, format_duration, join_with_and, sanitize
 
 STALLED_WRITE_SECONDS = (
@@ -95,8 +96,8 @@ def _give_up_pending_check(check: InvariantCheck) -> InvariantCheck:
 
 def list_unlisted_urls(view: ClusterView) -> tuple[str, ...]:
     """Return the client URLs that a host's configuration has, but the member list does not."""
-    member_list = view.members.value
-    if member_list is None or member_list.is_provisional:
+    member_list = view.member_list
+    if isinstance(member_list, Unknown):
         return ()
     listed_urls = {url for member in member_list.members for url in member.client_urls}
     return tuple(url for url in view.network.candidate_urls if url not in listed_urls)
@@ -104,9 +105,9 @@ def list_unlisted_urls(view: ClusterView) -> tuple[str, ...]:
 
 def _check_one_cluster(view: ClusterView, rows: Sequence[MemberHealth]) -> InvariantCheck:
     invariant = Invariant.ONE_CLUSTER
-    member_list = view.members.value
+    member_list = view.member_list
     own_names = [row.member.label for row in rows if row.is_running]
-    if member_list is None or member_list.is_provisional or not any(row.is_current for row in rows):
+    if isinstance(member_list, Unknown) or not any(row.is_current for row in rows):
         return InvariantCheck(invariant, InvariantState.NOT_CHECKED, "The cluster IDs were not compared")
     unlisted_urls = list_unlisted_urls(view)
     unlisted = [
@@ -145,8 +146,8 @@ def _check_one_cluster(view: ClusterView, rows: Sequence[MemberHealth]) -> Invar
 
 
 def _is_separate_cluster(view: ClusterView, endpoint: UnlistedEndpoint) -> bool:
-    member_list, status = view.members.value, endpoint.status
-    if member_list is None or status is None:
+    member_list, status = view.member_list, endpoint.status
+    if isinstance(member_list, Unknown) or status is None:
         return False
     if status.cluster_id != member_list.cluster_id:
         return True
@@ -254,7 +255,7 @@ def _check_revisions(view: ClusterView, rows: Sequence[MemberHealth]) -> Invaria
             summary = f"{join_with_and(minority)} {verb} different data than the other members"
         else:
             summary = "The members hold different data, and no majority agrees"
-        details = _describe_gaps(comparison, rows)
+        details = describe_gaps(comparison.gaps, rows)
         return InvariantCheck(invariant, InvariantState.VIOLATED, summary, details, comparison.minority_ids)
     if comparison.is_in_doubt:
         return InvariantCheck(
@@ -265,11 +266,11 @@ def _check_revisions(view: ClusterView, rows: Sequence[MemberHealth]) -> Invaria
     return InvariantCheck(invariant, InvariantState.HOLDS, "The revisions agree")
 
 
-def _describe_gaps(comparison: RevisionComparison, rows: Sequence[MemberHealth]) -> tuple[str, ...]:
+def describe_gaps(all_gaps: Sequence[RevisionGap], rows: Sequence[MemberHealth]) -> tuple[str, ...]:
     labels = {row.member.id: row.member.label for row in rows}
     details = []
-    for behind_id in dict.fromkeys(gap.behind_id for gap in comparison.gaps):
-        gaps = [gap for gap in comparison.gaps if gap.behind_id == behind_id]
+    for behind_id in dict.fromkeys(gap.behind_id for gap in all_gaps):
+        gaps = [gap for gap in all_gaps if gap.behind_id == behind_id]
         revisions = format_count(min(gap.revisions for gap in gaps), "revision")
         ahead = join_with_and([labels[gap.ahead_id] for gap in gaps])
         details.append(

@@ -14,6 +14,7 @@ from itertools import permutations
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.invariants.observations import RaftPosition
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown
 
 # etcd does not read the revision and the indexes at one instant, so a single response may mislead.
 MIN_CONTRADICTING_RESPONSES = 2
@@ -33,7 +34,7 @@ class RevisionComparison:
     """The result of comparing the members in ``compared_ids``.
 
     ``minority_ids`` are the members that disagree with a majority of the voters, and is empty if there is no
-    such majority. ``is_in_doubt`` means that one response showed a gap that the next one has to confirm.
+    such majority. ``unconfirmed_gaps`` are those that only one response showed.
 
     ``restored_ids`` are the members that alone have the revisions which a restore added. They are the
     reference, and all that are behind them count as the minority, however many they are.
@@ -42,15 +43,19 @@ class RevisionComparison:
     compared_ids: frozenset[int] = frozenset()
     gaps: tuple[RevisionGap, ...] = ()
     minority_ids: frozenset[int] = frozenset()
-    is_in_doubt: bool = False
+    unconfirmed_gaps: tuple[RevisionGap, ...] = ()
     restored_ids: frozenset[int] = frozenset()
+
+    @property
+    def is_in_doubt(self) -> bool:
+        return bool(self.unconfirmed_gaps)
 
 
 @cache_per_view
 def compare_revisions(view: ClusterView) -> RevisionComparison:
     """Compare the members that currently follow a leader of the listed cluster."""
-    member_list = view.members.value
-    if member_list is None or member_list.is_provisional:
+    member_list = view.member_list
+    if isinstance(member_list, Unknown):
         return RevisionComparison()
     positions_by_id = {}
     for member in member_list.members:
@@ -74,7 +79,7 @@ def compare_positions(
     if not any(_count_missing_revisions(own, distinct) for own in distinct):
         return RevisionComparison(compared_ids)
     gaps = []
-    is_in_doubt = False
+    unconfirmed = []
     for behind_id, ahead_id in permutations(positions_by_id, 2):
         own_positions = positions_by_id[behind_id]
         shortfalls = [_count_missing_revisions(own, positions_by_id[ahead_id]) for own in own_positions]
@@ -82,15 +87,15 @@ def compare_positions(
         if len(shortfalls) >= MIN_CONTRADICTING_RESPONSES:
             gaps.append(RevisionGap(behind_id, ahead_id, shortfalls[MIN_CONTRADICTING_RESPONSES - 1]))
         elif shortfalls:
-            is_in_doubt = True
+            unconfirmed.append(RevisionGap(behind_id, ahead_id, shortfalls[0]))
     # Only a restore raises the revision by more than the whole raft log has entries.
     log_length = max(position.committed for position in distinct)
     if raised := [gap for gap in gaps if gap.revisions > log_length]:
         behind_ids = frozenset(gap.behind_id for gap in raised)
         restored_ids = frozenset(gap.ahead_id for gap in raised) - behind_ids
-        return RevisionComparison(compared_ids, tuple(gaps), behind_ids, is_in_doubt, restored_ids)
+        return RevisionComparison(compared_ids, tuple(gaps), behind_ids, tuple(unconfirmed), restored_ids)
     minority_ids = _find_minority(compared_ids, gaps, voter_ids)
-    return RevisionComparison(compared_ids, tuple(gaps), minority_ids, is_in_doubt)
+    return RevisionComparison(compared_ids, tuple(gaps), minority_ids, tuple(unconfirmed))
 
 
 def _count_missing_revisions(own: RaftPosition, others: Iterable[RaftPosition]) -> int:

@@ -81,8 +81,9 @@ def describe_restore_pod(node: str, kind: RestorePod) -> OpenItem:
 
 def is_revision_pending(view: ClusterView, revision_voters: frozenset[int] | None) -> bool:
     """Return whether the voters changed after the operator's latest revision, so that another is due."""
-    member_list = view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS)
-    if member_list is None or revision_voters is None:
+    member_list = view.member_list
+    is_current = view.members.get_if_fresh(view.now, ETCDCTL_MAX_AGE_SECONDS) is not None
+    if isinstance(member_list, Unknown) or not is_current or revision_voters is None:
         return False
     return revision_voters != {member.id for member in member_list.members if not member.learner}
 
@@ -126,9 +127,9 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
     Deleting the Node of a voter would let the rollout restart the others without a quorum. A node without a
     member may hold data from before a restore, which must not be started again.
     """
-    member_list = view.members.value
+    member_list = view.member_list
     node_name = sanitize(name, 100)
-    if member_list is None or not assess_cluster_health(view).is_confirmed_by_etcd:
+    if isinstance(member_list, Unknown) or not assess_cluster_health(view).is_confirmed_by_etcd:
         return f"Find out why {node_name} is down."
     if any(member.name == name for member in member_list.members):
         replace_key = view.hints.format_write_key(WriteKey.REPLACE, view.read_only)

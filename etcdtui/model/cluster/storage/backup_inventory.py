@@ -9,6 +9,7 @@ from etcdtui.model.backups.locations import LOCAL_MACHINE, Backup, BackupCopy, L
 from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.model.cluster.identity_key import IdentityKey
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import join_with_and, sanitize
 
 MIN_MEMBERS_WITH_SPARE = 3  # a smaller cluster is left with one member by a single removal
@@ -110,12 +111,12 @@ def find_newest_backup_if_only_on(view: ClusterView, hosts: Collection[str]) -> 
 
 def is_from_before_restore(view: ClusterView, backup: Backup) -> bool:
     """Return whether a member shows that a restore or an undo has changed its data since."""
-    member_list = view.members.value
+    member_list = view.member_list
     statuses = (endpoint.status.get_if_fresh(view.now, endpoint.max_age) for endpoint in view.endpoints)
     newest = max(filter(None, statuses), key=lambda status: (status.is_leader, status.revision), default=None)
-    if member_list is None or newest is None or backup.revision is None:
+    if isinstance(member_list, Unknown) or newest is None or backup.revision is None:
         return False
-    member_ids = {member.id for member in member_list.members if member.listed}
+    member_ids = {member.id for member in member_list.members}
     if newest.member_id not in member_ids:
         return False  # the list is outdated
     has_same_etcd_id = backup.manifest is not None and backup.manifest.cluster_id == f"{newest.cluster_id:x}"

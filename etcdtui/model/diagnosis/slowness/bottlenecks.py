@@ -35,6 +35,7 @@ from etcdtui.model.diagnosis.slowness.unexplained_slowness import (
 )
 from etcdtui.model.membership.members import Timing
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
+from etcdtui.model.sources.unknown import get_seen
 
 MAX_DELAY_AMPLIFICATION = 4  # A request may wait for several slow steps of another member in a row.
 _CAUSES_EXPLAINED_BY_WRITES = (Cause.SLOW_DISK, Cause.SHORT_OF_CPU, Cause.COMPACTING, Cause.SLOW)
@@ -48,7 +49,7 @@ _SHARED_PARTS_BY_CAUSE = {
 
 def find_shared_cause(view: ClusterView) -> Cause | None:
     """Return the cause that every member has on its own host, if there is one."""
-    member_list = view.members.value
+    member_list = get_seen(view.member_list, None)
     return _get_shared_cause(find_bottlenecks(view), len(member_list.members) if member_list else 0)
 
 
