@@ -1338,7 +1338,7 @@ def test_finding_identifies_the_former_member_by_its_address():
     )
     former = next(f for f in findings if f.key == "member-a9")
     assert former.cause is Cause.FORMER_MEMBER and "masternode3 (192.168.50.18)" in former.summary
-    assert former.step is not None and (former.action.kind, former.action.member_id) == (
+    assert former.step is not None and (former.step.kind, former.step.member_id) == (
         NextStepKind.REPLACE,
         0xA9,
     )
