@@ -6,7 +6,7 @@ from collections import deque
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from etcdtui.model.advice.cleared_findings import is_fault_solved
+from etcdtui.model.advice.cleared_findings import SourceKey, is_fault_solved, list_silent_sources
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
@@ -34,6 +34,7 @@ class Timeline:
         self._events: deque[FindingEvent] = deque(maxlen=max_events)
         self._active_findings: dict[str, Finding] = {}
         self._recorded_causes: dict[str, set[str | None]] = {}  # of the active findings
+        self._silent_sources: frozenset[SourceKey] = frozenset()
         self.since: float | None = None  # epoch seconds of the first update
         self.dropped_count = 0
 
@@ -50,10 +51,12 @@ class Timeline:
         # A finding that is now listed under its cause still holds.
         effect_keys = {key for finding in findings for key in finding.effect_keys}
         current |= {key: finding for key, finding in self._active_findings.items() if key in effect_keys}
+        silent_before, self._silent_sources = self._silent_sources, list_silent_sources(view, health)
+        has_lost_source = not self._silent_sources <= silent_before
         for key, finding in self._active_findings.items():
             if key not in current:
                 del self._recorded_causes[key]
-                is_solved = is_fault_solved(view, health, finding, current.values())
+                is_solved = not has_lost_source and is_fault_solved(view, health, finding, current.values())
                 self._add_event(FindingEvent(view.now, appeared=False, finding=finding, is_solved=is_solved))
         for key, finding in current.items():
             previous = self._active_findings.get(key)

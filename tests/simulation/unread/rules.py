@@ -11,13 +11,14 @@ from etcdtui.model.advice.restore_advice import RestoreNeed
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.findings.finding import URGENT_SEVERITIES
+from etcdtui.procedures.reports.timeline import Timeline
 from etcdtui.procedures.restore.decision import (
     HAS_QUORUM_RISK,
     NEWER_DATA_RISK,
     QUORUM_UNKNOWN_RISK,
     UNREADABLE_DATA_RISK,
 )
-from tests.simulation.unread.commands import Command
+from tests.simulation.unread.commands import Command, get_dashboard_view
 from tests.simulation.unread.naming import is_named_by_decision, is_named_by_finding
 from tests.simulation.unread.steps import BACKUP_CODES, list_wrong_steps
 
@@ -27,6 +28,7 @@ class Rule(StrEnum):
     STEP = "2-step"
     REFUSAL = "3-refusal"
     LOSS = "4-loss"
+    CLEARED = "cleared"
     NO_CRASH = "crash"
 
 
@@ -45,6 +47,8 @@ def list_breaches(snapshot, command, withheld, answer, reference):
             Breach(Rule.STEP, f"{step.kind} {step.problem} {reason}", f"{step.node}: {step.message}")
             for step, reason in list_wrong_steps(snapshot, answer.view, reference.view, withheld)
         )
+    if command is Command.VIEW:
+        breaches += _check_nothing_cleared(get_dashboard_view(snapshot), answer.view)
     if command is Command.RESTORE:
         breaches += _check_stated_losses(snapshot, answer.options, reference.options)
         breaches += _check_planned_losses(answer, reference, withheld)
@@ -86,6 +90,15 @@ def _list_topics(finding):
         yield "backups"
     if finding.member_id is not None:
         yield finding.member_id
+
+
+def _check_nothing_cleared(full_view, view):
+    timeline = Timeline()
+    for assessment in map(assess_cluster, (full_view, view)):
+        timeline.update(assessment.view, assessment.health, assessment.findings)
+    for event in timeline.events:
+        if event.is_solved:
+            yield Breach(Rule.CLEARED, f"{event.finding.code} is called solved", event.finding.summary)
 
 
 # -- Rule 3

@@ -106,18 +106,17 @@ def test_finding_that_is_listed_under_its_cause_has_neither_ended_nor_begun_agai
 def test_report_does_not_call_a_fault_cleared_when_the_cluster_drops_out_of_sight():
     timeline = Timeline()
     record_findings(timeline, NOW - 9, [DOWN])
-    record_findings(
-        timeline, NOW, [Finding(FindingCode.NO_HOST_REACHABLE, "ssh", Severity.WARNING, "No SSH.")]
-    )
+    outdated = replace(make_healthy_view(), now=NOW + 3600)
+    timeline.update(outdated, assess_cluster_health(outdated), [])
     text = format_markdown(make_incident(None, timeline), ())
     assert "no longer reported: masternode3 is down." in text and "cleared" not in text
 
 
-@pytest.mark.parametrize("code", [FindingCode.ALERT_FIRING, FindingCode.OPERATOR_DEGRADED])
+@pytest.mark.parametrize("code", [FindingCode.ALERT_FIRING, FindingCode.HOST_SHARED, FindingCode.ROLLOUT_DUE])
 @pytest.mark.parametrize(("age", "is_solved"), [(1, True), (600, False)])
 def test_fault_is_solved_only_if_its_source_has_responded_recently(code, age, is_solved):
     timeline = Timeline()
-    record_findings(timeline, NOW - 900, [Finding(code, "fault", Severity.WARNING, "A fault.")])
+    record_findings(timeline, NOW, [Finding(code, "fault", Severity.WARNING, "A fault.")])
     view = make_healthy_view(
         api=Reading(make_api_reading().value, NOW - age),
         api_configured=True,
