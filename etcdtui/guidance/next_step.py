@@ -43,8 +43,14 @@ class NextStep:
     changes_nothing: bool = False  # a manual step that is safe beside a running procedure
 
 
-def make_manual_step(message: str, *, is_due: bool = True, changes_nothing: bool = False) -> NextStep:
-    return NextStep(NextStepKind.MANUAL, message, is_due=is_due, changes_nothing=changes_nothing)
+def make_manual_step(
+    message: str, command: str = "", *, is_due: bool = True, changes_nothing: bool = False
+) -> NextStep:
+    """Return a step that the user takes without etcdtui. Its ``command`` is appended to the message."""
+    message = f"{message}: {command}" if command else message
+    return NextStep(
+        NextStepKind.MANUAL, message, command=command, is_due=is_due, changes_nothing=changes_nothing
+    )
 
 
 def make_wait(seconds: float, later_step: str = "") -> NextStep:

@@ -278,6 +278,8 @@ def parse_operators(items: Iterable[Any]) -> tuple[OperatorFacts, ...]:
                 recent_backup_node=operator_quotes.parse_backup_node(backup.message),
                 recent_backup_at=backup.changed_at,
             )
+        elif (failure := conditions.get("RecentBackup")) and failure.status == "False":
+            operator = replace(operator, backup_failure=failure.message or "False, without a message")
         if name in CONTROL_PLANE_OPERATORS:
             operator = replace(operator, quoted=_parse_quoted_report(conditions.values()))
         operators.append(operator)

@@ -59,6 +59,8 @@ def read_part(part: ApiPart, get_list: GetList, get: Get, readings: PartReadings
             return list_pending_kubelet_requests(get_list)
         case ApiPart.REVISION_VOTERS:
             return _read_revision_voters(get, readings[ApiPart.ETCD_OPERATOR].value)
+        case ApiPart.ENDPOINTS:
+            return _get_if_present(get, operator_activity.ENDPOINTS_PATH, operator_activity.parse_addresses)
         case ApiPart.LEASE_RENEWED:
             path = operator_activity.LEASE_PATH
             return _get_if_present(get, path, operator_activity.parse_lease_renewal_time)

@@ -17,12 +17,13 @@ LEASE_PATH = f"/apis/coordination.k8s.io/v1/namespaces/{NAMESPACE}/leases/{LEASE
 LOG_COMMAND = f"oc logs -n {NAMESPACE} deploy/etcd-operator"
 
 _CONFIG_MAPS_PATH = "/api/v1/namespaces/openshift-etcd/configmaps"
+ENDPOINTS_PATH = f"{_CONFIG_MAPS_PATH}/etcd-endpoints"
 _MEMBER_ID_PATTERN = re.compile(r"[0-9a-f]{1,16}")
 
 
 def build_endpoints_path(revision: int) -> str:
     """Return the API path of the ConfigMap that lists the voters known to a revision."""
-    return f"{_CONFIG_MAPS_PATH}/etcd-endpoints-{revision}"
+    return f"{ENDPOINTS_PATH}-{revision}"
 
 
 def build_revision_path(revision: int) -> str:
@@ -33,6 +34,10 @@ def build_revision_path(revision: int) -> str:
 def parse_lease_renewal_time(lease: Mapping[str, Any]) -> float | None:
     """Return when the lease was last renewed, in epoch seconds by the operator's clock."""
     return parse_timestamp(text_at(lease, "spec", "renewTime"))
+
+
+def parse_addresses(endpoints: Mapping[str, Any]) -> tuple[str, ...]:
+    return tuple(sorted(map(str, dict_at(endpoints, "data").values())))
 
 
 def parse_voters(endpoints: Mapping[str, Any]) -> frozenset[int] | None:

@@ -266,7 +266,9 @@ def test_plan_of_a_cluster_that_was_read_in_full_has_no_line_about_it(simulate):
 
 
 # The machine set is named only while a Machine may be missing.
-@pytest.mark.parametrize("part", [part for part in ApiPart if part is not ApiPart.MACHINE_SET])
+@pytest.mark.parametrize(
+    "part", [part for part in ApiPart if part not in (ApiPart.MACHINE_SET, ApiPart.ENDPOINTS)]
+)
 def test_backup_and_restore_plans_name_a_part_of_the_api_that_was_not_read(simulate, part):
     _, etcdtui = simulate(plan_restore)
     withhold(etcdtui, lambda view: without_parts(view, part))

@@ -77,6 +77,7 @@ _PLURAL_BY_PART = {
     ApiPart.MACHINES: "machines",
     ApiPart.MACHINE_SET: "controlplanemachinesets",
     ApiPart.CSR_NODES: "certificatesigningrequests",
+    ApiPart.ENDPOINTS: "etcd-endpoints",
     ApiPart.REVISION_VOTERS: "configmaps",
     ApiPart.LEASE_RENEWED: "leases",
     ApiPart.TOPOLOGY: "infrastructures",

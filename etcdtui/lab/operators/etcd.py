@@ -216,6 +216,7 @@ class EtcdOperator:
             ("revision-status", {"revision": str(status.latest)}),
         ):
             apply_fields(self._objects, CONFIG_MAPS, f"{name}-{status.latest}", NAMESPACE, data=data)
+        apply_fields(self._objects, CONFIG_MAPS, "etcd-endpoints", NAMESPACE, data=status.inputs["voters"])
 
     def _build_reports(
         self,

@@ -12,6 +12,7 @@ from etcdtui.model.backups.time_taken import MTIME_TOLERANCE_SECONDS, HostClock
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.membership.members import Member, parse_url_host
+from etcdtui.model.sources.unknown import Unknown
 
 # The override that turns the quorum guard off.
 QUORUM_GUARD_OVERRIDE: Final = "useUnsupportedUnsafeNonHANonProductionUnstableEtcd"
@@ -318,6 +319,7 @@ class OperatorFacts:
     # What the messages of a control plane operator quote from its own resource.
     quoted: OperatorReport | None = None
     failing_since: float | None = None  # if that is known
+    backup_failure: str | Unknown = ""  # why the backup before an update has failed
 
     @property
     def is_failing(self) -> bool:

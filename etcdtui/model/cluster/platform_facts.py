@@ -50,6 +50,7 @@ class ApiPart(StrEnum):
     LEASE_RENEWED = "operator-lease", "the etcd operator's lease"
     TOPOLOGY = "topology", "the control plane topology"
     MACHINE_SET = "machine-set", "the control plane machine set"
+    ENDPOINTS = "etcd-endpoints", "the ConfigMap etcd-endpoints"
 
 
 @dataclass(frozen=True, slots=True)
@@ -111,6 +112,7 @@ class PlatformFacts:
     lease_renewed: float | Unknown | None  # by the etcd operator, in epoch seconds by its own clock
     topology: str | Unknown | None  # such as HighlyAvailable, DualReplica or External
     machine_set: MachineSetFacts | Unknown | None = None  # None also if it is inactive
+    endpoints: tuple[str, ...] | Unknown | None = None  # the addresses at which the operator looks for etcd
     authenticated: bool = True  # the server's TLS certificate was verified
     # When each part was last read, and its problem since. A part without an entry is as old as the whole.
     readings: Mapping[ApiPart, Reading[Any]] = field(default_factory=dict, compare=False, repr=False)
@@ -126,11 +128,21 @@ class PlatformFacts:
     def iter_unknown_parts(self) -> Iterator[tuple[ApiPart, Unknown]]:
         """Yield the unknown parts that matter. Some logins, such as cluster-reader, cannot list the set."""
         for part in ApiPart:
-            is_needed = part is not ApiPart.MACHINE_SET or self._may_lack_machine
-            if isinstance(fact := getattr(self, part.name.lower()), Unknown) and is_needed:
+            if isinstance(fact := getattr(self, part.name.lower()), Unknown) and self._is_needed(part):
                 if getattr(self.partial, part.name.lower(), ()):
                     fact = replace(fact, subject=f"the other {part.subject.removeprefix('the ')}")
                 yield part, fact
+
+    def _is_needed(self, part: ApiPart) -> bool:
+        if part is ApiPart.ENDPOINTS:
+            return self.is_operator_disconnected
+        return part is not ApiPart.MACHINE_SET or self._may_lack_machine
+
+    @property
+    def is_operator_disconnected(self) -> bool:
+        """Whether the etcd operator is seen to report that it cannot list the members."""
+        conditions = self.etcd_report.conditions
+        return any(c.type == "EtcdMembersControllerDegraded" and c.status == "True" for c in conditions)
 
     @property
     def seen_operators(self) -> tuple[OperatorFacts, ...]:

@@ -13,6 +13,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings import (
     backup_copies,
     bottlenecks,
+    etcd_operator,
     host_backups,
     hosts,
     invariants,
@@ -49,6 +50,7 @@ RULES: tuple[Rule, ...] = (
     *logged_harm.RULES,
     *platform.RULES,
     *operators.RULES,
+    *etcd_operator.RULES,
     *machines.RULES,
     *unsettled.RULES,
     *unread.RULES,

@@ -80,6 +80,8 @@ class FindingCode(StrEnum):
     API_UNAVAILABLE = "api-unavailable", 3
     API_UNAUTHENTICATED = "api-unauthenticated", 3
     OPERATOR_DEGRADED = "operator-degraded", 4
+    OPERATOR_ENDPOINTS = "operator-endpoints", 2
+    UPDATE_BACKUP_FAILED = "update-backup-failed", 4
     OPERATOR_PROGRESSING = "operator-progressing", 5
     ROLLOUT_DUE = "rollout-due", 5
     ROLLOUT_STUCK = "rollout-stuck", 3

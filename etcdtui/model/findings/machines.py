@@ -7,7 +7,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.nodes import join_nodes
@@ -138,7 +138,6 @@ def check_machine_links(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             f"oc patch machine {_NAMESPACE_OPTION} {shlex.quote(name)} --subresource=status --type=merge "
             f"-p {shlex.quote(json.dumps({'status': {'nodeRef': reference}}))}"
         )
-        message = f"Link it: {command}"
         yield Finding(
             FindingCode.MACHINE_UNLINKED,
             f"unlinked-{machine.name}",
@@ -146,13 +145,7 @@ def check_machine_links(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             f"The machine {name} is not linked to its node {node_name}.",
             make_rows("Machine", "It has the node's address, but no nodeRef.")
             + make_rows("Risk", "If it were deleted, the etcd operator's hook would not protect the member."),
-            NextStep(
-                NextStepKind.MANUAL,
-                message,
-                node=node.name,
-                command=command,
-                problem=FindingCode.MACHINE_UNLINKED,
-            ),
+            make_manual_step("Link it", command),
             node.name,
         )
 

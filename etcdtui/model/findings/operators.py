@@ -35,6 +35,7 @@ from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.shared_run import find_shared_run
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.etcd_operator import ENDPOINTS_FINDING_KEY
 from etcdtui.model.findings.finding import (
     Finding,
     Rule,
@@ -118,6 +119,8 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
         step = make_operator_wait(step, f"to report the recovery. {advice}")
     evidence = make_rows("Condition", *map(quote_condition, conditions[:MAX_CONDITIONS_QUOTED]))
     causes = _list_degraded_operator_causes(view, name)
+    if name == "etcd":
+        causes = (ENDPOINTS_FINDING_KEY, *causes)
     if conditions and find_rollout_obstacle(conditions) is conditions[0]:
         causes += (f"rollout-stuck-{name}", "rollout-stuck") if name == "etcd" else (f"rollout-stuck-{name}",)
     is_node_fault = bool(conditions) and conditions[0].type == "NodeControllerDegraded"

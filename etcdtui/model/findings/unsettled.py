@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
-from etcdtui.guidance.next_step import NextStep, NextStepKind, make_wait
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step, make_wait
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.operators.messages import shorten_message
 from etcdtui.model.cluster.operators.open_items import (
@@ -27,6 +27,7 @@ from etcdtui.model.cluster.unread_sources import (
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.etcd_operator import ENDPOINTS_FINDING_KEY
 from etcdtui.model.findings.finding import Finding, Rule, Severity, make_reported_member_key
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.sources.evidence_rows import make_rows
@@ -41,11 +42,7 @@ def check_restore_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
         endangers_others = kind is RestorePod.QUORUM and health.quorum.voters > 1
         step = None
         if is_rollout_due(view) is False and _is_healthy_and_idle(view, health):
-            command = format_redeployment_command("etcd")
-            message = f"To replace the restore pod, run: {command}"
-            step = NextStep(
-                NextStepKind.MANUAL, message, node=node, command=command, problem=FindingCode.RESTORE_POD
-            )
+            step = make_manual_step("To replace the restore pod, run", format_redeployment_command("etcd"))
         yield Finding(
             FindingCode.RESTORE_POD,
             f"restore-pod-{node}",
@@ -79,7 +76,7 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
             or make_rows("Note", "The etcd operator does not skip a node."),
             _choose_rollout_step(health, status),
             node,
-            effect_of=("voters", make_reported_member_key(node)),
+            effect_of=(ENDPOINTS_FINDING_KEY, "voters", make_reported_member_key(node)),
         )
     elif facts.nodes_behind and not any(
         o.name == "etcd" and o.progressing for o in view.platform.seen_operators
@@ -110,7 +107,7 @@ def check_rollout(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]
                 "Its next revision will restart them all.",
             ),
             make_wait(ROLLOUT_OVERDUE_SECONDS),
-            effect_of=("voters", "tolerance"),
+            effect_of=(ENDPOINTS_FINDING_KEY, "voters", "tolerance"),
         )
 
 

@@ -12,6 +12,7 @@ from typing import Any
 from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.platform import OperatorFacts
+from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.monitoring.gather.typed_json import NOT_SAVED
@@ -64,6 +65,8 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(ClusterView, "api_route", _LOGIN_ONLY),
         Added(ClusterView, "copy_readings", []),
         Added(ClusterView, "stored_member_ids", []),
+        Added(PlatformFacts, "endpoints"),
+        Added(OperatorFacts, "backup_failure"),
         Added(HostView, "offers_api", None),
         Added(Lock, "progress", _NO_PROGRESS),
         Added(ApiServerInspection, "internal_readiness", None),

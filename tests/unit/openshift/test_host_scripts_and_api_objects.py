@@ -913,7 +913,10 @@ def test_forbidden_pools_are_unknown_but_a_missing_pool_api_has_none():
 def test_api_that_answers_no_request_shows_nothing_to_be_absent(error):
     api = FakeApi(all=error)
     facts = read_platform_facts(api.get_list, api.get)
-    assert set(list_gaps(facts)) == set(ApiPart) and isinstance(facts.has_etcd_operator, Unknown)
+    assert set(list_gaps(facts)) == set(ApiPart) - {
+        ApiPart.ENDPOINTS
+    }  # which is named only when it is needed
+    assert isinstance(facts.has_etcd_operator, Unknown) and isinstance(facts.endpoints, Unknown)
 
 
 KEYS = st.sampled_from(
