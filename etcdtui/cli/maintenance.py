@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import json
+from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.cli.cluster import load_cluster_config, print_probe_error, require_usable_kubeconfig
@@ -24,8 +25,7 @@ from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.config.clusters import ClusterConfig
-
-_WEIGHT_SYMBOLS = {"ok": ("●", Tone.GOOD), "warning": ("▲", Tone.WARN)}
+    from etcdtui.model.advice.node_maintenance import MaintenanceVerdict
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -55,7 +55,7 @@ def _run_maintenance_command(options: argparse.Namespace) -> int:
 def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int:
     """Print whether the node can be taken down now. Return 0 if it can, 1 if not, 3 without a member."""
     from etcdtui.cli.health.status_text import unread_to_json
-    from etcdtui.model.advice.node_maintenance import check_take_down
+    from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down
     from etcdtui.monitoring.diagnoses import diagnose_members
 
     with open_cluster(config) as (cluster, _):
@@ -64,34 +64,42 @@ def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int
         member_list = cluster.view().members.value
         member_ids = [member.id for member in member_list.members] if member_list else []
         view = diagnose_members(cluster, DIAGNOSIS_TIMEOUT, member_ids, on_error=print_probe_error)
-        not_read = unread_to_json(view)
         try:
             member = find_member(view, node)
         except NotAllowed as refusal:
-            _print_verdict(str(refusal), as_json, allowed=False, reasons=[], not_read=not_read)
-            return EXIT_UNKNOWN
-        verdict = check_take_down(view, member.id)
-        reasons = [
-            {"weight": reason.weight.value, "sentence": reason.message, "code": reason.code}
-            for reason in verdict.reasons
-        ]
-        _print_verdict(verdict.message, as_json, allowed=verdict.allowed, reasons=reasons, not_read=not_read)
-        return EXIT_OK if verdict.allowed else EXIT_PARTIAL
+            verdict, exit_code = MaintenanceVerdict(False, str(refusal)), EXIT_UNKNOWN
+        else:
+            verdict = check_take_down(view, member.id)
+            exit_code = EXIT_OK if verdict.allowed else EXIT_PARTIAL
+        if as_json:
+            print(json.dumps({**_verdict_to_json(verdict), "not_read": unread_to_json(view)}, indent=2))
+        else:
+            for row in _format_rows(verdict):
+                print(wrap_for_terminal(row))
+        return exit_code
 
 
-def _print_verdict(
-    message: str,
-    as_json: bool,
-    *,
-    allowed: bool,
-    reasons: list[dict[str, Any]],
-    not_read: list[dict[str, Any]],
-) -> None:
-    if as_json:
-        verdict = {"allowed": allowed, "sentence": message, "reasons": reasons, "not_read": not_read}
-        print(json.dumps(verdict, indent=2))
-        return
-    print(wrap_for_terminal(ColouredText((sanitize(message, 2000), Tone.GOOD if allowed else Tone.BAD))))
-    for reason in reasons:
-        symbol = _WEIGHT_SYMBOLS.get(reason["weight"], ("✗", Tone.BAD))
-        print(wrap_for_terminal(ColouredText("  ", symbol, f" {sanitize(reason['sentence'], 2000)}")))
+def _verdict_to_json(verdict: MaintenanceVerdict) -> dict[str, Any]:
+    reasons: list[dict[str, str | None]] = [
+        *(
+            {"weight": "no", "sentence": blocker.message, "code": blocker.code}
+            for blocker in verdict.blockers
+        ),
+        *({"weight": "warning", "sentence": warning.message, "code": None} for warning in verdict.warnings),
+        *({"weight": "ok", "sentence": sentence, "code": None} for sentence in verdict.passed_checks),
+    ]
+    return {"allowed": verdict.allowed, "sentence": verdict.message, "reasons": reasons}
+
+
+def _format_rows(verdict: MaintenanceVerdict) -> Iterator[ColouredText]:
+    """Yield the answer, each obstacle with what to do about it, and after a yes the checks that passed."""
+    headline = sanitize(verdict.headline or verdict.message, 2000)
+    yield ColouredText((headline, Tone.GOOD if verdict.allowed else Tone.BAD))
+    for obstacle in (*verdict.blockers, *verdict.warnings):
+        symbol = ("✗", Tone.BAD) if obstacle.is_blocking else ("▲", Tone.WARN)
+        yield ColouredText("  ", symbol, f" {sanitize(obstacle.sentence, 2000)}")
+        if obstacle.hint:
+            yield ColouredText(f"    → {sanitize(obstacle.hint, 2000)}")
+    if verdict.allowed:
+        for sentence in verdict.passed_checks:
+            yield ColouredText("  ", ("●", Tone.GOOD), f" {sanitize(sentence, 2000)}")

@@ -10,7 +10,6 @@ from pathlib import Path
 import pytest
 
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down, check_take_down_any
-from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.backups.file_names import format_backup_directory_name
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
@@ -25,6 +24,7 @@ from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.live.lab_monitor import LabMonitor, ObservedState, monitor_lab
 from tests.live.labs import Lab
+from tests.support.clusters.maintenance_views import list_messages
 from tests.support.waiting import PROCEDURE_TIMEOUT, WAIT_TIMEOUT
 
 pytestmark = pytest.mark.live
@@ -123,9 +123,9 @@ def test_leader_hands_over_before_maintenance_and_returns_as_a_follower(
     def has_one_objection(observed: ObservedState) -> bool:
         verdict = check_leader(observed)
         assert not verdict.allowed
-        return len(verdict.get_messages(Weight.BLOCKER)) == 1  # a member that lags for a moment is another
+        return len(list_messages(verdict.blockers)) == 1  # a member that lags for a moment is another
 
-    (objection,) = check_leader(monitor.wait_until_healthy(has_one_objection)).get_messages(Weight.BLOCKER)
+    (objection,) = list_messages(check_leader(monitor.wait_until_healthy(has_one_objection)).blockers)
     assert "No verified backup is stored off the cluster" in objection
     write_verified_backup(monitor)
     observed = monitor.wait_until_healthy(lambda observed: check_leader(observed).allowed)
@@ -206,5 +206,5 @@ def test_maintenance_is_allowed_with_a_warning_when_machine_config_pools_cannot_
     finally:
         monitor.lab.run_action("allow-pools")
     assert answer.allowed and "unknown whether the machine-config operator" in " ".join(
-        answer.get_messages(Weight.WARNING)
+        list_messages(answer.warnings)
     )

@@ -3,9 +3,9 @@
 import shutil
 
 import pytest
+from etcdtui.model.advice.recent_backup import check_recent_backup
 
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.recent_backup import check_recent_backup
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup

@@ -178,7 +178,7 @@ class Commands:
     def list_advice(self):
         """Return every piece of advice from which a user could start."""
         advice = [finding.step for finding in self.findings]
-        advice += [reason.next_step for reason in check_take_down(self.view, 0xA1).reasons]
+        advice += [reason.next_step for reason in check_take_down(self.view, 0xA1).blockers]
         advice += [
             NextStep(kind, "", row.member.id)
             for row in self.failed
@@ -242,7 +242,7 @@ class Commands:
 def check_agreement(commands):
     situation = commands.situation
     assert FindingCode.INTERNAL_ERROR not in [finding.code for finding in commands.findings]
-    reasons = check_take_down(commands.view, 0xA1).reasons
+    reasons = check_take_down(commands.view, 0xA1).blockers
     for row in commands.failed:
         member_id, step_advice = row.member.id, commands.diagnose(row.member.id)
         for finding in commands.findings:
@@ -353,7 +353,7 @@ def test_overdue_learner_gets_a_single_finding_that_does_not_advise_waiting(simu
     assert not {FindingCode.LEARNER, FindingCode.NODES_DIFFER} & {item.code for item in commands.findings}
     label, reasons = (
         commands.health.find_member(LEARNER_ID).member.label,
-        check_take_down(commands.view, 0xA1).reasons,
+        check_take_down(commands.view, 0xA1).blockers,
     )
     assert [reason.next_step for reason in reasons if label in reason.message] == [finding.step]
 

@@ -441,7 +441,7 @@ def test_stability_window_restarts_after_an_api_outage(simulate):
 
 
 def list_refusals(etcdtui):
-    return {reason.code for reason in check_take_down(etcdtui.wait(0), 0xA2).reasons}
+    return {reason.code for reason in check_take_down(etcdtui.wait(0), 0xA2).blockers}
 
 
 def test_maintenance_is_refused_while_a_rollout_is_pending(simulate):

@@ -51,6 +51,36 @@ def require_healthy_target(situation: Situation) -> Iterator[Obstacle]:
     return _report_states(situation, [row] if row and not _is_healthy_now(row) else [])
 
 
+def require_running_target(situation: Situation) -> Iterator[Obstacle]:
+    """Any other fault of the target only warns, because taking it down may be the cure."""
+    row, code = situation.target, Refusal.MEMBER_UNHEALTHY
+    if row is None or row.state in (MemberState.HEALTHY, MemberState.LEARNER):
+        return
+    state = describe_states([row])
+    if row.state in (MemberState.DOWN, MemberState.UNRESPONSIVE, MemberState.UNSTARTED):
+        yield Obstacle(code, state, member_ids=(row.member.id,))
+    elif row.state is MemberState.UNKNOWN:
+        yield Obstacle(code, state, CONNECTION_ADVICE, kind=ObstacleKind.UNKNOWN)
+    elif row.state is MemberState.FOREIGN:
+        yield Obstacle(code, state, f"Deal with that first ({situation.diagnosis_hint}).")
+    else:
+        yield Obstacle.from_warning(code, f"{state} already")
+
+
+def warn_of_slow_peers(situation: Situation) -> Iterator[Obstacle]:
+    for row in situation.peers:
+        if row.state is MemberState.SLOW:
+            reason = f"{row.member.label} is slow and will get more load while {situation.label} is down"
+            yield Obstacle.from_warning(Refusal.MEMBER_UNHEALTHY, reason)
+
+
+def warn_of_learners(situation: Situation) -> Iterator[Obstacle]:
+    for row in situation.other_learners:
+        if row.member.started:
+            reason = f"{row.member.label} is a learner, so a membership change is in progress"
+            yield Obstacle.from_warning(Refusal.STATE_CHANGED, reason)
+
+
 def require_health_apart_from_nospace(situation: Situation) -> Iterator[Obstacle]:
     unhealthy = (row for row in situation.voters if not (_is_healthy_now(row) or row.has_only_nospace_alarm))
     return _report_states(situation, unhealthy)

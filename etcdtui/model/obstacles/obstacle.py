@@ -6,13 +6,15 @@ from collections.abc import Iterable
 from dataclasses import dataclass
 from enum import Enum, auto
 
+from etcdtui.guidance.next_step import NextStep
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.invariants.checks import InvariantCheck
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.sources.unknown import Unknown
 
 CONNECTION_ADVICE = "Check the connection to the hosts, then try again."
 # A reason starts with one of these words or with a name, which is never capitalized.
-_OPENING_WORDS = frozenset({"a", "it", "its", "no", "quorum", "the"})
+_OPENING_WORDS = frozenset({"a", "an", "it", "its", "no", "other", "quorum", "rollouts", "running", "the"})
 
 
 class Action(Enum):
@@ -31,7 +33,8 @@ class Action(Enum):
     REPLACE = auto()
     ADD_NODE = auto()  # for a node that has no member
     EXCHANGE = auto()
-    ROLL_OUT = auto()  # a step of those three, after which the members restart in turn
+    CONTINUE_EXCHANGE = auto()  # while its own rollouts may be running
+    ROLL_OUT = auto()  # a step of a replacement, after which the members restart in turn
     AWAIT_OPERATOR = auto()  # anything else that prepares a node for its member
     ADD_LEARNER = auto()  # without an operator
     ADD_VOTER = auto()
@@ -70,6 +73,12 @@ class Obstacle:
     source: Unknown | None = None  # that was not checked
     unprobed_name: str = ""  # of the member, if that source is its probe
     diagnosis: DiagnosisReport | None = None  # the fault, if its cure removes the obstacle
+    violation: InvariantCheck | None = None
+    next_step: NextStep | None = None  # added from the assessment, which the rules cannot read
+
+    @classmethod
+    def from_warning(cls, code: Refusal, reason: str, hint: str = "") -> Obstacle:
+        return cls(code, reason, hint, kind=ObstacleKind.WARNING)
 
     @classmethod
     def from_missing_data(cls, reason: str, hint: str = "", member_ids: tuple[int, ...] = ()) -> Obstacle:
@@ -86,12 +95,22 @@ class Obstacle:
 
     @property
     def sentence(self) -> str:
-        word, _, rest = self.reason.partition(" ")
-        return f"{word.capitalize() if word in _OPENING_WORDS else word} {rest}."
+        return format_as_sentence(self.reason)
 
     @property
     def message(self) -> str:
         return f"{self.sentence} {self.hint}".rstrip()
+
+
+def format_as_sentence(clause: str) -> str:
+    word, space, rest = clause.partition(" ")
+    return f"{word.capitalize() if word in _OPENING_WORDS else word}{space}{rest}."
+
+
+def format_as_clause(sentence: str) -> str:
+    """Turn a sentence into the ``reason`` of an obstacle."""
+    word, space, rest = sentence.removesuffix(".").partition(" ")
+    return f"{word.lower() if word.lower() in _OPENING_WORDS else word}{space}{rest}"
 
 
 def find_blocker(obstacles: Iterable[Obstacle]) -> Obstacle | None:

@@ -1,96 +1,179 @@
-"""Rules about updates, deletions and rollouts, which may restart a member and may never finish."""
+"""The rule that a member may restart soon. A row of the table says what counts, and with what result.
+
+A drain can take a long time between cordoning a node and rebooting it, and an update may never finish.
+"""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
-from dataclasses import replace
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass, replace
+from enum import Flag, auto
+from functools import partial
 
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate
-from etcdtui.model.obstacles.obstacle import Acceptance, Obstacle, ObstacleKind
+from etcdtui.model.cluster.operators.open_items import is_rollout_due
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, NodeFacts
+from etcdtui.model.obstacles.obstacle import Acceptance, Obstacle, ObstacleKind, format_as_clause
 from etcdtui.model.obstacles.situation import Situation
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, list_unknown
-from etcdtui.text import sanitize
+from etcdtui.text import format_count, join_with_and, sanitize
 
-_WAIT_HINT = "Try again when it has finished."
-
-
-def accept_rollout(situation: Situation) -> Iterator[Obstacle]:
-    facts = situation.view.platform
-    operators = facts.seen_operators
-    if facts.seen_etcd_operator.nodes_behind or any(o.name == "etcd" and o.progressing for o in operators):
-        yield Obstacle(
-            Refusal.ROLLOUT_RUNNING,
-            "the etcd operator is rolling out a change, and may restart a member",
-            _WAIT_HINT,
-            kind=ObstacleKind.RISK,
-            acceptance=Acceptance("Accept a stuck rollout", "rollout is stuck"),
-        )
-        return
-    for source in list_unknown(facts.etcd_operator, facts.operators):
-        yield from _report_unchecked(situation, source, "a rollout is about to restart a member")
+RESTARTING_OPERATORS = (*CONTROL_PLANE_OPERATORS, "machine-config")
+_WAIT_HINT = "Wait until it has finished."
 
 
-def accept_departure_of_any_node(situation: Situation) -> Iterator[Obstacle]:
-    return _report_departures(situation, lambda name: True)
+class Restart(Flag):
+    """The signs of a restart."""
+
+    UPDATE = auto()
+    DELETION = auto()
+    CORDON = auto()
+    POOL_UPDATE = auto()  # between two nodes
+    ETCD_ROLLOUT = auto()  # running or pending
+    OTHER_ROLLOUT = auto()  # of the rest of the control plane
 
 
-def accept_departure_of_target(situation: Situation) -> Iterator[Obstacle]:
-    return _report_departures(situation, lambda name: name == situation.node.name)
+def is_any_node(situation: Situation, name: str) -> bool:
+    return True
 
 
-def accept_departure_of_peers(situation: Situation) -> Iterator[Obstacle]:
+def is_target(situation: Situation, name: str) -> bool:
+    return name == situation.node.name
+
+
+def is_other_node(situation: Situation, name: str) -> bool:
+    return name != situation.node.name
+
+
+def is_voting_target(situation: Situation, name: str) -> bool:
+    return is_target(situation, name) and situation.target is not None and situation.target.is_voting
+
+
+def is_voting_peer(situation: Situation, name: str) -> bool:
     """A node without a vote does not count, such as a new host that is updated when it first starts."""
-    names = {row.member.name for row in situation.peers if row.is_voting}
-    return _report_departures(situation, lambda name: name in names)
+    return any(row.member.name == name and row.is_voting for row in situation.peers)
 
 
-def accept_update_of_voting_target(situation: Situation) -> Iterator[Obstacle]:
-    """Its deletion is no risk, because that is how an exchange retires it."""
-    if situation.target is not None and situation.target.is_voting:
-        yield from (o for o in accept_departure_of_target(situation) if o.code is Refusal.UPDATE_RUNNING)
+@dataclass(frozen=True, slots=True)
+class _RestartRule:
+    kind: ObstacleKind
+    signs: Restart
+    covers: Callable[[Situation, str], bool] = is_any_node
+
+    def __call__(self, situation: Situation) -> Iterator[Obstacle]:
+        nodes = situation.view.platform.nodes
+        if not isinstance(nodes, Unknown):
+            yield from self._report_departures(situation, nodes)
+            yield from self._report_pools(situation, nodes)
+        elif Restart.UPDATE in self.signs:
+            yield from self._report_unread(situation, "a node is being updated or deleted", nodes)
+        if Restart.ETCD_ROLLOUT in self.signs:
+            yield from self._report_rollouts(situation)
+
+    def _make_obstacle(self, code: Refusal, reason: str, hint: str, acceptance: Acceptance) -> Obstacle:
+        if self.kind is ObstacleKind.FAULT:
+            # The JSON of maintenance has one code for every node that is leaving.
+            return Obstacle(Refusal.UPDATE_RUNNING if code is Refusal.NODE_DELETING else code, reason, hint)
+        reason = f"{reason}, so a member may go down"
+        if self.kind is ObstacleKind.WARNING:
+            return Obstacle.from_warning(code, reason)
+        return Obstacle(code, reason, hint, kind=self.kind, acceptance=acceptance)
+
+    def _report_departures(self, situation: Situation, nodes: Sequence[NodeFacts]) -> Iterator[Obstacle]:
+        facts, nodes_by_name = situation.view.platform, {node.name: node for node in nodes}
+        for departure in find_departures(nodes, situation.now, facts.seen_pools):
+            sign, code, acceptance = _classify_departure(nodes_by_name[departure.node])
+            if sign in self.signs and self.covers(situation, departure.node):
+                reason = format_as_clause(departure.reason)
+                yield self._make_obstacle(code, reason, departure.next_step, acceptance)
+        if Restart.DELETION in self.signs:
+            yield from self._report_unread(
+                situation, "the Machine of a node is being deleted", facts.machines
+            )
+
+    def _report_pools(self, situation: Situation, nodes: Sequence[NodeFacts]) -> Iterator[Obstacle]:
+        """A pool also reports "updating" for a node that is merely new, cordoned or not Ready."""
+        if Restart.POOL_UPDATE not in self.signs:
+            return
+        facts = situation.view.platform
+        question = "the machine-config operator is about to update nodes"
+        yield from self._report_unread(situation, question, facts.pools)
+        relevant = [n for n in nodes if self.covers(situation, n.name) or is_target(situation, n.name)]
+        if any(node.update for node in relevant):
+            return  # one node is updated at a time, so no other is next
+        hint = _WAIT_HINT
+        if any(node.cordoned and not node.deleting and is_target(situation, node.name) for node in nodes):
+            hint = f"Uncordon {sanitize(situation.node.name, 100)}, then wait until it has finished."
+        are_all_available = all(node.ready and not node.cordoned for node in nodes)
+        for pool in (pool for pool in facts.seen_pools if not pool.paused):
+            if pool.updated < min(pool.nodes, len(relevant)):
+                state = f"is updating ({pool.updated} of {format_count(pool.nodes, 'node')} done)"
+            elif pool.updating and are_all_available and pool.nodes <= len(relevant):
+                state = "is about to update its nodes"
+            else:
+                continue
+            name = f"{pool.name} pool"
+            acceptance = Acceptance(f"Accept the stuck update of the {name}", f"{name} is stuck", name)
+            reason = f"the {pool.name} machine config pool {state}"
+            yield self._make_obstacle(Refusal.UPDATE_RUNNING, reason, hint, acceptance)
+
+    def _report_rollouts(self, situation: Situation) -> Iterator[Obstacle]:
+        facts, is_due = situation.view.platform, is_rollout_due(situation.view)
+        progressing = {operator.name for operator in facts.seen_operators if operator.progressing}
+        if facts.seen_etcd_operator.nodes_behind:  # its ClusterOperator follows with a delay
+            progressing.add("etcd")
+        relevant = RESTARTING_OPERATORS if Restart.OTHER_ROLLOUT in self.signs else ("etcd",)
+        if names := [name for name in relevant if name in progressing]:
+            subject = "operator is" if len(names) == 1 else "operators are"
+            reason = f"the {join_with_and(names)} {subject} rolling out"
+        elif is_due is True:
+            reason = "an etcd rollout is pending"
+        else:
+            sources = (facts.etcd_operator, facts.operators, facts.revision_voters)
+            yield from self._report_unread(situation, "an etcd rollout is pending", *sources)
+            return
+        acceptance = Acceptance("Accept a stuck rollout", "rollout is stuck")
+        yield self._make_obstacle(Refusal.ROLLOUT_RUNNING, reason, _WAIT_HINT, acceptance)
+
+    def _report_unread(self, situation: Situation, question: str, *facts: object) -> Iterator[Obstacle]:
+        for source in list_unknown(*facts):
+            if self.kind is ObstacleKind.WARNING or source.reason is UnknownReason.NOT_CONFIGURED:
+                continue
+            if self.kind is ObstacleKind.FAULT and (source.is_late or situation.view.api_gap is not None):
+                continue  # such a row also has ``require_api_read``, which says so once
+            if situation.health.level is HealthLevel.NO_QUORUM and source.is_late:
+                # The API cannot answer, so waiting is useless.
+                source = replace(source, reason=UnknownReason.FAILED)
+            is_forbidden = source.reason is UnknownReason.FORBIDDEN
+            yield Obstacle(
+                Refusal.NO_API,
+                f"it is unknown whether {question}. Not read: {describe_unknown([source])}",
+                "Use a login that can read it." if is_forbidden else "Try again when the API answers.",
+                kind=ObstacleKind.UNCHECKED,
+                source=source,
+            )
 
 
-def warn_of_restarts(situation: Situation) -> Iterator[Obstacle]:
-    """These only warn during an alarm, because they cannot store their progress until it is cleared."""
-    for obstacle in (*accept_rollout(situation), *accept_departure_of_any_node(situation)):
-        if obstacle.kind is ObstacleKind.RISK:
-            yield replace(obstacle, kind=ObstacleKind.WARNING, acceptance=None)
+refuse_restarts = partial(_RestartRule, ObstacleKind.FAULT)
+accept_restarts = partial(_RestartRule, ObstacleKind.RISK)
+warn_of_restarts = partial(_RestartRule, ObstacleKind.WARNING)
 
 
-def _report_departures(situation: Situation, is_relevant: Callable[[str], bool]) -> Iterator[Obstacle]:
-    nodes, machines = situation.view.platform.nodes, situation.view.platform.machines
-    if isinstance(nodes, Unknown):
-        yield from _report_unchecked(situation, nodes, "a node is being updated or deleted")
-        return
-    yield from (_make_risk(n) for n in nodes if (n.update or n.deleting) and is_relevant(n.name))
-    if isinstance(machines, Unknown):
-        yield from _report_unchecked(situation, machines, "the Machine of a node is being deleted")
+def accept_rollout_before_exchange(situation: Situation) -> Iterator[Obstacle]:
+    """Once the member is leaving, rollouts are part of its exchange."""
+    if is_voting_target(situation, situation.node.name) and not situation.node.is_being_deleted:
+        yield from accept_restarts(Restart.ETCD_ROLLOUT)(situation)
 
 
-def _make_risk(node: NodeFacts) -> Obstacle:
+def _classify_departure(node: NodeFacts) -> tuple[Restart, Refusal, Acceptance]:
     name = sanitize(node.name, 100)
     if node.deleting:
-        code, operation, state = Refusal.NODE_DELETING, "deletion", "is being deleted, and may go down"
-    elif node.update is NodeUpdate.FAILED:
-        code, operation, state = Refusal.UPDATE_RUNNING, "update", "failed to update, and may reboot"
-    else:
-        code, operation, state = Refusal.UPDATE_RUNNING, "update", "is being updated, and may reboot"
-    acceptance = Acceptance(f"Accept the stuck {operation} of {name}", f"{name} is stuck", name)
-    return Obstacle(code, f"{name} {state}", _WAIT_HINT, kind=ObstacleKind.RISK, acceptance=acceptance)
-
-
-def _report_unchecked(situation: Situation, source: Unknown, question: str) -> Iterator[Obstacle]:
-    if source.reason is UnknownReason.NOT_CONFIGURED:
-        return
-    if situation.health.level is HealthLevel.NO_QUORUM and source.is_late:
-        source = replace(source, reason=UnknownReason.FAILED)  # the API cannot answer, so waiting is useless
-    is_forbidden = source.reason is UnknownReason.FORBIDDEN
-    yield Obstacle(
-        Refusal.NO_API,
-        f"it is unknown whether {question}. Not read: {describe_unknown([source])}",
-        "Use a login that can read it." if is_forbidden else "Try again when the API answers.",
-        kind=ObstacleKind.UNCHECKED,
-        source=source,
-    )
+        acceptance = Acceptance(f"Accept the stuck deletion of {name}", f"{name} is stuck", name)
+        return Restart.DELETION, Refusal.NODE_DELETING, acceptance
+    if node.update:
+        acceptance = Acceptance(f"Accept the stuck update of {name}", f"{name} is stuck", name)
+        return Restart.UPDATE, Refusal.UPDATE_RUNNING, acceptance
+    acceptance = Acceptance(f"Accept that {name} is cordoned", f"{name} stays up", name)
+    return Restart.CORDON, Refusal.UPDATE_RUNNING, acceptance

@@ -11,7 +11,7 @@ from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.obstacle import Obstacle
-from etcdtui.text import join_with_and
+from etcdtui.text import join_with_and, sanitize
 
 
 @dataclass(frozen=True, slots=True)
@@ -30,6 +30,10 @@ class Situation:
     @property
     def target(self) -> MemberHealth | None:
         return self.node.row
+
+    @property
+    def label(self) -> str:
+        return self.target.member.label if self.target else sanitize(self.node.name, 100)
 
     @property
     def voters(self) -> list[MemberHealth]:

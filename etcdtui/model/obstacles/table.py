@@ -11,6 +11,9 @@ from collections.abc import Collection, Mapping
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RepairKind
+from etcdtui.model.obstacles.activity_rules import require_no_running_job, require_no_running_procedure
+from etcdtui.model.obstacles.backup_rules import require_recent_backup
+from etcdtui.model.obstacles.consensus_rules import require_agreed_leader, require_invariants
 from etcdtui.model.obstacles.member_rules import (
     accept_failing_peers,
     accept_failing_target,
@@ -24,10 +27,13 @@ from etcdtui.model.obstacles.member_rules import (
     require_known_members,
     require_no_learner,
     require_peers_caught_up,
+    require_running_target,
     require_started_learners,
     require_target_caught_up,
     require_voting_members,
     require_voting_peers,
+    warn_of_learners,
+    warn_of_slow_peers,
     warn_of_unhealthy_voters,
 )
 from etcdtui.model.obstacles.membership_rules import (
@@ -40,6 +46,15 @@ from etcdtui.model.obstacles.membership_rules import (
     require_surplus_removed_first,
 )
 from etcdtui.model.obstacles.obstacle import Action, Obstacle, ObstacleKind
+from etcdtui.model.obstacles.platform_rules import (
+    require_api_read,
+    require_no_external_manager,
+    require_no_restore_pod,
+    require_quorum_guard,
+    require_ready_nodes_and_pods,
+    warn_of_later_updates,
+    warn_of_silent_operator,
+)
 from etcdtui.model.obstacles.quorum_rules import (
     require_dependable_quorum_without_target,
     require_no_other_restart,
@@ -48,11 +63,14 @@ from etcdtui.model.obstacles.quorum_rules import (
     require_spare_vote,
 )
 from etcdtui.model.obstacles.restart_rules import (
-    accept_departure_of_any_node,
-    accept_departure_of_peers,
-    accept_departure_of_target,
-    accept_rollout,
-    accept_update_of_voting_target,
+    Restart,
+    accept_restarts,
+    accept_rollout_before_exchange,
+    is_other_node,
+    is_target,
+    is_voting_peer,
+    is_voting_target,
+    refuse_restarts,
     warn_of_restarts,
 )
 from etcdtui.model.obstacles.restore_rules import (
@@ -70,6 +88,10 @@ from etcdtui.model.obstacles.space_rules import (
 
 WHOLE_CLUSTER = ClusterNode("")  # for an action on every member
 
+# A cure asks only about these. A cordon may be due to the fault, and a rollout may wait for the cure.
+_UPDATE_OR_DELETION = Restart.UPDATE | Restart.DELETION
+_ANY_RESTART = _UPDATE_OR_DELETION | Restart.CORDON | Restart.POOL_UPDATE | Restart.ETCD_ROLLOUT
+
 _REMOVAL = (
     require_fresh_quorum,
     require_surplus_removed_first,
@@ -77,7 +99,7 @@ _REMOVAL = (
     require_learner_promoted_first,
     require_settled_connections,
 )
-_ROLLOUT_RISKS = (accept_failing_peers, accept_departure_of_peers)
+_ROLLOUT_RISKS = (accept_failing_peers, accept_restarts(_UPDATE_OR_DELETION, is_voting_peer))
 # The operator adds no member while another is unhealthy.
 _ADDITION_BY_OPERATOR = (
     require_known_members,
@@ -88,17 +110,46 @@ _ADDITION_BY_OPERATOR = (
     warn_of_unhealthy_voters,
     *_ROLLOUT_RISKS,
 )
+# Quorum needs the old member whenever a rollout restarts another. Its cordon and deletion are how it leaves.
+_EXCHANGE = (
+    *_ADDITION_BY_OPERATOR,
+    accept_failing_target,
+    accept_restarts(Restart.UPDATE, is_voting_target),
+    accept_restarts(Restart.CORDON | Restart.POOL_UPDATE, is_voting_peer),
+)
 # A renewal restarts every member.
-_RENEWAL = (require_known_members, require_healthy_peers, require_no_learner, accept_departure_of_any_node)
+_RENEWAL = (
+    require_known_members,
+    require_healthy_peers,
+    require_no_learner,
+    accept_restarts(_UPDATE_OR_DELETION),
+)
 
 RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.TAKE_DOWN: (
+        require_no_external_manager,
         require_current_member_list,
         require_dependable_quorum_without_target,
         require_healthy_peers,
         require_dependable_peers,
         require_peers_caught_up,
         require_started_learners,
+        require_running_target,
+        warn_of_learners,
+        warn_of_slow_peers,
+        require_agreed_leader,
+        require_invariants,
+        require_no_restore_pod,
+        require_api_read,
+        refuse_restarts(_ANY_RESTART | Restart.OTHER_ROLLOUT, is_other_node),
+        warn_of_restarts(_UPDATE_OR_DELETION, is_target),
+        warn_of_later_updates,
+        require_quorum_guard,
+        warn_of_silent_operator,
+        require_ready_nodes_and_pods,
+        require_no_running_procedure,
+        require_recent_backup,
+        require_no_running_job,
     ),
     # A pause is short, so with fewer than three voters the plan announces an outage instead of refusing.
     Action.DEFRAGMENT: (
@@ -110,8 +161,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_target_caught_up,
         require_room_for_copy,
         require_dependable_peers,
-        accept_rollout,
-        accept_departure_of_any_node,
+        accept_restarts(_ANY_RESTART),
     ),
     Action.LEAD: (
         require_healthy_target,
@@ -127,14 +177,14 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_target_caught_up,
         require_room_for_copy,
         accept_failing_peers,
-        warn_of_restarts,
+        warn_of_restarts(_ANY_RESTART),  # they cannot store their progress until the alarm is cleared
     ),
-    Action.REPAIR: (warn_of_nospace_for_debug_pods, accept_departure_of_target),
+    Action.REPAIR: (warn_of_nospace_for_debug_pods, accept_restarts(_UPDATE_OR_DELETION, is_target)),
     Action.FREE_DISK: (warn_of_nospace_for_debug_pods,),
     Action.RESTART_HUNG: (
         require_quorum_without_hung_target,
         warn_of_nospace_for_debug_pods,
-        accept_departure_of_target,
+        accept_restarts(_UPDATE_OR_DELETION, is_target),
     ),
     Action.RENEW_INVALID_CERTIFICATE: (*_RENEWAL, accept_failing_peers),
     Action.RENEW_EXPIRING_CERTIFICATE: (*_RENEWAL, require_dependable_peers),
@@ -144,8 +194,8 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.REMOVE: (*_REMOVAL, warn_of_nospace_for_debug_pods),
     Action.REPLACE: (*_REMOVAL, warn_of_alarms_for_operator, *_ROLLOUT_RISKS),
     Action.ADD_NODE: _ADDITION_BY_OPERATOR,
-    # Quorum needs the old member whenever the rollout restarts another.
-    Action.EXCHANGE: (*_ADDITION_BY_OPERATOR, accept_failing_target, accept_update_of_voting_target),
+    Action.EXCHANGE: (*_EXCHANGE, accept_rollout_before_exchange),
+    Action.CONTINUE_EXCHANGE: _EXCHANGE,
     Action.ROLL_OUT: (require_known_members, require_voting_peers, *_ROLLOUT_RISKS),
     Action.AWAIT_OPERATOR: (require_healthy_peers,),
     Action.ADD_LEARNER: (

@@ -446,8 +446,8 @@ def _report_verdict(context: StepContext, report: Reporter, decision: BackupDeci
     context.refresh_backup_listings(LISTING_TIMEOUT)
     view = context.refresh_view(REFRESH_TIMEOUT)
     safety = check_take_down_any(view)
-    for reason in safety.reasons:
-        report.log(reason.message)
+    for verdict in safety.member_verdicts:
+        report.log(verdict.message)
     manifest = verified_copies.load_run_manifest(context, decision)
     second_node = get_copied_node(decision, context)
     locations_text = verified_copies.describe_copy_locations(

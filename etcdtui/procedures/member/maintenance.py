@@ -20,7 +20,6 @@ from etcdtui.model.advice.member_return import (
     find_down_member,
 )
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down, check_take_down_any
-from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.view import ClusterView
@@ -158,21 +157,9 @@ def _prepare_leadership_transfer(
 
 def _list_reasons(verdict: MaintenanceVerdict) -> tuple[str, ...]:
     """Return the verdict's message, then the reasons that it does not mention, most severe first."""
-    # The verdict already gives the first reason of this weight.
-    verdict_weight = Weight.WARNING if verdict.allowed else Weight.BLOCKER
-    prefixes = {Weight.BLOCKER: "No: ", Weight.WARNING: "Warning: ", Weight.OK: ""}
-    reasons = [verdict.message]
-    for weight, prefix in prefixes.items():
-        messages = verdict.get_messages(weight)
-        if weight is verdict_weight:
-            messages = messages[1:]
-        reasons.extend(f"{prefix}{message}" for message in messages)
-    return tuple(reasons)
-
-
-def _list_further_objections(verdict: MaintenanceVerdict) -> tuple[str, ...]:
-    """Return the reasons against the maintenance except the first, which the verdict already gives."""
-    return verdict.get_messages(Weight.BLOCKER)[1:]
+    obstacles = [f"No: {blocker.message}" for blocker in verdict.blockers]
+    obstacles += [f"Warning: {warning.message}" for warning in verdict.warnings]
+    return (verdict.message, *obstacles[1:], *verdict.passed_checks)
 
 
 def _build_summary(
@@ -180,9 +167,9 @@ def _build_summary(
 ) -> LabelledLines:
     """Return the summary rows: the verdict and its most important reasons."""
     if not verdict.allowed:
-        objections = _list_further_objections(verdict)
+        objections = [blocker.message for blocker in verdict.blockers[1:]]  # the warning has the first
         return tuple(("Also", reason) for reason in objections[:MAX_SUMMARY_OBJECTIONS])
-    warnings = (*verdict.get_messages(Weight.WARNING), *transfer_obstacles)
+    warnings = (*(warning.message for warning in verdict.warnings), *transfer_obstacles)
     remaining = verdict.remaining_quorum
     reboot_answer = f"yes, after leadership moves to {move.name}" if move else "yes, now"
     rows = [("Reboot", reboot_answer)]
@@ -311,13 +298,10 @@ def _check_can_take_down(context: StepContext, decision: MaintenanceDecision) ->
     verdict = check_take_down(
         _observe_for_take_down(context), decision.member, leadership_moves=leadership_moves
     )
-    if verdict.allowed:
-        reasons = _list_reasons(verdict)
-    else:
-        reasons = (verdict.message, *_list_further_objections(verdict))
-    if verdict.is_unknown:
-        return refuse_as_unknown(" ".join(reasons))
-    return CheckResult(verdict.allowed, " ".join(reasons))
+    # The plan has a row for each check, so this names only what speaks against it.
+    further = (verdict.blockers or verdict.warnings)[1:]
+    message = " ".join((verdict.message, *(obstacle.sentence for obstacle in further)))
+    return refuse_as_unknown(message) if verdict.is_unknown else CheckResult(verdict.allowed, message)
 
 
 @dataclass(slots=True)

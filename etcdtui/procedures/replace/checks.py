@@ -129,7 +129,9 @@ def check_complete_without_node(context: StepContext, decision: ReplaceDecision)
 def make_risk_intent(decision: ReplaceDecision) -> Intent:
     """Return the action whose risks the user has to accept."""
     if decision.is_exchange:
-        return Intent(Action.EXCHANGE, decision.target.id, decision.name)
+        # If the successor already votes, the plan starts by waiting for its rollout.
+        action = Action.EXCHANGE if decision.needs_successor else Action.CONTINUE_EXCHANGE
+        return Intent(action, decision.target.id, decision.name)
     return _make_rollout_intent(decision)
 
 

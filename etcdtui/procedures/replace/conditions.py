@@ -10,12 +10,14 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.operators.operator_presence import shows_etcd_operator
+from etcdtui.model.obstacles.obstacle import Action
 from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
 from etcdtui.procedures.engine.conditions import StepSelector, evaluate_check
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import Check, Condition, HostCommand, ManualTask, Step, StepContext
 from etcdtui.procedures.obstacle_checks import (
+    Intent,
     check_api_read,
     make_renewable_risk_condition,
 )
@@ -58,8 +60,9 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
     ]
     for decision in replacement.members:
         own_steps = all_steps.narrow_to(decision.target)
-        intent, risky = checks.make_risk_intent(decision), own_steps.select(_get_risky_effects(decision))
-        conditions.append(make_renewable_risk_condition(intent, replacement.accept, risky))
+        risky_steps = _group_risky_steps(decision, own_steps)
+        for intent, keys in risky_steps.items():
+            conditions.append(make_renewable_risk_condition(intent, replacement.accept, keys))
         conditions += get_provider(decision).make_conditions(own_steps)
         if decision.is_exchange:
             conditions += _make_exchange_conditions(decision, own_steps)
@@ -67,8 +70,9 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
             conditions += _make_removal_conditions(decision, own_steps)
         conditions += _make_rejoin_conditions(decision, own_steps)
         if decision.platform.operator:
-            check = _add_restart_advice(decision, check_api_read(intent))
-            conditions.append(Condition("risks are known", check, risky))
+            for intent, keys in risky_steps.items():
+                check = _add_restart_advice(decision, check_api_read(intent))
+                conditions.append(Condition("risks are known", check, keys))
     return tuple(
         replace(condition, check=checks.wait_longer_during_rollout(first, condition.check))
         for condition in conditions
@@ -97,6 +101,24 @@ def _check_no_operator(context: StepContext) -> CheckResult:
         "This run was planned for plain etcd, but OpenShift's etcd operator manages this cluster. Abandon it "
         f"({format_key(WriteKey.ABANDON)}) and take the next step that etcdtui then shows.",
     )
+
+
+def _group_risky_steps(decision: ReplaceDecision, steps: StepSelector) -> dict[Intent, frozenset[str]]:
+    """Return the steps before which each action's risks are checked.
+
+    An exchange causes rollouts itself. One is somebody else's only before its first change, and when the old
+    member leaves, for which the run has let its own finish.
+    """
+    intent, risky = checks.make_risk_intent(decision), steps.select(_get_risky_effects(decision))
+    if not decision.is_exchange:
+        return {intent: risky}
+    settled = steps.select(Effect.POWERS_OFF_HOST | Effect.DELETES_MACHINE)
+    if decision.needs_successor and not decision.platform.enables_guard:
+        settled = settled.union([step.key for step in steps.steps if step.key in risky][:1])
+    return {
+        replace(intent, action=Action.EXCHANGE): settled,
+        replace(intent, action=Action.CONTINUE_EXCHANGE): risky - settled,
+    }
 
 
 def _get_risky_effects(decision: ReplaceDecision) -> Effect:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from etcdtui.guidance.next_step import NextStepKind
-from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
@@ -94,10 +93,10 @@ def is_named_by_decision(decision, full_decision, withheld):
     subjects = [source.unknown.subject for source in sources]
     if any(source.kind is SourceKind.API and not source.name for source in sources):
         subjects += [part.subject for part in ApiPart]
-    doubts = [reason.message for reason in decision.result.reasons if reason.weight is not Weight.OK]
+    doubts = [reason.message for reason in decision.result.obstacles]
     if any(subject in message for subject in subjects for message in doubts):
         return True
     # What is not among the unread sources needs a new doubt that names its member.
     names = [item.name for item in withheld if item.source in (Source.PROBE, Source.LOG, Source.ENDPOINT)]
-    new_doubts = set(doubts) - {reason.message for reason in full_decision.result.reasons}
+    new_doubts = set(doubts) - {reason.message for reason in full_decision.result.obstacles}
     return any(name in message for name in names for message in new_doubts)

@@ -2,20 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from datetime import UTC, datetime
 
-from etcdtui.model.advice import node_maintenance
 from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationView
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.verification import Check, CheckOutcome
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.obstacle import Obstacle
+from etcdtui.model.obstacles.restart_rules import RESTARTING_OPERATORS
 from etcdtui.model.sources.problems import Problem
 from etcdtui.model.sources.readings import Reading
 from tests.support.clusters.views import NOW, make_api_reading, make_healthy_view, make_member
 
-OPERATORS = (*node_maintenance.CONTROL_PLANE_OPERATORS, node_maintenance.MACHINE_CONFIG_OPERATOR, "dns")
+OPERATORS = (*RESTARTING_OPERATORS, "dns")
 
 
 def make_verified_copy(age_hours: float = 2.0, location: Location = LOCAL_MACHINE) -> BackupCopy:
@@ -46,6 +48,10 @@ def make_location_view(
     *copies: BackupCopy, location: Location = LOCAL_MACHINE, problem: Problem | None = None
 ) -> LocationView:
     return LocationView(location, Reading(copies, NOW - 3, problem))
+
+
+def list_messages(obstacles: Iterable[Obstacle]) -> tuple[str, ...]:
+    return tuple(obstacle.message for obstacle in obstacles)
 
 
 def make_operators(*progressing: str) -> tuple[OperatorFacts, ...]:

@@ -18,7 +18,6 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice import member_return
 from etcdtui.model.advice.member_return import check_member_recovered, describe_other_unhealthy_members
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down, check_take_down_any
-from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.backups.host_files import ListedFile, group_files_into_sets
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind
 from etcdtui.model.cluster.health_rules import assess_cluster_health
@@ -44,6 +43,7 @@ from etcdtui.procedures.member import maintenance
 from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.support.clusters.maintenance_views import (
+    list_messages,
     make_location_view,
     make_maintenance_ready_view,
     make_operators,
@@ -121,18 +121,18 @@ def make_hosts(*changed: HostView) -> tuple[HostView, ...]:
 
 def get_blocker_text(verdict: MaintenanceVerdict) -> str:
     assert not verdict.allowed
-    return " ".join(verdict.get_messages(Weight.BLOCKER))
+    return " ".join(list_messages(verdict.blockers))
 
 
 class TestTakeDownCheck:
     def test_follower_of_a_healthy_cluster_can_go_down_and_every_check_is_listed(self):
         verdict = check_take_down(make_maintenance_ready_view(), NODE2_ID)
         assert verdict.allowed and verdict.message == "masternode2 can go down now."
-        assert {reason.weight for reason in verdict.reasons} == {Weight.OK}
-        text = " ".join(verdict.get_messages(Weight.OK))
+        assert not verdict.obstacles
+        text = " ".join(verdict.passed_checks)
         for expected in (
-            "Quorum holds: 2 of 3 members healthy without masternode2, 2 needed",
-            "masternode1 (0 entries behind) and masternode3 (0 entries behind) are healthy",
+            "Quorum holds without it (2 of 3)",
+            "masternode1 and masternode3 are healthy",
             "masternode1 is the leader, not masternode2",
             "No alarm is active",
             "No rollout is running",
@@ -160,7 +160,7 @@ class TestTakeDownCheck:
         other = check_take_down(view, NODE3_ID)
         assert other.message.startswith("Do not take masternode3 down: quorum would be lost")
         (next_step,) = (
-            reason.next_step for reason in other.reasons if reason.code is Refusal.MEMBER_UNHEALTHY
+            reason.next_step for reason in other.blockers if reason.code is Refusal.MEMBER_UNHEALTHY
         )
         assert next_step is not None and (next_step.kind, next_step.member_id) == (
             NextStepKind.DIAGNOSE,
@@ -274,7 +274,7 @@ class TestTakeDownCheck:
         )
         verdict = check_take_down(with_endpoint(2, make_lagging_endpoint(2, 9000), view), NODE2_ID)
         assert verdict.allowed
-        warning = " ".join(verdict.get_messages(Weight.WARNING))
+        warning = " ".join(list_messages(verdict.warnings))
         assert "node masternode2 is not Ready already" in warning and "3/4 ready already" in warning
         assert "dns" in warning and "(2 more reasons.)" in verdict.message
 
@@ -302,7 +302,7 @@ class TestTakeDownCheck:
             api=ready,
         )
         own = check_take_down(view, 0xA4)
-        assert own.allowed and "the quorum does not change" in " ".join(own.get_messages(Weight.OK))
+        assert own.allowed and "the quorum does not change" in " ".join(own.passed_checks)
         other = check_take_down(view, NODE2_ID)
         assert other.allowed and "masternode4 is a learner" in other.message
 
@@ -313,9 +313,7 @@ class TestTakeDownCheck:
         view = make_maintenance_ready_view(
             members=Reading(listed, NOW - 1), endpoints=(make_endpoint(1), second)
         )
-        assert "the quorum does not change" in " ".join(
-            check_take_down(view, NODE2_ID).get_messages(Weight.OK)
-        )
+        assert "the quorum does not change" in " ".join(check_take_down(view, NODE2_ID).passed_checks)
         assert "is the only member" in get_blocker_text(check_take_down(view, NODE1_ID))
 
     def test_unreachable_host_gives_a_warning_that_a_backup_may_be_running(self):
@@ -323,9 +321,9 @@ class TestTakeDownCheck:
             make_maintenance_ready_view(hosts=make_hosts(make_host_view(3, facts=Reading()))), NODE2_ID
         )
         assert "masternode3 is unreachable, so it was not checked for running backups" in " ".join(
-            verdict.get_messages(Weight.WARNING)
+            list_messages(verdict.warnings)
         )
-        assert not any("No backup is running" in message for message in verdict.get_messages(Weight.OK))
+        assert not any("No backup is running" in message for message in verdict.passed_checks)
 
     def test_backup_dated_in_the_future_does_not_satisfy_the_backup_requirement(self):
         assert "dated in the future" in get_blocker_text(
@@ -402,8 +400,8 @@ class TestCordonedAndUpdatingNodes:
     )
     def test_other_node_being_cordoned_updated_or_deleted_blocks_maintenance(self, facts, expected):
         verdict = check_take_down(make_maintenance_ready_view(api=make_api_with_operators(**facts)), NODE2_ID)
-        assert verdict.get_messages(Weight.BLOCKER) == (
-            next(message for message in verdict.get_messages(Weight.BLOCKER) if expected in message),
+        assert list_messages(verdict.blockers) == (
+            next(message for message in list_messages(verdict.blockers) if expected in message),
         )
         assert verdict.message.startswith("Do not take masternode2 down: ")
 
@@ -416,11 +414,11 @@ class TestCordonedAndUpdatingNodes:
             (change_node(2, deleting=True), "masternode2 is being deleted"),
             (
                 change_node(2, cordoned=True, update=NodeUpdate.RUNNING) | {"pools": (make_pool(0),)},
-                "will reboot it",
+                "masternode2 is being updated",
             ),
             (
                 change_node(2, update=NodeUpdate.FAILED) | {"pools": (make_pool(2, degraded=True),)},
-                "will try again",
+                "may be drained again",
             ),
             (
                 {"pools": (make_pool(1, paused=True),)},
@@ -438,7 +436,7 @@ class TestCordonedAndUpdatingNodes:
     def test_cordon_or_update_of_the_target_node_is_at_most_a_warning(self, facts, warning):
         verdict = check_take_down(make_maintenance_ready_view(api=make_api_with_operators(**facts)), NODE2_ID)
         assert verdict.allowed, verdict.message
-        assert warning in " ".join(verdict.get_messages(Weight.WARNING)) and bool(warning) == (
+        assert warning in " ".join(list_messages(verdict.warnings)) and bool(warning) == (
             "Note: " in verdict.message
         )
 
@@ -491,7 +489,7 @@ class TestTakeDownAnyMember:
         verdict = check_take_down_any(with_endpoint(3, make_lagging_endpoint(3, 5000)))
         assert verdict.allowed and verdict.message.startswith("One member can go down now: masternode3. ")
         assert "Do not take masternode1 down: masternode3" in verdict.message
-        assert [reason.weight for reason in verdict.reasons] == [Weight.BLOCKER, Weight.BLOCKER, Weight.OK]
+        assert [member.allowed for member in verdict.member_verdicts] == [False, False, True]
 
     def test_maintenance_verdict_gives_the_reason_that_blocks_all_members(self):
         verdict = check_take_down_any(make_maintenance_ready_view(locations=()))
@@ -503,7 +501,7 @@ class TestTakeDownAnyMember:
     def test_maintenance_verdict_includes_a_warning_that_applies_to_all_members(self):
         verdict = check_take_down_any(make_maintenance_ready_view(api=Reading(), api_configured=False))
         assert verdict.allowed and "Note: rollouts and nodes" in verdict.message
-        assert {reason.weight for reason in verdict.reasons} == {Weight.WARNING}
+        assert all(member.allowed and member.warnings for member in verdict.member_verdicts)
 
     def test_maintenance_verdict_names_the_member_that_is_already_down(self):
         verdict = check_take_down_any(with_member_down(3))
@@ -591,8 +589,7 @@ def test_interrupted_procedure_is_only_a_warning(silent_seconds, end_reason):
     verdict = check_take_down(make_locked_view(silent_seconds, end_reason), 0xA1)
     assert verdict.allowed
     assert any(
-        "A procedure was interrupted: ann@laptop" in message
-        for message in verdict.get_messages(Weight.WARNING)
+        "A procedure was interrupted: ann@laptop" in message for message in list_messages(verdict.warnings)
     )
 
 
@@ -600,8 +597,8 @@ def test_node_without_an_etcd_member_is_only_a_warning():
     more = (*make_nodes(), NodeFacts("masternode4", "", True), NodeFacts("masternode5", "", True))
     verdict = check_take_down(make_maintenance_ready_view(api=make_api_with_operators(nodes=more)), 0xA1)
     assert verdict.allowed
-    assert "No etcd member runs on masternode4 and masternode5." in verdict.get_messages(Weight.WARNING)
-    assert not any("etcd pods are ready" in message for message in verdict.get_messages(Weight.OK))
+    assert "No etcd member runs on masternode4 and masternode5." in list_messages(verdict.warnings)
+    assert not any("etcd pods are ready" in message for message in verdict.passed_checks)
 
 
 def make_view_from_states(states: list[str], learners: int, stale: str) -> ClusterView:
@@ -643,8 +640,8 @@ def test_maintenance_is_allowed_only_if_the_other_members_surely_keep_quorum(sta
     voters = len(states) - learners
     rest = [state for n, state in enumerate(states) if n < voters and n != target]
     surely_healthy = [state for state in rest if MEMBER_STATES[state][1]]
-    assert verdict.message and all(reason.message for reason in verdict.reasons)
-    assert verdict.allowed == all(reason.weight is not Weight.BLOCKER for reason in verdict.reasons)
+    assert verdict.message and all(reason.message for reason in verdict.obstacles)
+    assert verdict.allowed == all(not reason.is_blocking for reason in verdict.obstacles)
     if verdict.allowed:
         assert len(surely_healthy) >= voters // 2 + 1
         assert surely_healthy == rest and not stale
@@ -1063,7 +1060,7 @@ def test_maintenance_is_refused_on_a_control_plane_managed_by_pacemaker():
     view = make_maintenance_ready_view(api=make_api_with_operators(topology="DualReplica"))
     verdict = check_take_down(view, 0xA1)
     assert not verdict.allowed and "pacemaker" in verdict.message
-    assert [reason for reason in verdict.reasons if "uorum" in reason.message] == []
+    assert [o.code for o in verdict.obstacles] == [Refusal.MANAGED_ELSEWHERE] and not verdict.passed_checks
     quorum = assess_cluster_health(view).quorum
     assert describe_fault_tolerance(view, quorum) == "fencing handles a failure"
     assert describe_fault_tolerance(view, replace(quorum, healthy=1)) == "tolerates 0 failures"

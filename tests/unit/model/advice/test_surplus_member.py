@@ -69,7 +69,7 @@ def test_advice_for_a_surplus_member_is_removal_not_repair_or_replacement():
         api=make_api_reading(member_report=OperatorMemberReport(3, 4, "etcd-bootstrap is unhealthy")),
         probes={BOOTSTRAP.id: MemberProbeResult(NOW, (refused,), duration=1.0)},
     )
-    (alternative,) = (reason.next_step for reason in check_take_down(view, 0xA2).reasons if reason.next_step)
+    (alternative,) = (reason.next_step for reason in check_take_down(view, 0xA2).blockers if reason.next_step)
     assert (alternative.kind, alternative.member_id) == (
         NextStepKind.REPLACE,
         BOOTSTRAP.id,

@@ -8,14 +8,17 @@ import pytest
 
 from etcdtui.errors import EtcdTuiError, Forbidden, NotFound, TimedOut
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down
-from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.operator_activity import build_endpoints_path
 from tests.support.clusters.api_facts import (
     read_platform_facts,
 )
-from tests.support.clusters.maintenance_views import make_maintenance_ready_view, make_operators
+from tests.support.clusters.maintenance_views import (
+    list_messages,
+    make_maintenance_ready_view,
+    make_operators,
+)
 from tests.support.clusters.views import make_api_reading
 
 REVISION = 7
@@ -58,17 +61,17 @@ def check_maintenance(
 )
 def test_unreadable_config_map_warns_that_a_rollout_may_be_pending(error, cause):
     verdict = check_maintenance(error)
-    (warning,) = (text for text in verdict.get_messages(Weight.WARNING) if UNKNOWN_ROLLOUT in text)
+    (warning,) = (text for text in list_messages(verdict.warnings) if UNKNOWN_ROLLOUT in text)
     assert verdict.allowed
     assert cause in warning
-    assert NO_ROLLOUT not in [reason.message for reason in verdict.reasons]
+    assert NO_ROLLOUT not in verdict.passed_checks
 
 
 def test_unreadable_operator_status_warns_that_a_rollout_may_be_pending():
     verdict = check_maintenance({}, etcd_error=Forbidden("Forbidden.", permission="get etcds"))
-    (warning,) = (text for text in verdict.get_messages(Weight.WARNING) if UNKNOWN_ROLLOUT in text)
+    (warning,) = (text for text in list_messages(verdict.warnings) if UNKNOWN_ROLLOUT in text)
     assert "get etcds" in warning
-    assert NO_ROLLOUT not in [reason.message for reason in verdict.reasons]
+    assert NO_ROLLOUT not in verdict.passed_checks
 
 
 @pytest.mark.parametrize(
@@ -82,18 +85,16 @@ def test_unreadable_operator_status_warns_that_a_rollout_may_be_pending():
 def test_maintenance_is_allowed_if_the_config_map_is_absent_or_shows_no_change_of_voters(config_map):
     verdict = check_maintenance(config_map)
     assert verdict.allowed
-    assert NO_ROLLOUT in [reason.message for reason in verdict.reasons]
+    assert NO_ROLLOUT in verdict.passed_checks
 
 
 def test_changed_voters_block_maintenance_as_a_pending_rollout():
     verdict = check_maintenance({"data": {"a1": "", "a2": ""}})
-    assert verdict.get_messages(Weight.BLOCKER) == (
-        "An etcd rollout is pending. Wait until it has finished.",
-    )
+    assert list_messages(verdict.blockers) == ("An etcd rollout is pending. Wait until it has finished.",)
 
 
 def test_running_rollout_is_reported_instead_of_the_unreadable_config_map():
-    (message,) = check_maintenance(Forbidden("Forbidden."), "etcd").get_messages(Weight.BLOCKER)
+    (message,) = list_messages(check_maintenance(Forbidden("Forbidden."), "etcd").blockers)
     assert "is rolling out" in message
 
 

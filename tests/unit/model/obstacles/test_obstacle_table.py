@@ -8,7 +8,6 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.model.advice.node_maintenance import check_take_down
-from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
@@ -17,7 +16,7 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import UnknownReason
 from tests.support.clusters.api_facts import without_parts
-from tests.support.clusters.maintenance_views import make_maintenance_ready_view
+from tests.support.clusters.maintenance_views import list_messages, make_maintenance_ready_view
 from tests.support.clusters.views import make_down_endpoint
 from tests.support.source_calls import PACKAGE
 
@@ -39,14 +38,13 @@ OTHER_PURPOSES = {
         "is_member_listed",
         "_read_alarms_by_member",
         "_build_decision",
-        "_check_leadership",
     },
     "describe": {
         "assess_member_removal",
         "check_member_addition",
         "describe_quorum_after_removal",
         "describe_other_unhealthy_members",
-        "_describe_other_members",
+        "_describe_members",
     },
     "check a result": {"_check_cluster_healthy", "_lacks_readings"},
 }
@@ -117,13 +115,13 @@ def test_maintenance_waits_for_a_late_part_of_the_api_and_names_one_that_cannot_
         ApiPart.REVISION_VOTERS,
     )
     ready = make_maintenance_ready_view()
-    assert not check_take_down(ready, 0xA2).get_messages(Weight.WARNING)
+    assert not list_messages(check_take_down(ready, 0xA2).warnings)
     for part in (*required, *optional):
         verdict = check_take_down(without_parts(ready, part, reason=reason), 0xA2)
         if part in required or reason is UnknownReason.PENDING:
             assert verdict.is_unknown and part.subject in verdict.message
         else:
-            assert verdict.allowed and verdict.get_messages(Weight.WARNING), part
+            assert verdict.allowed and list_messages(verdict.warnings), part
 
 
 def test_maintenance_waits_for_the_lock_of_a_late_host_and_names_one_that_has_failed():

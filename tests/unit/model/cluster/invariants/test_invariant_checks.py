@@ -8,7 +8,6 @@ import pytest
 
 from etcdtui.cli.health.status_text import format_status
 from etcdtui.model.advice.node_maintenance import check_take_down_any
-from etcdtui.model.advice.reasons import Weight
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.assessment.headline import describe_missing_checks
 from etcdtui.model.cluster.health import HealthLevel, MemberState
@@ -26,6 +25,7 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.readiness import are_invariants_checked
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import host_selection
+from tests.support.clusters.maintenance_views import list_messages
 from tests.support.clusters.views import (
     NOW,
     make_down_endpoint,
@@ -102,7 +102,7 @@ def test_violation_degrades_the_verdict_leads_the_findings_and_blocks_maintenanc
     assert collect_findings(view, health)[0].code is code
     assert diagnose_member(view, 0xA0 + number, EMPTY_PROBE).cause is cause
     verdict = check_take_down_any(view)
-    assert not verdict.allowed and verdict.get_messages(Weight.BLOCKER)
+    assert not verdict.allowed and list_messages(verdict.blockers)
     assert "healthy" not in next(format_status(assess_cluster(view))).lower()
     assert health.summary.startswith(violation.summary)
 
