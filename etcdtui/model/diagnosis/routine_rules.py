@@ -89,13 +89,13 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
         return None
     seconds_away = max(evidence.seconds_in_state, node.count_unready_seconds(evidence.view.now))
     if (node.update is NodeUpdate.RUNNING or node.cordoned) and node.update is not NodeUpdate.FAILED:
-        is_booting = (evidence.host_evidence.uptime or BOOT_SECONDS) < BOOT_SECONDS
-        if apparent_cause in (*_SERVICE_CAUSES, Cause.HUNG):
-            is_expected = is_booting or seconds_away < SHUTDOWN_SECONDS
-        else:
-            is_expected = apparent_cause in _REBOOT_CAUSES
         # While the Node is Ready, only the pod records since when the member has been away.
         seconds_waited = max(seconds_away, count_pod_unready_seconds(evidence.view, node.name))
+        is_booting = (evidence.host_evidence.uptime or BOOT_SECONDS) < BOOT_SECONDS
+        if apparent_cause in (*_SERVICE_CAUSES, Cause.HUNG):
+            is_expected = is_booting or seconds_waited < SHUTDOWN_SECONDS
+        else:
+            is_expected = apparent_cause in _REBOOT_CAUSES
         # A failure comes a little before the moment at which the member is seen to be away.
         seconds_of_work = min(seconds_waited + SHUTDOWN_SECONDS, evidence.host_evidence.uptime or math.inf)
         is_expected = is_expected and not _has_failed_within(evidence, seconds_of_work)
