@@ -80,7 +80,7 @@ def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int
 
 
 def _verdict_to_json(verdict: MaintenanceVerdict) -> dict[str, Any]:
-    reasons: list[dict[str, str | None]] = [
+    reasons: list[dict[str, Any]] = [
         *(
             {"weight": "no", "sentence": blocker.message, "code": blocker.code}
             for blocker in verdict.blockers

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
-from functools import partial
 
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step, make_wait
 from etcdtui.model.cluster.operators.messages import shorten_message
 from etcdtui.model.cluster.operators.node_faults import (
     UPDATE_LOG_COMMAND,
@@ -25,15 +25,13 @@ class Departure:
 
     node: str
     reason: str
-    next_step: str
-    wait_seconds: float = 0.0  # how long it may take to end by itself
+    step: NextStep
     is_stuck: bool = False
     report: str = ""  # what the machine-config operator last said, as a sentence
-    later_step: str = ""  # what to do if it lasts, where the cluster has not recorded its start
 
     @property
     def ends_by_itself(self) -> bool:
-        return self.wait_seconds > 0
+        return self.step.kind is NextStepKind.WAIT
 
 
 def find_departures(
@@ -51,16 +49,15 @@ def _find_departure(
     """Return why the node is going down and what to do about it, or None if it is not going down."""
     name = sanitize(node.name, 100)
     if node.deleting and now - (node.changed_at or now) > DELETION_OVERDUE_SECONDS:
-        next_step = "To see what holds it up, run: oc describe machines -n openshift-machine-api"
-        return Departure(node.name, f"The deletion of {name} is stuck.", next_step, is_stuck=True)
+        step = make_manual_step("To see what holds it up, run: oc describe machines -n openshift-machine-api")
+        return Departure(node.name, f"The deletion of {name} is stuck.", step, is_stuck=True)
     if node.deleting:
-        next_step = "Wait until another node has taken its place."
-        return Departure(node.name, f"{name} is being deleted.", next_step, DELETION_OVERDUE_SECONDS)
+        return Departure(node.name, f"{name} is being deleted.", make_wait(DELETION_OVERDUE_SECONDS))
     if node.update:
         return _describe_update(node, _find_update_progress_time(node, nodes, pools), pools, now)
     if node.cordoned:
-        next_step = f"Finish its maintenance, then run `oc adm uncordon {name}`."
-        return Departure(node.name, f"{name} is cordoned.", next_step)
+        step = make_manual_step(f"Finish its maintenance, then run `oc adm uncordon {name}`.")
+        return Departure(node.name, f"{name} is cordoned.", step)
     return None
 
 
@@ -68,25 +65,25 @@ def _describe_update(node: NodeFacts, since: float, pools: Sequence[PoolFacts], 
     name = sanitize(node.name, 100)
     message = node.update_report or next((pool.report for pool in pools if pool.report), "")
     report = f"The machine-config operator reports: {shorten_message(message, 400)}." if message else ""
-    describe = partial(Departure, node.name, report=report)
-    stuck = f"The update of {name} is stuck."
+
+    def describe_stuck(advice: str, reason: str = f"The update of {name} is stuck.") -> Departure:
+        return Departure(node.name, reason, make_manual_step(advice), is_stuck=True, report=report)
+
     if node.count_unready_seconds(now) > REBOOT_OVERDUE_SECONDS:
         fault = explain_unready_node(node)
-        return describe(
-            stuck, fault.step if fault else f"To see why, run: oc describe node {name}", is_stuck=True
-        )
+        return describe_stuck(fault.step if fault else f"To see why, run: oc describe node {name}")
     if node.update is NodeUpdate.FAILED:
         if fault := explain_failed_update(node, message):
-            return describe(f"{name} could not be updated: {fault.cause}.", fault.step, is_stuck=True)
+            return describe_stuck(fault.step, f"{name} could not be updated: {fault.cause}.")
         reason = f"{name} could not be updated and may be drained again."
-        return describe(reason, "Fix the error that stops the update, which is then retried.", is_stuck=True)
+        return describe_stuck("Fix the error that stops the update, which is then retried.", reason)
     if since and now - since > UPDATE_OVERDUE_SECONDS:
-        return describe(stuck, f"To see why, run: {UPDATE_LOG_COMMAND}", is_stuck=True)
-    return describe(
-        f"{name} is being updated by the machine-config operator.",
-        "Wait until it is back.",
-        UPDATE_OVERDUE_SECONDS,
-        later_step="" if since else f"If it lasts longer, run: {UPDATE_LOG_COMMAND}",
+        return describe_stuck(f"To see why, run: {UPDATE_LOG_COMMAND}")
+    wait = make_wait(
+        UPDATE_OVERDUE_SECONDS, "" if since else f"If it lasts longer, run: {UPDATE_LOG_COMMAND}"
+    )
+    return Departure(
+        node.name, f"{name} is being updated by the machine-config operator.", wait, report=report
     )
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.guidance.next_step import make_manual_step, make_wait
+from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.api_route import HOST_IDENTITY
 from etcdtui.model.cluster.departures import find_departures
@@ -153,9 +153,7 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             Severity.WARNING if departure.is_stuck else Severity.ADVICE,
             departure.reason,
             report + make_rows("Machine", machine.report if machine else "") + make_rows("Note", caution),
-            make_wait(departure.wait_seconds, departure.later_step)
-            if departure.ends_by_itself
-            else make_manual_step("" if may_be_deleted else departure.next_step),
+            make_manual_step("") if may_be_deleted else departure.step,
             departure.node,
             effect_of=(make_reported_member_key(departure.node),),
             effect_evidence=report if departure.is_stuck else (),

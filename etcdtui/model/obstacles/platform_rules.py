@@ -68,7 +68,7 @@ def require_quorum_guard(situation: Situation) -> Iterator[Obstacle]:
         yield Obstacle(
             Refusal.QUORUM_AT_RISK,
             "the quorum guard is off, so a rollout could stop a second member",
-            advise_enabling_quorum_guard(situation.view, situation.health),
+            advise_enabling_quorum_guard(situation.view, situation.health).message,
         )
 
 

@@ -87,7 +87,7 @@ class _RestartRule:
             sign, code, acceptance = _classify_departure(nodes_by_name[departure.node])
             if sign in self.signs and self.covers(situation, departure.node):
                 reason = format_as_clause(departure.reason)
-                yield self._make_obstacle(code, reason, departure.next_step, acceptance)
+                yield self._make_obstacle(code, reason, departure.step.message, acceptance)
         if Restart.DELETION in self.signs:
             yield from self._report_unread(
                 situation, "the Machine of a node is being deleted", facts.machines
