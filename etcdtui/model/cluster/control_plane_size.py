@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME, USUAL_NODE_COUNT, ClusterNode, join_nodes
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.sources.unknown import list_unknown
+from etcdtui.model.sources.unknown import Unknown, list_unknown
 
 NEW_OBJECT_SECONDS = 24 * 3600.0
 
@@ -65,7 +65,7 @@ def _is_superseded(view: ClusterView, node: ClusterNode, is_one_too_many: bool) 
     A failure alone shows nothing, and neither does a new node.
     """
     api_node, machine, facts = node.api_node, node.machine, view.last_platform
-    if list_unknown(facts.nodes):
+    if isinstance(facts.nodes, Unknown):
         return False
     if api_node is None and machine is None and node.row and not node.row.is_voting:
         # Only its entry in the member list is left, which the operator would remove, too.

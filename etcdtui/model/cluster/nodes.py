@@ -12,7 +12,7 @@ from etcdtui.model.cluster.platform import MachineFacts, NodeFacts
 from etcdtui.model.cluster.shared_hosts import find_shared_hosts
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.membership.members import Member
-from etcdtui.model.sources.unknown import get_seen
+from etcdtui.model.sources.unknown import get_seen, is_absent
 
 USUAL_NODE_COUNT = 3
 BOOTSTRAP_MEMBER_NAME = "etcd-bootstrap"  # the installer's member, on a machine that is not a node
@@ -109,7 +109,7 @@ def _list_nodes_without_started_member(view: ClusterView, rows: Sequence[MemberH
     facts = view.last_platform
     api_nodes, machines = get_seen(facts.nodes, ()), get_seen(facts.machines, ())
     voters = [row.member for row in rows if row.is_voting]
-    renamed_addresses = {voter.host_address for voter in voters if facts.find_node(voter.name) is None}
+    renamed_addresses = {voter.host_address for voter in voters if is_absent(facts.find_node(voter.name))}
     api_names = [n.name for n in api_nodes if n.name in member_names or n.address not in renamed_addresses]
     # A further Machine on a node's host is not another node, and must not be deleted as a leftover.
     sharing = [machine for host in find_shared_hosts(machines) if host.node for machine in host.machines]

@@ -39,7 +39,7 @@ from etcdtui.model.diagnosis.unread_rules import (
 )
 from etcdtui.model.sources.evidence_rows import EvidenceRows, make_rows
 from etcdtui.model.sources.problems import Fault
-from etcdtui.model.sources.unknown import Unknown, get_seen, list_unknown
+from etcdtui.model.sources.unknown import Unknown, get_seen, is_absent, list_unknown
 from etcdtui.text import sanitize
 
 _UNKNOWN_SUMMARY = "the cause is unknown"
@@ -147,7 +147,7 @@ def diagnose_missing_pod(view: ClusterView, health: ClusterHealth, node: Cluster
     if host_facts is not None:  # after a restore, the API has the backup's pods
         lacks_pod = "etcd-pod.yaml" not in host_facts.manifests
     else:
-        lacks_pod = platform.find_pod_on_node(node.name) is None
+        lacks_pod = is_absent(platform.find_pod_on_node(node.name))
     is_new = view.now - node.changed_at < NODE_STARTUP_SECONDS
     if not lacks_pod or is_rollout_due(view) is not False or is_new:
         return None

@@ -15,6 +15,7 @@ from etcdtui.model.diagnosis.routine_rules import may_be_between_pods
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.evidence_rows import EvidenceRow
 from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.unknown import is_absent
 
 
 def diagnose_uninspected_host(evidence: Evidence) -> Diagnosis | None:
@@ -42,7 +43,7 @@ def diagnose_uninspected_host(evidence: Evidence) -> Diagnosis | None:
     if (
         refused
         and problem.fault is Fault.NO_POD
-        and evidence.view.platform.find_pod_on_node(evidence.row.member.name) is None
+        and is_absent(evidence.view.platform.find_pod_on_node(evidence.row.member.name))
         and evidence.node
         and evidence.node.ready
         and not may_be_between_pods(evidence)

@@ -21,6 +21,7 @@ from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, Recomme
 from etcdtui.model.diagnosis.evidence import NETWORK_FAULTS, Evidence, format_source_hosts
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
 from etcdtui.model.sources.problems import Fault
+from etcdtui.model.sources.unknown import is_absent
 from etcdtui.text import format_duration, join_with_and
 
 # How long the kubelet lets etcd's container start up (startupProbe) before restarting it.
@@ -47,7 +48,7 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
     is_refusing = evidence.all_attempts_failed_with(Fault.REFUSED)
     is_replying = is_refusing or any(attempt.connected for attempt in evidence.client_attempts)
     machine = evidence.view.platform.find_machine(evidence.row.member.name)
-    may_have_machine = has_machine or (machine_info is None and machine is not None)
+    may_have_machine = has_machine or (machine_info is None and not is_absent(machine))
     is_given_up = evidence.is_node_deleted and not is_replying and not may_have_machine
     if not evidence.is_host_unreachable:
         if not is_given_up or not evidence.all_attempts_failed:

@@ -20,7 +20,7 @@ from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.membership.members import Member
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.sources.evidence_rows import make_rows
-from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.model.sources.unknown import Unknown, get_seen, is_absent
 from etcdtui.text import sanitize
 
 LINK_OVERDUE_SECONDS = 600.0  # the node-link controller takes seconds, but is restarted in an update
@@ -37,7 +37,7 @@ def check_machine_set(view: ClusterView, health: ClusterHealth) -> Iterator[Find
         return
     # The set can take hours to report this as its error. A run deletes a Node just before its Machine.
     is_blocked = not may_procedure_be_running(view) and any(
-        machine.is_linked and not machine.deleting and platform.find_node(machine.node) is None
+        machine.is_linked and not machine.deleting and is_absent(platform.find_node(machine.node))
         for machine in machines
     )
     if not (machine_set.fault or is_blocked):
@@ -59,7 +59,7 @@ def _choose_machine_set_cure(
     view: ClusterView, health: ClusterHealth, machines: Sequence[MachineFacts]
 ) -> NextStep:
     make_step = partial(NextStep, NextStepKind.MANUAL, problem=FindingCode.MACHINE_SET_STUCK)
-    without_node = [m for m in machines if m.is_linked and view.platform.find_node(m.node) is None]
+    without_node = [m for m in machines if m.is_linked and is_absent(view.platform.find_node(m.node))]
     failed = [m for m in machines if m.failed and not (m.is_linked or m.deleting)]
     machine = min(without_node or failed, key=lambda candidate: candidate.deleting, default=None)
     if machine is None:

@@ -84,6 +84,11 @@ def get_seen(fact: T | Unknown, default: D) -> T | D:
     return default if isinstance(fact, Unknown) else fact
 
 
+def is_absent(fact: object) -> bool:
+    """Return whether the source has said that there is none. Otherwise the fact is seen, or unknown."""
+    return fact is None
+
+
 def list_unknown(*facts: object) -> tuple[Unknown, ...]:
     return tuple(fact for fact in facts if isinstance(fact, Unknown))
 

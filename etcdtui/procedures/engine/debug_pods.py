@@ -12,7 +12,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.model.sources.unknown import Unknown, get_seen, is_absent
 from etcdtui.openshift.debug_pod import build_oc_debug_command
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred_work
@@ -62,7 +62,7 @@ def list_reachable_hosts(view: ClusterView) -> frozenset[str]:
 
 def _has_lost_node(view: ClusterView, host: HostView) -> bool:
     node = get_debug_pod_node(host)
-    return bool(node and get_seen(view.platform.nodes, ())) and view.platform.find_node(node) is None
+    return bool(node and get_seen(view.platform.nodes, ())) and is_absent(view.platform.find_node(node))
 
 
 def prepend_debug_pod_steps(procedure: Procedure, nodes: Mapping[str, str]) -> Procedure:
