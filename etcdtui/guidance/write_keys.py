@@ -20,7 +20,6 @@ class WriteKey(Enum):
     REPLACE = "X", ":replace", "replace"
     EXCHANGE = ":exchange", ":exchange", "replace"
     RETIRE = ":retire", ":retire", "replace"
-    MARK = "x", ":mark", "replace"
     RESTORE = "R", "restore --dry-run", "restore"
     UNDO_RESTORE = ":undo", ":undo", "restore"
     BACKUP = "b", "backup", "backup"

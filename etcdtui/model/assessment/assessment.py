@@ -107,16 +107,15 @@ class Assessment:
         """The step towards a lost quorum, or None if it is not lost."""
         return next((f.step for f in self.findings if f.code is FindingCode.QUORUM_LOST), None)
 
-    def find_problem(self, member_id: int, *causes: Cause) -> NodeProblem | None:
-        """Return the member's first problem, or its first with one of these causes.
-
-        This is for planners, so its step is the cure even during a run.
-        """
+    def list_member_problems(self, member_id: int) -> list[NodeProblem]:
+        """This is for planners, so each step is the cure even during a run."""
         from etcdtui.model.problems.ordering import list_problems
 
-        own_problems = (
-            problem for problem in list_problems(self.view) if problem.node.member_id == member_id
-        )
+        return [problem for problem in list_problems(self.view) if problem.node.member_id == member_id]
+
+    def find_problem(self, member_id: int, *causes: Cause) -> NodeProblem | None:
+        """Return the first of those problems, or the first with one of these causes."""
+        own_problems = self.list_member_problems(member_id)
         return next((problem for problem in own_problems if not causes or problem.cause in causes), None)
 
     def get_diagnosis(self, member_id: int) -> DiagnosisReport | None:

@@ -40,6 +40,7 @@ from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, get_seen
 
 _PLAN_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
+_SURVIVES_RESTART = Trait.SLOW | Trait.CLIENT_LOAD | Trait.EARLY_WARNING
 
 
 class _Urgency(IntEnum):
@@ -93,8 +94,9 @@ def _order_problems(
     ready_ids |= {row.member.id for row in health.members if row.state is MemberState.UNKNOWN}
     chosen: dict[NodeProblem, NodeProblem] = {}
     for problem in candidates:
-        if any(other.node is problem.node for other in chosen):
-            continue  # one step at a time on each node
+        earlier = [other for other in chosen.values() if other.node is problem.node]
+        if not all(_can_repair_despite(problem, other) for other in earlier):
+            continue
         if not awaited_ids[problem]:
             chosen[problem] = problem
         elif _can_be_repaired_manually(problem) and ready_ids.isdisjoint(awaited_ids[problem]):
@@ -108,6 +110,20 @@ def _order_problems(
     ready = [_wait_for_operator_report(view, problem) for problem in ready if problem not in later]
     waiting = (problem for problem in problems if problem not in chosen or problem in later)
     return (*ready, *(_defer_problem(view, health, problem, ready) for problem in waiting))
+
+
+def _can_repair_despite(problem: NodeProblem, earlier: NodeProblem) -> bool:
+    """A node gets one step at a time, except that a problem without a repair hides none that has one."""
+    if problem.step.kind is not NextStepKind.REPAIR or earlier.step.kind is NextStepKind.REPAIR:
+        return False
+    row = problem.node.row
+    if row is None or earlier.cause is None or has_trait(earlier.cause, Trait.HOST_DOWN | Trait.GONE):
+        return False
+    if row.is_healthy and has_trait(earlier.cause, _SURVIVES_RESTART):
+        return True
+    # Otherwise etcd may not start, so only its host can be repaired.
+    is_host_condition = has_trait(problem.cause, Trait.COMES_FIRST | Trait.EARLY_WARNING)
+    return is_host_condition and not has_trait(problem.cause, Trait.NEEDS_KUBELET)
 
 
 def _wait_for_operator_report(view: ClusterView, problem: NodeProblem) -> NodeProblem:
@@ -228,7 +244,10 @@ def _rank_problem(view: ClusterView, outlook: QuorumOutlook | None, problem: Nod
     # A rollout stays at a node whose pod waits for a member, and no other node gets a pod meanwhile.
     pod = get_seen(view.platform.find_pod_on_node(problem.node.name), None)
     lacks_pod = problem.node.row is None and pod is None
-    return prospect, _rate_urgency(problem), not is_stopped, problem.cause is Cause.TLS, lacks_pod
+    # A symptom may end with a known cause. So may a failed handshake, if the other side's certificate is bad.
+    is_unexplained = problem.cause is Cause.SLOW or has_trait(problem.cause, Trait.INCONCLUSIVE)
+    is_tls = problem.cause is Cause.TLS
+    return prospect, _rate_urgency(problem), is_unexplained or is_tls, not is_stopped, is_tls, lacks_pod
 
 
 def _rate_urgency(problem: NodeProblem) -> _Urgency:
@@ -243,6 +262,8 @@ def _rate_urgency(problem: NodeProblem) -> _Urgency:
         and not row.is_voting
     ):
         return _Urgency.REPLACE  # it needs a rollout too
+    if has_trait(problem.cause, Trait.EARLY_WARNING):
+        return _Urgency.IMPROVE  # it brings no member back
     if row is None or row.member.learner:
         if problem.cause is Cause.CSR_PENDING and problem.node.api_node:
             return _Urgency.REPLACE  # another node's rollout would wait for this one
@@ -260,16 +281,25 @@ def _rate_urgency(problem: NodeProblem) -> _Urgency:
     )
 
 
+def _find_culprit_problem(problem: NodeProblem, ready: Sequence[NodeProblem]) -> NodeProblem | None:
+    """Return the problem of the slow member for which this one is waiting."""
+    names = {culprit.name for culprit in problem.diagnosis.culprits} if problem.diagnosis else set()
+    blamed = (other for other in ready if other.diagnosis and other.diagnosis.name in names)
+    return next((other for other in blamed if not has_trait(other.cause, Trait.EARLY_WARNING)), None)
+
+
 def _defer_problem(
     view: ClusterView, health: ClusterHealth, problem: NodeProblem, ready: Sequence[NodeProblem]
 ) -> NodeProblem:
-    """Give the problem the step that comes before it: on its own node, or else in the cluster."""
+    """Give the problem the step that comes before it: its culprit's, its own node's, or the cluster's."""
     first = next((other for other in ready if other.node is problem.node), None)
+    if problem.cause is Cause.WAITING_FOR_MEMBER and health.level is not HealthLevel.NO_QUORUM:
+        first = _find_culprit_problem(problem, ready)
+        if first is None:  # its own step is to diagnose that member
+            return replace(problem, must_wait=bool(ready))
     if first is None and health.level is HealthLevel.NO_QUORUM:
         return replace(problem, step=choose_quorum_step(view, health, ready), must_wait=True)
     first = first or next(iter(ready), None)
-    if first is None and problem.cause is Cause.WAITING_FOR_MEMBER:  # that member was not probed
-        return problem
     if first is None:
         message = "Wait a minute for the state of the other members to be known."
         return replace(problem, step=NextStep(NextStepKind.WAIT, message, wait_seconds=60.0), must_wait=True)

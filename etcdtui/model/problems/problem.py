@@ -34,6 +34,10 @@ class NodeProblem:
         )
 
     @property
+    def can_be_repaired_now(self) -> bool:
+        return self.step.kind is NextStepKind.REPAIR and not self.must_wait
+
+    @property
     def endangers_vote(self) -> bool:
         return (
             self.node.row is not None

@@ -102,13 +102,13 @@ def _choose_cure(
         )
     if diagnosis.advice is RecommendedAction.WAIT and diagnosis.cause.info.wait_seconds:
         return make_step(NextStepKind.WAIT, message, wait_seconds=diagnosis.cause.info.wait_seconds)
+    command = f"{WriteKey.REPLACE.command} {label}"
     instruction = hints.choose_wording(
-        f"Press {WriteKey.REPLACE.key} on {label}.",
-        f"Run {WriteKey.MARK.command} and {hints.format_key(WriteKey.REPLACE)}.",
+        f"Press {WriteKey.REPLACE.key} on {label}.", f"Run {command} in the dashboard."
     )
     if view.read_only:
         instruction = f"See {hints.format_help_command('replace')}"
-    replacement = make_step(NextStepKind.REPLACE, instruction, command=WriteKey.REPLACE.command)
+    replacement = make_step(NextStepKind.REPLACE, instruction, command=command)
     if diagnosis.conditional_replacement:
         attempt = f"{diagnosis.step} ({diagnosis.command})" if diagnosis.command else diagnosis.step
         message = (

@@ -17,11 +17,12 @@ from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
 from etcdtui.model.obstacles.table import get_repair_action, needs_probes
+from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.sources.evidence_rows import format_evidence_inline
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
-from etcdtui.procedures.engine.procedure import Procedure, Step
+from etcdtui.procedures.engine.procedure import LabelledLines, Procedure, Step
 from etcdtui.procedures.member.leadership import LeadershipRequest
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.procedures.obstacle_checks import (
@@ -80,19 +81,19 @@ class RepairRequest:
             csr_procedure = _plan_csr_approval(context, member_health.member.name)
             if csr_procedure:
                 return csr_procedure
-        problem = assess_cluster(view).find_problem(member_id)
+        problem = _choose_problem(view, member_id)
         action = get_repair_action(problem.cause) if problem and problem.cause else Action.REPAIR
         if action is not Action.CLEAR_NOSPACE and any(needs_probes(action, kind) for kind in ObstacleKind):
             view = probe_voters(cluster, view).add_probe(member_id, probe)
-            problem = assess_cluster(view).find_problem(member_id)
+            problem = _choose_problem(view, member_id)
         if problem is not None and (problem.must_wait or problem.step.fallback):
             # What comes first depends on the other members.
             view = replace(view, probes={**view.probes, **diagnose_members(cluster).probes, member_id: probe})
-            problem = assess_cluster(view).find_problem(member_id)
+            problem = _choose_problem(view, member_id)
         if problem is None:
             raise NothingToDo(f"{diagnosis.headline}: no repair is needed.")
         diagnosis, next_step = problem.diagnosis or diagnosis, problem.step
-        should_repair = next_step.kind is NextStepKind.REPAIR and not problem.must_wait
+        should_repair = problem.can_be_repaired_now
         if should_repair and diagnosis.cause is Cause.QUOTA:
             return NospaceRequest().plan(context)
         if should_repair and diagnosis.next_leader_id is not None:
@@ -121,8 +122,26 @@ class RepairRequest:
                 f"{diagnosis.name} cannot be repaired now: {exc.message}", exc.hint, code=Refusal.NO_REPAIR
             ) from exc
         procedure = build(context.make_run_id(KIND), view.name, decision, tuple(map(str, diagnosis.reasons)))
-        summary = (*procedure.summary, ("Quorum", member_checks.describe_remaining_votes(view, member_id)))
+        summary = (
+            *procedure.summary,
+            *_summarise_other_problems(view, decision),
+            ("Quorum", member_checks.describe_remaining_votes(view, member_id)),
+        )
         return add_debug_pod_steps(name_missing_probes(replace(procedure, summary=summary), obstacles), view)
+
+
+def _choose_problem(view: ClusterView, member_id: int) -> NodeProblem | None:
+    """Return the member's problem that can be repaired now, or else its first one."""
+    problems = assess_cluster(view).list_member_problems(member_id)
+    return min(problems, key=lambda problem: not problem.can_be_repaired_now, default=None)
+
+
+def _summarise_other_problems(view: ClusterView, decision: RepairDecision) -> LabelledLines:
+    problems = assess_cluster(view).list_member_problems(decision.member)
+    others = (
+        problem for problem in problems if problem.cause is not decision.cause and not problem.must_wait
+    )
+    return tuple(("Remains", problem.summary) for problem in others)
 
 
 def build(
