@@ -12,20 +12,17 @@ from etcdtui.model.advice.restore_advice import RestoreNeed
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.openshift.csrs import AUTO_APPROVAL_SECONDS
-from etcdtui.procedures.backup.backup_plan import BackupRequest
-from etcdtui.procedures.leftover_data import LeftoversRequest
-from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
-from etcdtui.procedures.repair.member_plan import RepairRequest
-from etcdtui.procedures.replace.guard_reminder import GuardReminder, GuardRequest
-from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.states import Ending
 from tests.sim.cluster import NODE_3
 from tests.sim.etcd import EtcdError
 from tests.sim.faults import SETTLE_SECONDS
 from tests.simulation import by_hand
 from tests.simulation.advice import judge
+from tests.simulation.advice.commands import list_diagnosed_ids, type_command
 from tests.simulation.advice.judge import Failure
 from tests.simulation.advice.manual_steps import Impossible, take_manual_step
+from tests.simulation.advice.refusals import ask_for_refusal
 from tests.simulation.advice.states import STATES, compute_seed
 from tests.simulation.attendant import Attendant
 from tests.simulation.properties import Violation
@@ -68,8 +65,9 @@ def follow_advice(trials, name, seed=0):
     try:
         with trials.copy_world(history, seed, release=release, machines=state.machines) as world:
             timeline = world.timeline
-            _arrange(world, state, is_watching=seed % 5 < 2)
-            follower = Follower(world)
+            is_watching = seed % 5 < 2
+            _arrange(world, state, is_watching=is_watching)
+            follower = Follower(world, is_watching=is_watching, follows_refusals=state.follows_refusals)
             if state.plans_at_once:
                 follower.plan_at_once()
             follower.follow()
@@ -106,33 +104,43 @@ def _identify(step):
     return step.kind, step.problem, step.node, step.command
 
 
+def _make_own_step(kind, node, member_id=None):
+    """Return what the user types without being advised to."""
+    target = f"{member_id:x}" if member_id else node
+    command = f":{kind} {target}" if target else "etcdtui replace --dry-run"
+    return NextStep(kind, "", member_id, node, command)
+
+
 def _choose_plan(cluster, view):
     if member := cluster.last_agreed_state.find_member(OLD_MEMBER_ID):
         kind = NextStepKind.EXCHANGE if judge.can_vote_again(cluster, member) else NextStepKind.REPLACE
-        return NextStep(kind, "", OLD_MEMBER_ID, NODE_3)
+        return _make_own_step(kind, NODE_3, OLD_MEMBER_ID)
     names = (node.name for node in assess_cluster(view).nodes if node.row is None)
-    return next((NextStep(NextStepKind.REPLACE, "", node=name) for name in names), None)
+    return next((_make_own_step(NextStepKind.REPLACE, name) for name in names), None)
 
 
 class Follower:
-    def __init__(self, world):
+    """A user who ``is_watching`` has the dashboard open, and restores what Enter proposes there."""
+
+    def __init__(self, world, *, is_watching, follows_refusals):
+        self._is_watching, self._follows_refusals = is_watching, follows_refusals
         self._world, self._cluster = world, world.cluster
         self._taken = set()  # each step, with the true state in which it was taken
         self._done_at, self._impossible = {}, set()  # of manual steps
         self._acted_at = self._advised_at = self._cluster.now
         self._advice, self._wait_seconds = None, NOTICE_SECONDS
-        self._diagnosed_ids = []
+        self._diagnosed_ids, self._view = [], None
 
     def follow(self):
         """Return once the cluster is healthy, or has turned out to have no host left. Raises Violation."""
         while not (self._impossible and judge.are_all_hosts_destroyed(self._cluster)):
-            step = self._read_first_step()
+            step = self._read_first_step(from_refusal=self._follows_refusals)
             faults = judge.list_remaining_faults(self._cluster, self._world.size)
             if step is None and not faults:
                 return
             if step is None and self._has_only_added_successor():
                 member_id = self._cluster.get_member_id(NODE_3)
-                self._run_command(NextStep(NextStepKind.EXCHANGE, "", member_id, NODE_3))
+                self._run_command(_make_own_step(NextStepKind.EXCHANGE, NODE_3, member_id))
             elif step is None:
                 self._wait(Violation(Failure.NO_STEP, faults[0]))
             elif step.kind is NextStepKind.WAIT:
@@ -140,7 +148,7 @@ class Follower:
             elif self._cluster.now - self._done_at.get(self._advice, 0.0) < EFFECT_SECONDS:
                 self._cluster.advance(POLL_SECONDS)
             else:
-                self._act(step, faults)
+                self._act(step)
 
     def _has_only_added_successor(self):
         """Nothing tells that from a cluster that has grown, so the user has to remember the exchange."""
@@ -153,7 +161,7 @@ class Follower:
     def plan_at_once(self):
         """Finish the third node with one plan, unless it has its successor or the plan must wait."""
         deadline = self._cluster.now + MAX_REFUSAL_SECONDS
-        while step := _choose_plan(self._cluster, diagnose_members(self._world.etcdtui.monitor)):
+        while step := _choose_plan(self._cluster, self._read_view()):
             try:
                 self._run_command(step)
             except Violation as violation:
@@ -168,14 +176,19 @@ class Follower:
             break
         self._acted_at = self._advised_at = self._cluster.now
 
-    def _read_first_step(self):
-        monitor = self._world.etcdtui.monitor
-        monitor.refresh_backup_listings()
-        view = diagnose_members(monitor, extra_ids=self._diagnosed_ids)
+    def _read_view(self):
+        self._view = diagnose_members(self._world.etcdtui.monitor, extra_ids=self._diagnosed_ids)
         self._diagnosed_ids = []
+        return self._view
+
+    def _read_first_step(self, *, from_refusal=False):
+        self._world.etcdtui.monitor.refresh_backup_listings()
+        view = self._read_view()
         judge.check_maintenance(self._cluster, view)
         assessment = assess_cluster(view)
         step = next(iter(assessment.next_steps), None)
+        if from_refusal:
+            step = ask_for_refusal(self._world, view) or step
         while step is not None and _identify(step) in self._impossible:
             if step.fallback is None:
                 raise Violation(Failure.DEAD_END, _describe(step))
@@ -200,17 +213,14 @@ class Follower:
             min(max(POLL_SECONDS, waited), MAX_POLL_SECONDS, self._wait_seconds - waited + 1)
         )
 
-    def _act(self, step, faults):
+    def _act(self, step):
         cluster = self._cluster
-        hosts = tuple((host, host.power, len(host.kubelet_certificates)) for host in cluster.hosts.values())
-        situation = (self._advice, faults, hosts, cluster.last_agreed_state.members)
+        situation = (self._advice, judge.read_situation(cluster, self._world.size))
         if situation in self._taken or len(self._taken) > MAX_ACTIONS:
             raise Violation(Failure.CIRCLE, _describe(step))
         self._taken.add(situation)
         if step.kind is NextStepKind.MANUAL:
             self._work_by_hand(step)
-        elif step.kind is NextStepKind.DIAGNOSE:
-            self._diagnosed_ids = [step.member_id]
         else:
             self._run_command(step)
         self._acted_at = cluster.now
@@ -237,42 +247,34 @@ class Follower:
         return True
 
     def _run_command(self, step):
+        cluster = self._cluster
+        before = judge.read_situation(cluster, self._world.size)
         try:
+            if step.kind is NextStepKind.DIAGNOSE:
+                self._diagnosed_ids = list_diagnosed_ids(self._view, step.command)
+                return
             run = self._world.plan(self._make_request(step))
         except EtcdTuiError as error:
-            raise Violation(Failure.REFUSED, _describe(step), f"{error} {error.hint}") from error
+            raise Violation(Failure.REFUSED, _describe(step), str(error)) from error
         finished = Attendant(self._world, run, on_delay=self._help_run).attend()
         if finished.ending is not Ending.DONE:
             raise Violation(Failure.STUCK, _describe(step), finished.message)
+        if not judge.has_helped(cluster, self._world.size, step, before):
+            raise Violation(Failure.NO_PROGRESS, _describe(step), finished.message)
 
     def _make_request(self, step):
-        match step.kind:
-            case NextStepKind.REPAIR:
-                return RepairRequest(step.member_id)
-            case NextStepKind.REPLACE:
-                judge.check_replacement(self._cluster, step)
-                return ReplaceRequest(step.member_id) if step.member_id else ReplaceRequest(node=step.node)
-            case NextStepKind.EXCHANGE:
-                return ReplaceRequest(step.member_id, exchange=True)
-            case NextStepKind.RESTORE:
-                judge.check_restore(self._cluster)
-                return self._choose_restore()
-            case NextStepKind.APPROVE:
-                return CsrRequest()
-            case NextStepKind.GUARD:
-                reminders = self._world.etcdtui.operations.list_guard_reminders()
-                return GuardRequest(
-                    next(iter(reminders), GuardReminder("", "prod", "", "", self._cluster.now))
-                )
-            case NextStepKind.BACKUP:
-                return BackupRequest()
-            case NextStepKind.LEFTOVERS:
-                return LeftoversRequest()
-        raise Violation(Failure.REFUSED, _describe(step), "There is no run to resume or undo.")
-
-    def _choose_restore(self):
-        """Take what Enter leads to on the restore's first page."""
-        options = self._world.etcdtui.operations.load_restore_options(None)
-        if options.advice.need is RestoreNeed.NO:
-            raise Violation(Failure.REFUSED, "restore advises against itself", options.advice.answer)
-        return press_enter(self._world, options)
+        world = self._world
+        if step.kind is NextStepKind.REPLACE:
+            judge.check_replacement(self._cluster, step)
+        elif step.kind is NextStepKind.RESTORE:
+            judge.check_restore(self._cluster)
+        if step.kind is NextStepKind.RESTORE and self._is_watching:
+            request = press_enter(world)
+        else:
+            world.log(f"typed: {step.command}")
+            request = type_command(world.etcdtui, self._view, step.command)
+        if step.kind is NextStepKind.RESTORE:
+            world.proposed_request, advice = request, advise_on_survey(request.survey)
+            if advice.need is RestoreNeed.NO:
+                raise Violation(Failure.REFUSED, "restore advises against itself", advice.answer)
+        return request

@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from enum import StrEnum
 
+from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES
 from etcdtui.model.advice.node_maintenance import check_take_down
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift.json_values import text_at
 from tests.sim.files import DATA
 from tests.sim.observations import find_host
@@ -21,10 +23,12 @@ class Failure(StrEnum):
     CIRCLE = "circle"
     REFUSED = "refused"
     STUCK = "stuck"  # a command was accepted, but does not finish
+    NO_PROGRESS = "no-progress"  # a command finishes, and its problem is still there
+    HIDDEN_REPAIR = "hidden-repair"  # fix is refused because of another fault, which has no repair
     UNFINISHED = "unfinished"  # a plan ends before its goal
     OVERDUE = "overdue"  # a wait lasts longer than it said
     USELESS = "useless"  # a manual step names a fault that is not there
-    DEAD_END = "dead-end"  # a manual step is impossible, and has no fallback
+    DEAD_END = "dead-end"  # a manual step is impossible, and has no fallback, or a refusal names no step
     TOO_HARSH = "too-harsh"  # something gentler would do
     UNSAFE = "unsafe-maintenance"
 
@@ -34,6 +38,7 @@ def list_remaining_faults(cluster, size):
     faults = [truth.explain_ill_health(cluster, size)]
     for host in truth.list_live_hosts(cluster):
         faults += truth.list_host_faults(cluster, host)
+        faults.append(host.is_slow and Cause.SLOW)
     if cluster.state is not None:
         hosts = cluster.etcd.quorum.hosts
         faults += list_object_faults(cluster)
@@ -52,6 +57,41 @@ def list_remaining_faults(cluster, size):
         }
         faults += [fault for fault, is_present in checks.items() if is_present]
     return tuple(filter(None, faults))
+
+
+def read_situation(cluster, size):
+    """Return the parts of the true state by which to tell whether the user has got further."""
+    hosts = tuple((host, host.power, len(host.kubelet_certificates)) for host in cluster.hosts.values())
+    state, quorum = cluster.last_agreed_state, cluster.etcd.quorum
+    return (
+        list_remaining_faults(cluster, size),
+        hosts,
+        state.members,
+        state.alarms,
+        quorum and quorum.leader_id,
+    )
+
+
+def has_helped(cluster, size, step, situation_before):
+    """Return whether a finished command has changed the true state, and a repair has cured its own fault."""
+    if step.kind in (NextStepKind.BACKUP, NextStepKind.APPROVE, NextStepKind.LEFTOVERS):
+        return True  # they change other things, and fail as a circle if they are advised again
+    host = cluster.hosts.get(step.node)
+    if step.kind is NextStepKind.REPAIR and host and step.problem in truth.list_host_faults(cluster, host):
+        return False
+    return read_situation(cluster, size) != situation_before
+
+
+def check_refused_repair(cluster, name, refusal):
+    """While the cluster accepts writes, no fault of a member keeps its host's disk or clock from repair."""
+    host, step = cluster.hosts.get(name), refusal.next_step
+    if host is None or not host.is_on or cluster.state is None or cluster.state.alarms:
+        return
+    if cluster.state.find_member(step.member_id if step else None) is None or step.node != name:
+        return
+    for cause in (Cause.DISK_ALMOST_FULL, Cause.CLOCK_SKEW, Cause.NO_TIME_SERVER):
+        if cause in truth.list_host_faults(cluster, host) and step.problem != cause:
+            raise Violation(Failure.HIDDEN_REPAIR, f"{cause} behind {step.problem}", str(refusal))
 
 
 def _is_left_over(cluster, host):

@@ -123,7 +123,13 @@ def _end_stray_process(cluster, host, step):
     return is_stray
 
 
+def _end_slowness(cluster, host, step):
+    was_slow, host.is_slow = host.is_slow, False
+    return was_slow
+
+
 _HOST_CURES = {
+    Cause.SLOW: _end_slowness,
     Cause.STRAY_PROCESS: _end_stray_process,
     Cause.MACHINE_MISSING: _remove_learner,
     Cause.NODE_DOWN: _power_on,

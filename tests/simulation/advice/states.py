@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import re
 import zlib
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from itertools import combinations, combinations_with_replacement
 
@@ -14,6 +15,7 @@ from tests.simulation.advice import documented, half_done, incidents
 from tests.simulation.starts import KIB, MIB, RELEASES
 
 DEFRAGMENTATION_SECONDS = 240.0
+REFUSED_SAMPLE_SIZE = 120
 RESTART_EXIT_CODES = (0, 143, 137)
 
 
@@ -26,6 +28,7 @@ class State:
     machines: str = "api"
     plans_at_once: bool = False  # the user asks for the plan, even if the advice is to wait
     has_backup: bool = True
+    follows_refusals: bool = False  # the user tries commands first, and does what their refusals say
 
 
 def _exceed_quota(cluster, host):
@@ -56,6 +59,7 @@ FAULTS = {
     "corrupt": _corrupt_keys,
     **{name.replace(" ", "-"): fault.apply for name, fault in MEMBER_FAULTS.items() if name != "none"},
     "defragmenting": _defragment,
+    "slow": lambda cluster, host: setattr(host, "is_slow", True),
 }
 
 
@@ -162,6 +166,14 @@ def _generate_states_without_backup():
             yield f"no-backup/two/{','.join(pair)}/{release}", State(arrange, release, has_backup=False)
 
 
+def _generate_refused_states(states):
+    """Take each fault alone, and with a low disk or slowness on its member, and a sample of the rest."""
+    names = [name for name in states if re.match(r"one/|same/.*(disk-almost-full|slow)", name)]
+    others = [name for name, state in states.items() if name not in names and not state.plans_at_once]
+    for name in (*names, *sample_states(others, REFUSED_SAMPLE_SIZE)):
+        yield f"refused/{name}", replace(states[name], follows_refusals=True)
+
+
 STATES = dict(
     (
         *_generate_fault_states(),
@@ -173,3 +185,4 @@ STATES = dict(
         *_generate_states_without_backup(),
     )
 )
+STATES |= dict(_generate_refused_states(STATES))

@@ -65,7 +65,7 @@ def _arrange_and_settle(arrange, world):
 
 def _generate_advice_scenes():
     for name, state in STATES.items():
-        if not state.plans_at_once:  # those are the abandoned states again
+        if not (state.plans_at_once or state.follows_refusals):  # those repeat other states
             options = {"release": state.release, "machines": state.machines, "has_backup": state.has_backup}
             yield name, _make_scene(partial(_arrange_and_settle, state.arrange), **options)
 
