@@ -85,6 +85,15 @@ def _run_fix_command(options: argparse.Namespace) -> int:
     def make_request(cluster: Cluster) -> PlanRequest:
         return RepairRequest(find_member(cluster.view(), options.node).id)
 
+    return _run_with_options(options, make_request, needs_metrics=True)
+
+
+def _run_with_options(
+    options: argparse.Namespace,
+    make_request: Callable[[Cluster], PlanRequest],
+    *,
+    needs_metrics: bool = False,
+) -> int:
     config = load_cluster_config(options)
     return plan_and_run(
         config,
@@ -93,19 +102,7 @@ def _run_fix_command(options: argparse.Namespace) -> int:
         yes=options.yes,
         as_json=options.json,
         verbose=options.verbose,
-        needs_metrics=True,
-    )
-
-
-def _run_with_options(options: argparse.Namespace, make_request: Callable[[Cluster], PlanRequest]) -> int:
-    config = load_cluster_config(options)
-    return plan_and_run(
-        config,
-        make_request,
-        dry_run=options.dry_run,
-        yes=options.yes,
-        as_json=options.json,
-        verbose=options.verbose,
+        needs_metrics=needs_metrics,
     )
 
 

@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import make_cluster
 from etcdtui.cli.options import suggest_log_file
+from etcdtui.cli.runs.dry_run import print_lines, refusal_details_to_json
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
@@ -141,16 +142,17 @@ def run_to_completion(
 
 def print_refusal(refusal: NotAllowed, view: ClusterView, as_json: bool) -> None:
     """Print a refusal and what was not read, as an event in JSON mode."""
-    from etcdtui.cli.health.status_text import unread_to_json
+    from etcdtui.procedures.plan_lines import format_refusal_details
 
     logging.getLogger(__name__).info("refused (%s): %s", refusal.code, refusal.message)
     if as_json:
-        event = {"event": "refused", "sentence": refusal.message, "hint": refusal.hint, "code": refusal.code}
-        print(json.dumps({**event, "not_read": unread_to_json(view)}))
+        event = {"event": "refused", "sentence": refusal.message}
+        print(json.dumps(event | refusal_details_to_json(refusal, view)))
     else:
         log_hint = suggest_log_file() if refusal.code in _CONNECTION_REFUSALS else ""
         message = f"{sanitize(str(refusal), 4000)} {log_hint}".rstrip()
         print(wrap_for_terminal(ColouredText(("refused   ", Tone.BAD), message)))
+        print_lines(format_refusal_details(refusal))
         print_unread_sources(view)
 
 

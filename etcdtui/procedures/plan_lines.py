@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from enum import StrEnum
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.step_text import format_manual_command, list_step_details
 from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import Procedure, Step
 from etcdtui.procedures.kinds import RESTORE_KINDS
@@ -48,6 +49,8 @@ def format_plan_lines(procedure: Procedure) -> Iterator[TextLine]:
     yield TextLine(f"{procedure.title} (plan: nothing has run)", LineKind.HEADING)
     if procedure.warning:
         yield TextLine(f"▲ {procedure.warning}", LineKind.WARNING, indent=2)
+    if manual := procedure.alternative_command:
+        yield TextLine(format_manual_command(manual.command, manual.host), LineKind.COMMAND, indent=4)
     step_count = format_count(len(procedure.steps), "step")
     length = ("Length", step_count)
     if has_time_estimates(procedure):
@@ -76,8 +79,7 @@ def format_step_lines(procedure: Procedure) -> Iterator[TextLine]:
             yield TextLine(format_step_command(step), LineKind.COMMAND, indent=5)
         else:
             for manual in step.manual_commands:
-                host_note = f"   # on {manual.host}" if manual.host else ""
-                yield TextLine(f"$ {manual.command}{host_note}", LineKind.COMMAND, indent=5)
+                yield TextLine(format_manual_command(manual.command, manual.host), LineKind.COMMAND, indent=5)
         if step.gate.prompt:
             yield TextLine(f"asks: {step.gate.prompt}", LineKind.GATE, indent=5)
         if step.gate.phrase:
@@ -86,6 +88,11 @@ def format_step_lines(procedure: Procedure) -> Iterator[TextLine]:
 
 def format_refusal_lines(refusal: NotAllowed) -> Iterator[TextLine]:
     yield TextLine(f"refused   {refusal}", LineKind.REFUSED)
+    yield from format_refusal_details(refusal)
+
+
+def format_refusal_details(refusal: NotAllowed) -> Iterator[TextLine]:
+    return (TextLine(line, indent=10) for line in list_step_details(refusal.next_step, refusal.hint))
 
 
 def has_time_estimates(procedure: Procedure) -> bool:

@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from etcdtui.cli.health.next_steps import format_next_steps
+from etcdtui.cli.health.next_steps import format_manual_repair, format_next_steps
 from etcdtui.cli.health.status_text import format_evidence, unread_to_json
 from etcdtui.cli.options import EXIT_UNKNOWN
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_node, list_members
@@ -241,6 +241,7 @@ def _format_diagnosis(view: ClusterView, diagnosis: DiagnosisReport) -> Iterator
             yield _make_line(
                 "  → Replace the member after the steps below, if it is still down.", Tone.ACTION
             )
+        yield from format_manual_repair(problem)
     yield from format_evidence(diagnosis.evidence + _list_unfinished_checks(diagnosis), indent=4)
     if diagnosis.host_observations:
         yield _make_line("  Evidence from its host:", Tone.STRONG)

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 
 from etcdtui.guidance.next_step import NextStep
+from etcdtui.guidance.step_text import format_manual_command, list_step_details
+from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.terminal_output import ColouredText, Tone
 from etcdtui.text import sanitize
 
@@ -15,3 +17,20 @@ def format_next_steps(steps: Sequence[NextStep]) -> Iterator[str]:
     for number, step in enumerate(steps, 1):
         node = f"{step.node}: " if step.node not in step.message else ""
         yield ColouredText(f"  {number}. ", (sanitize(f"{node}{step.message}", 2000), Tone.ACTION))
+        yield from format_step_details(step, indent=5)
+
+
+def format_step_details(step: NextStep, *, indent: int) -> Iterator[str]:
+    for line in list_step_details(step, step.message):
+        yield ColouredText(" " * indent, (sanitize(line, 2000), Tone.ACTION))
+
+
+def format_manual_repair(problem: NodeProblem) -> Iterator[ColouredText]:
+    """Say how to do by hand what ``fix`` would do. In read-only mode, the next step refers to this."""
+    diagnosis = problem.diagnosis
+    if diagnosis is None or not problem.can_be_repaired_now:
+        return
+    yield ColouredText("  → ", (sanitize(f"{diagnosis.step}.", 1000), Tone.ACTION))
+    if diagnosis.command:
+        command = format_manual_command(diagnosis.command, diagnosis.host)
+        yield ColouredText("    ", (sanitize(command, 1000), Tone.ACTION))

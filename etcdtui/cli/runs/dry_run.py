@@ -51,13 +51,17 @@ def print_lines(lines: Iterable[TextLine]) -> None:
 
 
 def refusal_to_json(refusal: NotAllowed, view: ClusterView) -> dict[str, Any]:
+    return {"plan": None, "refused": refusal.message, **refusal_details_to_json(refusal, view)}
+
+
+def refusal_details_to_json(refusal: NotAllowed, view: ClusterView) -> dict[str, Any]:
     from etcdtui.cli.health.status_text import unread_to_json
+    from etcdtui.procedures.reports.findings_json import step_to_json
 
     return {
-        "plan": None,
-        "refused": refusal.message,
         "hint": refusal.hint,
         "code": refusal.code,
+        "next_step": step_to_json(refusal.next_step) if refusal.next_step else None,
         "not_read": unread_to_json(view),
     }
 

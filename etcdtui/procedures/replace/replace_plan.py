@@ -13,6 +13,7 @@ from typing import ClassVar
 
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.etcd.commands import ClientAccess, make_member_add_command, make_member_remove_command
+from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_removal import find_addition_blocker
 from etcdtui.model.advice.risks import list_risks
@@ -202,7 +203,7 @@ def _combine_warnings(names: Sequence[str], judgements: Sequence[RemovalJudgemen
     if not others:
         return first_warning
     other_names = join_with_and([name for name, _ in others])
-    return f"{first_warning} Also diagnose {other_names} first (Enter on its row)."
+    return f"{first_warning} Also diagnose {other_names} first ({format_diagnosis_hint('its row')})."
 
 
 def _describe_other_unready_nodes(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> str:
@@ -275,10 +276,11 @@ def _include_other_failed_members(
     rows = {member_id: assess_cluster(view).health.find_member(member_id) for member_id in first.ailing}
     names = join_with_and([row.member.label for row in rows.values() if row])
     if not set(first.ailing) <= set(marked):
+        mark_hint = format_key_hint("press x on its row", ":mark")
         raise NotAllowed(
             f"{names} is unhealthy too, and {refuser} adds no member while another is unhealthy. "
             f"{first.name} would be removed but could not be replaced.",
-            f"Either repair {names} first, or mark it for replacement too (press x on its row).",
+            f"Either repair {names} first, or mark it for replacement too ({mark_hint}).",
             code=Refusal.QUORUM_AT_RISK,
         )
     order = [member_id for member_id in marked if member_id in rows]

@@ -6,6 +6,7 @@ from collections.abc import Collection, Sequence
 from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_removal import RemovalVerdict, assess_member_removal
 from etcdtui.model.advice.risks import list_risks
@@ -129,13 +130,13 @@ def judge_removal(
     if not has_host and diagnosis.advice is not RecommendedAction.REMOVE:
         finding = diagnosis.summary.removeprefix(f"{diagnosis.name} ")
         message = f"Cannot remove {row.member.label}: {finding}."
-        hint = "Press Enter on its row to diagnose it."
+        hint = view.hints.advise_diagnosis(row.member.label)
         return RemovalJudgement(
             RemovalStatus.REFUSED, message, verdict.member_counts, hint, code=Refusal.MEMBER_ALIVE
         )
     first = assess_cluster(view.add_probe(member_id, probe)).find_problem(member_id)
     if first and first.diagnosis and has_trait(first.cause, Trait.BREAKS_NEW_MEMBER):
-        return _recommend_smaller_repair(first.diagnosis, verdict.member_counts)
+        return _recommend_smaller_repair(view, first.diagnosis, verdict.member_counts)
     if diagnosis.advice in {RecommendedAction.REPLACE, RecommendedAction.REMOVE}:
         action = Action.REMOVE if diagnosis.advice is RecommendedAction.REMOVE else Action.REPLACE
         return _allow(view, verdict, action, node)
@@ -144,7 +145,7 @@ def judge_removal(
         if judgement.status is RemovalStatus.ALLOWED:
             return replace(judgement, message=f"{diagnosis.conditional_replacement}. {judgement.message}")
         return judgement
-    return _recommend_smaller_repair(diagnosis, verdict.member_counts)
+    return _recommend_smaller_repair(view, diagnosis, verdict.member_counts)
 
 
 def judge_node(view: ClusterView, name: str) -> RemovalJudgement:
@@ -279,22 +280,25 @@ def _advise_on_live_member(
         return row.problem.hint
     has_corrupt_alarm = row.status is not None and row.is_current and "CORRUPT" in row.status.own_alarms
     if has_corrupt_alarm or row.state is MemberState.DIVERGED:
-        return f"Check whether its data differs from the others (:hashes). {STOP_BEFORE_REPLACING_ADVICE}"
+        hashes = view.hints.format_key(ReadKey.HASHES)
+        return f"Check whether its data differs from the others ({hashes}). {STOP_BEFORE_REPLACING_ADVICE}"
     evidence = describe_evidence(observations)
     doubt = f"The sources disagree: {evidence}. " if evidence else ""
     if evidence and (stale := assess_cluster(view).health.find_violation(Invariant.API_CURRENT)):
         return f"{doubt}{stale.summary}. Restart the API servers first, one at a time."
-    return f"{doubt}Press Enter on its row to diagnose it."
+    return f"{doubt}{view.hints.advise_diagnosis(row.member.label)}"
 
 
-def _recommend_smaller_repair(diagnosis: DiagnosisReport, quorum_after: str) -> RemovalJudgement:
-    """Advise against the removal because a smaller repair is enough. Name its key if etcdtui can run it."""
+def _recommend_smaller_repair(
+    view: ClusterView, diagnosis: DiagnosisReport, quorum_after: str
+) -> RemovalJudgement:
+    """Advise against the removal because a smaller repair is enough."""
     command = ManualCommand(diagnosis.command, diagnosis.host) if diagnosis.command else None
     if diagnosis.is_repairable:
-        key = f"F on {diagnosis.name}"
-        repair = diagnosis.cause.info.repair
-        message = f"{diagnosis.summary}. Press {key} to {repair.goal if repair else 'repair it'}."
-        warning = f"{diagnosis.summary}. {diagnosis.step}: press Esc, then {key}."
+        hints, repair = view.hints, diagnosis.cause.info.repair
+        advice = hints.advise_repair(repair.goal if repair else "repair it", view.read_only, diagnosis.name)
+        message = f"{diagnosis.summary}. {advice}"
+        warning = f"{diagnosis.summary}. {hints.choose_wording('Leave this plan. ', '')}{advice}"
     else:
         sentences = filter(None, (diagnosis.summary, diagnosis.step, diagnosis.conditional_replacement))
         message = warning = f"{'. '.join(sentences)}."

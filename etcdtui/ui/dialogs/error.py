@@ -10,7 +10,8 @@ from textual.containers import Horizontal
 from textual.widgets import Button
 
 from etcdtui.errors import EtcdTuiError, NotAllowed, NothingToDo
-from etcdtui.text import sanitize_lines
+from etcdtui.guidance.step_text import list_step_details
+from etcdtui.text import sanitize, sanitize_lines
 from etcdtui.ui.rendering.styled_text import Paragraph, Role, plain_line
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.dialog import Dialog, DialogBody, DialogScreen
@@ -39,6 +40,8 @@ class ErrorScreen(DialogScreen[None]):
             title, css_class = "Nothing to do", ""
         elif isinstance(self.error, NotAllowed):
             title, css_class = "Not possible", "-warn"
+            details = list_step_details(self.error.next_step, self.error.hint)
+            paragraphs += [Paragraph(plain_line(f"  {sanitize(line, 2000)}"), 2) for line in details]
         yield Dialog(
             DialogBody(paragraphs),
             Horizontal(Button("Close  esc", id="close", compact=True), classes="buttons"),
