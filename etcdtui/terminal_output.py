@@ -18,7 +18,7 @@ from typing import Self, TextIO
 _LINE_PREFIX_PATTERN = re.compile(r" *(?:[^\w\s] |\w+ {2,})?")  # indentation, plus a symbol or a first column
 # A trailing command stays on one line so that it can be copied.
 _TRAILING_COMMAND_PATTERN = re.compile(
-    r"(?<=: )etcdtui(?: --\w+ (?:'[^']*'|\S+))*(?: (?:'[^']*'|[\w.:/-]+)){1,4}$"
+    r"(?<=: )etcdtui(?: --\w+ (?:'[^']*'|\S+))*(?: (?:'[^']*'|[\w.:/-]+)){1,4}$|(?<=  )\$ .*"
 )
 PROGRESS_BAR_WIDTH = 16  # columns
 MIN_WRAP_WIDTH = 40  # columns

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui import text
-from etcdtui.cli.health.next_steps import format_next_steps
+from etcdtui.cli.health.next_steps import format_next_steps, format_step_details
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.assessment.headline import describe_origin, format_member_count, format_reported_count
 from etcdtui.model.backups.locations import Backup, LocationView
@@ -217,6 +217,8 @@ def _format_finding(finding: Finding) -> Iterator[str]:
     yield ColouredText((f"  {symbol} {text.sanitize(finding.summary)}", tone))
     if finding.next_step:
         yield ColouredText((f"      → {text.sanitize(finding.next_step, 2000)}", Tone.ACTION))
+    if finding.step and finding.step.message in finding.next_step:
+        yield from format_step_details(finding.step, indent=8)
     yield from format_evidence(finding.evidence_with_alert, indent=6)
 
 

@@ -34,6 +34,6 @@ def offer_leadership_transfer(view: ClusterView, health: ClusterHealth, finding:
         return finding
     name, problem = leader.member.label, finding.cause or finding.code
     message = view.hints.advise_repair("transfer leadership", view.read_only, name)
-    return replace(
-        finding, step=NextStep(NextStepKind.REPAIR, message, leader.member.id, name, problem=problem)
-    )
+    command = view.hints.format_cli_command("fix", name)
+    step = NextStep(NextStepKind.REPAIR, message, leader.member.id, name, command, problem=problem)
+    return replace(finding, step=step)

@@ -86,13 +86,13 @@ class RepairRequest:
         if action is not Action.CLEAR_NOSPACE and any(needs_probes(action, kind) for kind in ObstacleKind):
             view = probe_voters(cluster, view).add_probe(member_id, probe)
             problem = _choose_problem(view, member_id)
-        if problem is not None and (problem.must_wait or problem.step.fallback):
+        if problem is not None and not problem.can_be_repaired_now:
             # What comes first depends on the other members.
             view = replace(view, probes={**view.probes, **diagnose_members(cluster).probes, member_id: probe})
             problem = _choose_problem(view, member_id)
         if problem is None:
             raise NothingToDo(f"{diagnosis.headline}: no repair is needed.")
-        diagnosis, next_step = problem.diagnosis or diagnosis, problem.step
+        diagnosis = problem.diagnosis or diagnosis
         should_repair = problem.can_be_repaired_now
         if should_repair and diagnosis.cause is Cause.QUOTA:
             return NospaceRequest().plan(context)
@@ -100,7 +100,7 @@ class RepairRequest:
             procedure = LeadershipRequest(diagnosis.next_leader_id).plan(context)
             return replace(procedure, summary=(("Cause", diagnosis.headline), *procedure.summary))
         if not should_repair or member_health.host is None:
-            raise _make_refusal(view, member_id, diagnosis, next_step)
+            raise _make_refusal(view, member_id, diagnosis, _choose_other_step(view, problem))
         repair = get_repair_strategy(diagnosis.cause)
         host = member_health.host.name
         decision = RepairDecision(
@@ -134,6 +134,16 @@ def _choose_problem(view: ClusterView, member_id: int) -> NodeProblem | None:
     """Return the member's problem that can be repaired now, or else its first one."""
     problems = assess_cluster(view).list_member_problems(member_id)
     return min(problems, key=lambda problem: not problem.can_be_repaired_now, default=None)
+
+
+def _choose_other_step(view: ClusterView, problem: NodeProblem) -> NextStep:
+    """Return the problem's step, unless that relies on an API that has to be repaired first."""
+    if problem.step.kind not in (NextStepKind.REPLACE, NextStepKind.WAIT):
+        return problem.step
+    first = next(iter(assess_cluster(view).next_steps), problem.step)
+    if first == problem.step or not has_trait(first.problem, Trait.AFFECTS_API):
+        return problem.step
+    return replace(first, message=f"Deal with the API first. {first.message}")
 
 
 def _summarise_other_problems(view: ClusterView, decision: RepairDecision) -> LabelledLines:

@@ -14,6 +14,7 @@ from typing import ClassVar
 from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
 from etcdtui.etcd.commands import ClientAccess, make_member_add_command, make_member_remove_command
 from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key_hint
+from etcdtui.guidance.next_step import NextStep
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_removal import find_addition_blocker
 from etcdtui.model.advice.risks import list_risks
@@ -240,8 +241,21 @@ def _require_replaceable_node(
             probe = context.cluster.probe_member(member.id, lambda progress: None)
             judgement = judge_removal(view, member.id, request.marked, now=now, probe=probe)
     if not judgement.allowed:
-        raise NotAllowed(judgement.message, judgement.hint or judgement.quorum_after, code=judgement.code)
+        hint, step = judgement.hint or judgement.quorum_after, _find_earlier_step(view, node, judgement.code)
+        raise NotAllowed(judgement.message, hint, code=judgement.code, next_step=step)
     return node, judgement
+
+
+def _find_earlier_step(view: ClusterView, node: ClusterNode, code: Refusal) -> NextStep | None:
+    """Return the cluster's first step, if the state of the other members is what stands in the way."""
+    assessment = assess_cluster(view)
+    if (
+        code not in (Refusal.NO_QUORUM, Refusal.QUORUM_AT_RISK, Refusal.MEMBER_UNHEALTHY)
+        or not assessment.problems
+    ):
+        return None
+    step = next(iter(assessment.next_steps), None)
+    return step if step and step.node != node.name else None
 
 
 def _find_node(request: ReplaceRequest, view: ClusterView) -> ClusterNode:

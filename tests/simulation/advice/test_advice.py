@@ -9,6 +9,7 @@ from etcdtui.model.advice import restore_advice
 from etcdtui.model.advice.node_maintenance import MaintenanceVerdict
 from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.problems import ordering
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.simulation.advice import judge
 from tests.simulation.advice.command_line import main
@@ -20,10 +21,13 @@ from tests.simulation.properties import Property
 QUICK_STATES = ("all/stopped", "abandoned/api/host-kept/member-removed")
 CI_STATES = (
     "same/disk-full,db",
+    "two/stopped,slow",
+    "refused/same/disk-almost-full,port",
+    "refused/around/load-balancer,wal",
     "incident/certificates-copied-to-two/4.19",
     "incident/unstarted-and-damaged/4.16",
 )
-PAIRS = [name for name in STATES if name.startswith(("same/", "two/"))]
+PAIRS = [name for name in STATES if name.startswith(("same/", "two/", "refused/same/", "refused/two/"))]
 OTHERS = [name for name in STATES if name not in PAIRS]
 TIER_BY_STATE = (
     dict.fromkeys((*OTHERS, *sample_states(PAIRS, 200)), "all")
@@ -32,6 +36,8 @@ TIER_BY_STATE = (
     | dict.fromkeys(QUICK_STATES, "quick")
 )
 POWER_ON = NextStep(NextStepKind.MANUAL, "", 0xA3, NODE_3, problem=Cause.NODE_DOWN)
+FIX = replace(POWER_ON, kind=NextStepKind.REPAIR, command=f"etcdtui fix {NODE_3}")
+REPLACE = replace(POWER_ON, kind=NextStepKind.REPLACE, command=f":replace {NODE_3}")
 
 
 @pytest.mark.parametrize(
@@ -47,20 +53,34 @@ def test_taking_the_first_next_step_cures_the_cluster(trials, name):
     ("name", "step", "failure"),
     [
         ("one/off", None, Failure.NO_STEP),
-        ("one/off", replace(POWER_ON, kind=NextStepKind.DIAGNOSE), Failure.CIRCLE),
-        ("one/off", replace(POWER_ON, kind=NextStepKind.REPAIR), Failure.REFUSED),
+        (
+            "one/off",
+            replace(POWER_ON, kind=NextStepKind.DIAGNOSE, command="etcdtui diagnose"),
+            Failure.CIRCLE,
+        ),
+        ("one/off", FIX, Failure.REFUSED),
+        ("one/stopped", replace(FIX, command="etcdtui fix"), Failure.REFUSED),
+        ("one/wal", replace(REPLACE, command=":replace"), Failure.REFUSED),
+        ("same/disk-almost-full,clock", replace(FIX, problem=Cause.DISK_ALMOST_FULL), Failure.NO_PROGRESS),
         ("one/off", replace(POWER_ON, kind=NextStepKind.WAIT, wait_seconds=60), Failure.OVERDUE),
-        ("one/off", replace(POWER_ON, kind=NextStepKind.REPLACE), Failure.TOO_HARSH),
+        ("one/off", REPLACE, Failure.TOO_HARSH),
         ("two/off,off", replace(POWER_ON, kind=NextStepKind.RESTORE), Failure.TOO_HARSH),
         ("one/off", replace(POWER_ON, node=NODE_2), Failure.USELESS),
         ("one/port", replace(POWER_ON, problem=Cause.OUT_OF_MEMORY), Failure.USELESS),
         ("one/machine-gone", POWER_ON, Failure.DEAD_END),
-        ("same/port,wal", replace(POWER_ON, kind=NextStepKind.REPLACE), Failure.STUCK),
+        ("same/port,wal", REPLACE, Failure.STUCK),
     ],
 )
 def test_wrong_advice_fails_with_its_kind(trials, monkeypatch, name, step, failure):
     monkeypatch.setattr(Assessment, "next_steps", (step,) if step else ())
     assert follow_advice(trials, name).signature.startswith(failure)
+
+
+@pytest.mark.tier("ci")
+def test_fix_that_sees_only_the_first_problem_hides_a_repair(trials, monkeypatch):
+    monkeypatch.setattr(ordering, "_can_repair_despite", lambda problem, earlier: False)
+    result = follow_advice(trials, "refused/same/disk-almost-full,port")
+    assert result.signature.startswith(Failure.HIDDEN_REPAIR)
 
 
 @pytest.mark.tier("ci")

@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.measurements.profile import (
@@ -412,6 +413,25 @@ def test_mildly_slow_leader_does_not_explain_long_stalls_of_a_follower():
         make_member_profile(LEADER_ID, fsync=0.03), make_member_profile(log=make_log([20, 50], 2.0))
     )
     assert list_causes(view) == {LEADER_ID: Cause.SLOW_DISK, THIRD_ID: Cause.SLOW}
+
+
+def list_problems_after_probes(view):
+    probes = dict.fromkeys(MEMBER_IDS, MemberProbeResult(NOW, duration=1))
+    return assess_cluster(replace(view, probes=probes)).problems
+
+
+def test_known_cause_of_slowness_comes_before_unexplained_slowness():
+    unexplained = make_member_profile(SECOND_ID, log=make_log([20, 50], 2.0))
+    problems = list_problems_after_probes(add_profile(unexplained, make_member_profile(THIRD_ID, fsync=0.08)))
+    assert [problem.cause for problem in problems] == [Cause.SLOW_DISK, Cause.SLOW]
+
+
+def test_waiting_member_gets_the_step_of_the_member_that_it_waits_for():
+    followers = make_member_profile(SECOND_ID, fsync=0.08), make_member_profile(THIRD_ID, fsync=0.2)
+    view = add_profile(make_member_profile(LEADER_ID, requests=0.05), *followers)
+    *_, waiting = list_problems_after_probes(view)
+    assert waiting.summary.endswith("waiting for the slow member masternode3")
+    assert waiting.step.member_id == THIRD_ID
 
 
 def test_leader_waits_if_both_followers_are_slow():
