@@ -15,7 +15,7 @@ from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
 
-RESTART_KUBELET = "$ sudo systemctl restart kubelet   # on masternode3"
+START_KUBELET = "$ sudo systemctl start kubelet   # on masternode3"
 
 
 @pytest.fixture(autouse=True)
@@ -41,12 +41,13 @@ def test_refusal_and_diagnosis_say_where_a_manual_command_runs(simulate, capsys)
     assert json.loads(capsys.readouterr().out)["next_step"]["run_on"] == NODE_3
 
 
-def test_replacement_without_quorum_prints_the_first_step_and_its_fallback(simulate, capsys):
+def test_refusals_without_quorum_name_the_first_step_and_its_fallback(simulate, capsys):
     cluster, etcdtui = simulate()
     inject(cluster, "port", NODE_2)
     inject(cluster, "wal", NODE_3)
     view = etcdtui.wait(60)
-    print_refusal(refuse_plan(etcdtui, ReplaceRequest(0xA3)), view, as_json=False)
+    assert refuse_plan(etcdtui, ReplaceRequest(0xA3)).next_step.node == NODE_2
+    print_refusal(refuse_plan(etcdtui, RepairRequest(0xA3)), view, as_json=False)
     output = capsys.readouterr().out
     assert "Run that command on masternode2." in output
     assert "If that is impossible: To restore, run: etcdtui restore --dry-run" in output
@@ -57,7 +58,7 @@ def test_read_only_diagnosis_shows_the_manual_repair(simulate, capsys):
     inject(cluster, "stopped", NODE_3)
     etcdtui.wait(20)
     print_result(diagnose_members(etcdtui.monitor), NODE_3, as_json=False)
-    assert RESTART_KUBELET in capsys.readouterr().out
+    assert START_KUBELET in capsys.readouterr().out
 
 
 def test_discouraged_replacement_names_commands_and_no_keys(simulate, capsys):
@@ -65,7 +66,7 @@ def test_discouraged_replacement_names_commands_and_no_keys(simulate, capsys):
     inject(cluster, "stopped", NODE_3)
     print_dry_run(etcdtui.plan(ReplaceRequest(0xA3)), steps=False)
     output = capsys.readouterr().out
-    assert "etcdtui fix masternode3" in output and RESTART_KUBELET in output and "Esc" not in output
+    assert "etcdtui fix masternode3" in output and START_KUBELET in output and "Esc" not in output
 
 
 @pytest.mark.parametrize("fault", ["port", "wal"])

@@ -59,7 +59,8 @@ def _move_api_steps_forward(steps: list[NextStep]) -> tuple[NextStep, ...]:
 
 def _may_replace(step: NextStep) -> bool:
     is_replacement = step.kind in (NextStepKind.REPLACE, NextStepKind.EXCHANGE)
-    return is_replacement or (step.fallback is not None and _may_replace(step.fallback))
+    awaits_one = step.kind is NextStepKind.WAIT and has_trait(step.problem, Trait.FATAL_DATA | Trait.GONE)
+    return is_replacement or awaits_one or (step.fallback is not None and _may_replace(step.fallback))
 
 
 def _changes_nothing(step: NextStep) -> bool:
