@@ -196,6 +196,8 @@ class Commands:
         """Follow the advice. Return the next advice, or None once it ends in an action or a manual task."""
         if step_advice.kind is NextStepKind.MANUAL:
             assert step_advice.message
+        elif step_advice.kind is NextStepKind.BACKUP:
+            assert step_advice.command
         elif step_advice.kind is NextStepKind.WAIT:
             assert self.find_cause(step_advice.member_id) in TRANSIENT_CAUSES, (
                 "it waits for what may never end"
