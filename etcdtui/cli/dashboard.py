@@ -7,14 +7,14 @@ from __future__ import annotations
 
 import argparse
 import gc
-import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import load_cluster_config, make_cluster, require_valid_kubeconfig_flags
 from etcdtui.cli.options import EXIT_INTERNAL_ERROR
-from etcdtui.cli.saved_files import load_saved_files
+from etcdtui.cli.saved_files import has_terminal, load_saved_files
 from etcdtui.errors import ConfigError
 from etcdtui.guidance.current_hints import format_cli_command, use_hint_style
 
@@ -44,8 +44,8 @@ def _suspend_garbage_collection() -> Iterator[None]:
 def run_dashboard(options: argparse.Namespace) -> int:
     """Open the dashboard, which is what ``etcdtui`` does without a command."""
     if "saved_paths" in options:
-        _require_terminal(f"In a script, use {format_cli_command('status --from PATH')}")
-    if saved := load_saved_files(options):
+        _require_terminal(f"In a script, use {format_cli_command('status --from PATH')}", options.saved_paths)
+    if saved := load_saved_files(options, needs_keys=True):
         return _show_saved_cluster(saved, mouse=not options.no_mouse)
     config = load_cluster_config(options)
     require_valid_kubeconfig_flags(options, config)
@@ -56,8 +56,8 @@ def run_dashboard(options: argparse.Namespace) -> int:
         return _run_with_context_switching(options, config)
 
 
-def _require_terminal(hint: str) -> None:
-    if not (sys.stdin.isatty() and sys.stdout.isatty()):
+def _require_terminal(hint: str, saved_paths: Sequence[Path] = ()) -> None:
+    if not has_terminal(saved_paths):
         raise ConfigError("The dashboard needs a terminal.", hint)
 
 

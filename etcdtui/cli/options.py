@@ -263,8 +263,8 @@ def make_shared_options() -> SharedOptions:
         nargs="+",
         action="extend",
         default=suppress,
-        help="read saved files instead of a cluster: a must-gather (a directory, tar.gz, tar.xz or zip), the "
-        "output of oc adm inspect or oc get -o yaml, or the archive of etcdtui gather",
+        help="read saved files instead of a cluster: a must-gather, the archive of etcdtui gather, "
+        "etcd's log, or the output of oc get -o yaml or etcdctl -w json; - is standard input",
     )
     return SharedOptions(cluster, json, events, metrics, keep, saved)
 

@@ -3,11 +3,17 @@
 from __future__ import annotations
 
 import argparse
-from collections.abc import Collection, Sequence
+import os
+import re
+import sys
+from collections.abc import Collection, Iterator, Sequence
+from contextlib import contextmanager
+from pathlib import Path
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.options import list_cluster_options
 from etcdtui.errors import ConfigError
+from etcdtui.terminal_output import print_line
 
 if TYPE_CHECKING:
     from etcdtui.monitoring.saved.loading import SavedCluster
@@ -25,13 +31,13 @@ def move_saved_paths_last(args: Sequence[str], commands: Collection[str]) -> lis
             break
         if len(name) > 2 and "--from".startswith(name):
             end = start + (1 if has_value else 2)
-            while end < len(args) and args[end] not in commands and not args[end].startswith("-"):
+            while end < len(args) and args[end] not in commands and not re.match("-.", args[end]):
                 end += 1
             return [*args[:start], *args[end:], *args[start:end]]
     return list(args)
 
 
-def load_saved_files(options: argparse.Namespace) -> SavedCluster | None:
+def load_saved_files(options: argparse.Namespace, *, needs_keys: bool = False) -> SavedCluster | None:
     """Return what --from names, or None without that option. Raises EtcdTuiError."""
     if "saved_paths" not in options:
         return None
@@ -41,4 +47,20 @@ def load_saved_files(options: argparse.Namespace) -> SavedCluster | None:
         )
     from etcdtui.monitoring.saved.loading import load_saved_cluster
 
-    return load_saved_cluster(options.saved_paths)
+    with lend_standard_input(options.saved_paths, needs_keys=needs_keys):
+        return load_saved_cluster(options.saved_paths)
+
+
+def has_terminal(saved_paths: Collection[Path]) -> bool:
+    return sys.stdout.isatty() and (Path("-") in saved_paths or sys.stdin.isatty())
+
+
+@contextmanager
+def lend_standard_input(saved_paths: Collection[Path], *, needs_keys: bool) -> Iterator[None]:
+    """Let the block read "-". With ``needs_keys``, standard input is the terminal afterwards."""
+    is_read = Path("-") in saved_paths
+    if is_read and os.isatty(0):
+        print_line("Paste the output, and then press Ctrl+D on an empty line.", sys.stderr)
+    yield
+    if is_read and needs_keys and not os.isatty(0):
+        os.dup2(sys.stdout.fileno(), 0)  # A terminal is open for reading too.

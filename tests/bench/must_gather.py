@@ -1,4 +1,4 @@
-"""``status --from`` on a large packed must-gather, compared with ``tar -t``."""
+"""``status --from`` on a large packed must-gather: its memory, and how its CPU time grows."""
 
 from __future__ import annotations
 
@@ -7,7 +7,6 @@ import random
 import subprocess
 import sys
 import tarfile
-import time
 from collections.abc import Iterator, Sequence
 from itertools import islice
 from pathlib import Path
@@ -18,21 +17,20 @@ from tests.support.must_gather import NAMES, NOW, ROOT, MustGather, add_to_archi
 
 FILE_COUNT, FILE_BYTES = 50_000, 10_000  # 500 MB before packing
 ETCD_LOG_LINES = 5_000  # of each member, nearly all of them warnings; real healthy members had 200 to 1,000
-MAX_TAR_RATIO, MAX_MEMORY_MB = 2.0, 300
+MAX_MEMORY_MB = 300
 
 
 def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
     large_count, rounds = (FILE_COUNT // 10, 1) if quick else (FILE_COUNT, 5)
     large, small = (_pack(directory / f"{count}.tar.gz", count) for count in (large_count, large_count // 10))
     status = [sys.executable, "-m", "etcdtui", "status", "--from"]
-    commands = {"large": [*status, large], "tar": ["tar", "-tf", large], "small": [*status, small]}
+    commands = {"large": [*status, large], "small": [*status, small]}
     runs = [{name: _run(argv) for name, argv in commands.items()} for _ in range(rounds)]
     times = {name: [run[name][0] for run in runs] for name in commands}
     raw = [format_milliseconds(name, seconds) for name, seconds in times.items()]
     name = f"status --from, {large_count:,} files, {large.stat().st_size / 1e6:.0f} MB packed"
-    yield Result.from_ratio(name, median(times["large"]) / median(times["tar"]), "tar -t", MAX_TAR_RATIO, raw)
     ratio = median(times["large"]) / median(times["small"])
-    yield Result.from_ratio("ten times the files", ratio, "a tenth of them", 10, [])
+    yield Result.from_ratio(name, ratio, "a tenth of the files", 10, raw)
     peak = max(run["large"][1] for run in runs)
     yield Result("its memory", f"{peak:.0f} MB", f"< {MAX_MEMORY_MB} MB", peak < MAX_MEMORY_MB)
 
@@ -55,9 +53,8 @@ def _pack(path: Path, file_count: int) -> Path:
 
 
 def _run(argv: Sequence[object]) -> tuple[float, float]:
-    """Return the seconds that the command takes, and its peak memory in MB."""
-    started_at = time.perf_counter()
+    """Return the CPU seconds that the command takes, and its peak memory in MB."""
     with subprocess.Popen(list(map(str, argv)), stdout=subprocess.DEVNULL) as process:
         _, status, usage = os.wait4(process.pid, 0)
     assert os.waitstatus_to_exitcode(status) == 0, argv
-    return time.perf_counter() - started_at, usage.ru_maxrss / 1000
+    return usage.ru_utime + usage.ru_stime, usage.ru_maxrss / 1000

@@ -89,6 +89,7 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
         if view.origin is not None:
             lines[:0] = [_make_line(describe_origin(view), Tone.MUTED), *_format_reported_state(assessment)]
             lines += [_make_line(f"? {problem}", Tone.WARN) for problem in view.origin.problems]
+            lines += [_make_line(f"? Left out: {part}", Tone.WARN) for part in view.origin.left_out]
         if unread := describe_unread_sources(view):
             lines.append(_make_line(f"? Not read: {unread}.", Tone.WARN))
         for line in lines:

@@ -125,6 +125,7 @@ def _origin_to_json(origin: Origin | None) -> dict[str, Any] | None:
         "kind": origin.kind.value,
         "time_estimated": origin.is_time_estimated,
         "problems": origin.problems,
+        "left_out": origin.left_out,
     }
 
 

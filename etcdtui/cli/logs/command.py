@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import os
 import re
-import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import replace
@@ -13,6 +12,7 @@ from datetime import datetime
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.options import EXIT_INTERNAL_ERROR, Commands, SharedOptions, parse_local_path
+from etcdtui.cli.saved_files import has_terminal, lend_standard_input
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.model.logs.entries import LogLevel
 from etcdtui.model.logs.request import DEFAULT_SPAN_SECONDS, LogRequest, LogSource, is_same_node
@@ -64,7 +64,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         metavar="PATH",
         nargs="+",
         action="extend",
-        help="read saved logs: files, a directory, or a must-gather, also as tar.gz, tar.xz or zip",
+        help="read saved logs: files, directories, archives such as a must-gather, or - for standard input",
     )
     command.add_argument(
         "--source",
@@ -138,23 +138,24 @@ def _check_options(options: argparse.Namespace) -> None:
         raise ConfigError("The log of the previous container has ended.", "Omit --follow.")
     if options.interactive and options.json:
         raise ConfigError("--interactive and --json cannot be used together.")
-    if options.interactive and not (sys.stdin.isatty() and sys.stdout.isatty()):
+    if options.interactive and not has_terminal(options.paths or ()):
         raise ConfigError("The log view needs a terminal.", "Omit --interactive to print the logs.")
 
 
 @contextmanager
 def _open_saved_logs(options: argparse.Namespace) -> Iterator[tuple[LogReader, str, MarkLister]]:
     """Yield the reader, the selected node, and a function that lists the marks, of which there are none."""
-    from etcdtui.monitoring.logs.saved_logs import SavedLogReader, find_saved_logs
+    from etcdtui.monitoring.saved.loading import load_saved_logs
 
-    if not options.node and len(options.paths) > 1 and not os.path.exists(options.paths[-1]):
+    last_path = str(options.paths[-1])
+    may_be_node = not options.node and len(options.paths) > 1 and last_path != "-" and "/" not in last_path
+    if may_be_node and not os.path.exists(last_path):
         raise ConfigError(
-            f"There is no file or directory {sanitize(str(options.paths[-1]), 1000)}.",
+            f"There is no file or directory {sanitize(last_path, 1000)}.",
             "Check the path. If you meant a node, put its name before --from.",
         )
-    problems: list[str] = []
-    saved_logs = find_saved_logs(options.paths, problems.append)
-    reader = SavedLogReader(saved_logs, problems)
+    with lend_standard_input(options.paths, needs_keys=options.interactive):
+        reader = load_saved_logs(options.paths)
     if options.node:
         reader.check_node(options.node)
     yield reader, options.node or "", tuple

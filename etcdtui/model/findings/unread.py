@@ -36,6 +36,15 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
             f"A part of {view.origin.label} could not be read.",
             make_rows("Error", *view.origin.problems),
         )
+    if view.origin is not None and view.origin.left_out:
+        first, *others = view.origin.left_out
+        yield Finding(
+            FindingCode.NOT_READ,
+            "left-out",
+            Severity.ADVICE,
+            f"Left out: {first}",
+            make_rows("Also", *others),
+        )
     if not sources:
         return
     if view.host_gap is not None:

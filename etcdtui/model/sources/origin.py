@@ -26,6 +26,7 @@ class Origin:
     problems: tuple[str, ...] = ()
     paths: tuple[str, ...] = ()  # as the user gave them
     alarms: tuple[str, ...] = ()  # saved apart from the members' status, which may be missing
+    left_out: tuple[str, ...] = ()  # a sentence for each part that is of another moment or kind
 
     @property
     def has_hosts(self) -> bool:

@@ -15,6 +15,7 @@ from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.sources.origin import Origin
 from etcdtui.monitoring.gather.typed_json import NOT_SAVED
 
 
@@ -74,6 +75,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(BackupCopy, "damage", ""),
         Added(BackupCopy, "read_error", ""),
         Added(OperatorFacts, "failing_since", None),
+        Added(Origin, "left_out", []),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

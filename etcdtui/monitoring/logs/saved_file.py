@@ -6,6 +6,7 @@ import codecs
 import gzip
 import io
 import re
+import time
 import zlib
 from collections import defaultdict, deque
 from collections.abc import Iterable, Iterator
@@ -28,11 +29,10 @@ _TAIL_BYTES = 64 * 1024
 _MAX_TAIL_BLOCKS = 32
 _KUBELET_TIME_PATTERN = re.compile(f"^{ISO_TIME} ")
 _MAX_UNDATED_ENTRIES = 1000  # of one container, that wait for its first time
-_ARCHIVE_MAGICS = (GZIP_MAGIC, b"PK\x03\x04", b"\xfd7zXZ", b"BZh9", b"\x28\xb5\x2f\xfd", b"7z\xbc\xaf")
-_TAR_MAGIC_OFFSET = 257
+_MAX_SAMPLED_LINES = 300
 _COLOURS = r"(?:\x1b\[[\d;]*m)*"
 # What oc logs --prefix adds
-_POD_PREFIX_PATTERN = re.compile(rf"{_COLOURS}\[pod/(?:etcd-)?([\w.-]+/[\w.-]+)\]{_COLOURS}(?:\s|$)")
+_POD_PREFIX_PATTERN = re.compile(rf"^{_COLOURS}\[pod/(?:etcd-)?([\w.-]+/[\w.-]+)\]{_COLOURS}(?:\s|$)")
 
 
 class UnreadableContent(OSError):
@@ -54,7 +54,7 @@ class SavedFileParser:
         """Yield the entries in batches. Raises one of ``READ_ERRORS`` after those that could be read."""
         blocks = _read_blocks(self._log)
         first_block = next(blocks, b"")
-        splitter = LineSplitter(_detect_encoding(first_block), self._rewriter.rewrite)
+        splitter = LineSplitter(detect_encoding(first_block), self._rewriter.rewrite)
         try:
             for block in chain([first_block], blocks):
                 yield from self._parse_lines(splitter.feed(block))
@@ -67,7 +67,7 @@ class SavedFileParser:
         """Return the last entries. Raises one of ``READ_ERRORS``."""
         blocks = _read_blocks(self._log)
         end = next(blocks, b"")
-        splitter = LineSplitter(_detect_encoding(end), self._rewriter.rewrite)
+        splitter = LineSplitter(detect_encoding(end), self._rewriter.rewrite)
         with _open_log(self._log) as file:
             if isinstance(file, gzip.GzipFile):
                 for block in blocks:
@@ -155,17 +155,18 @@ def has_pod_prefixes(saved_log: SavedLog) -> bool:
         block = next(_read_blocks(saved_log), b"")
     except READ_ERRORS:  # The complete read reports it.
         return False
-    return any(map(_POD_PREFIX_PATTERN.match, LineSplitter(_detect_encoding(block)).feed(block)))
+    return any(map(_POD_PREFIX_PATTERN.match, LineSplitter(detect_encoding(block)).feed(block)))
 
 
-def may_be_log(saved_log: SavedLog) -> bool:
-    """Return False if a file ends like no log does, as other JSON and text files do."""
-    parser = SavedFileParser(saved_log, None)
-    try:
-        entries = parser.parse_tail()
-    except READ_ERRORS:  # The complete read reports it.
-        return True
-    return bool(entries) and not parser.is_format_unknown
+def count_log_lines(head: bytes) -> tuple[int, int]:
+    """Return how many lines at the start of a file are in the format of a log, and how many are not."""
+    splitter = LineSplitter(detect_encoding(head), JsonRecordRewriter().rewrite)
+    lines = [*splitter.feed(head), *splitter.feed(b"")][:_MAX_SAMPLED_LINES]
+    parser = LogParser("", time.time())
+    entries = parser.parse((_POD_PREFIX_PATTERN.sub("", line, 1) for line in lines), is_last=True)
+    # Any script or list of variables would pass otherwise.
+    is_log = any(entry.has_own_time or entry.kind.is_problem for entry in entries)
+    return (len(entries) - parser.unknown_count if is_log else 0), parser.unknown_count
 
 
 def read_last_lines(saved_log: SavedLog, count: int) -> list[str]:
@@ -173,10 +174,6 @@ def read_last_lines(saved_log: SavedLog, count: int) -> list[str]:
     blocks = deque(_read_blocks(saved_log), _MAX_TAIL_BLOCKS)
     lines = b"".join(blocks).decode(errors="replace").splitlines()
     return [_KUBELET_TIME_PATTERN.sub("", line) for line in lines[-count:]]
-
-
-def is_tar_header(block: bytes) -> bool:
-    return block.startswith((b"ustar\0", b"ustar  \0"), _TAR_MAGIC_OFFSET)
 
 
 def _open_log(saved_log: SavedLog) -> io.BufferedIOBase:
@@ -192,8 +189,6 @@ def _read_blocks(saved_log: SavedLog) -> Iterator[bytes]:
     with _open_log(saved_log) as file:
         # Unlike read, read1 returns what precedes the damage in a truncated gzip file.
         while block := file.read1(BLOCK_BYTES):
-            if not total_bytes and (block.startswith(_ARCHIVE_MAGICS) or is_tar_header(block)):
-                raise UnreadableContent("it is a nested, damaged or unsupported archive. Unpack it first")
             total_bytes += len(block)
             if total_bytes > MAX_FILE_BYTES:
                 limit = format_size(MAX_FILE_BYTES)
@@ -201,10 +196,10 @@ def _read_blocks(saved_log: SavedLog) -> Iterator[bytes]:
             yield block
 
 
-def _detect_encoding(first_block: bytes) -> str:
+def detect_encoding(first_block: bytes) -> str:
     """Return the encoding of a file. PowerShell writes UTF-16 when output is redirected."""
-    if first_block.startswith(codecs.BOM_UTF16_LE):
+    if first_block.startswith(codecs.BOM_UTF16_LE) or re.match(rb"(?:[\t-~]\0){4}", first_block):
         return "utf-16-le"
-    if first_block.startswith(codecs.BOM_UTF16_BE):
+    if first_block.startswith(codecs.BOM_UTF16_BE) or re.match(rb"(?:\0[\t-~]){4}", first_block):
         return "utf-16-be"
     return "utf-8"

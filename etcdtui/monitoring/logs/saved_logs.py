@@ -4,32 +4,26 @@ from __future__ import annotations
 
 import os
 from collections import defaultdict
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Collection, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
-from itertools import islice
 from pathlib import Path
 
 from etcdtui.errors import ConfigError
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.model.logs.request import LogRequest, LogSource, NoticeKind, is_same_node
 from etcdtui.model.logs.store import MAX_SAVED_ENTRIES, LogStore
-from etcdtui.monitoring.logs.archives import is_archive, read_packed_files
 from etcdtui.monitoring.logs.collector import LogCollector, record_first_times
 from etcdtui.monitoring.logs.saved_file import (
     READ_ERRORS,
     SavedFileParser,
     find_end_time,
     has_pod_prefixes,
-    may_be_log,
 )
 from etcdtui.openshift.logs.api_requests import LOST_LOG_PREFIX
 from etcdtui.openshift.logs.saved_layout import (
     PackedFile,
     SavedLog,
-    has_log_suffix,
-    is_known_log,
     mark_previous_logs,
     name_unknown_logs,
     recognize_log,
@@ -37,20 +31,6 @@ from etcdtui.openshift.logs.saved_layout import (
 from etcdtui.text import describe_exception, join_with_and, sanitize
 
 MAX_FILES = 200
-MAX_SEARCHED_DIRECTORIES = 50_000
-MAX_REPORTED_DIRECTORIES = 5
-_MAX_LOOSE_LOG_DEPTH = 2  # as in an archive of one directory
-
-
-def find_saved_logs(
-    paths: Sequence[Path], on_problem: Callable[[str], None] = lambda _: None
-) -> list[SavedLog]:
-    """Return the logs in these files, directories and archives. Raises ConfigError if a path has none.
-
-    ``on_problem`` receives a message for each part of them that could not be searched.
-    """
-    files = {file: packed for path in paths for file, packed in _find_log_files(path, on_problem).items()}
-    return describe_log_files(files)
 
 
 def describe_log_files(all_files: Mapping[Path, PackedFile | None]) -> list[SavedLog]:
@@ -70,76 +50,6 @@ def describe_log_files(all_files: Mapping[Path, PackedFile | None]) -> list[Save
     return [replace(log, host="") if not log.source and has_pod_prefixes(log) else log for log in saved_logs]
 
 
-def require_saved_path(path: Path) -> Path:
-    """Return the absolute path. Raises ConfigError unless it is a directory or a regular file."""
-    name = sanitize(str(path), 1000)
-    if not os.path.exists(path):
-        raise ConfigError(f"There is no file or directory {name}.", "Check the path given to --from.")
-    if not os.path.isdir(path) and not os.path.isfile(path):
-        raise ConfigError(f"{name} is not a regular file.", "Save it to a file first.")
-    return Path(os.path.abspath(path))
-
-
-def _find_log_files(path: Path, on_problem: Callable[[str], None]) -> Mapping[Path, PackedFile | None]:
-    name = sanitize(str(path), 1000)
-    path = require_saved_path(path)
-    packed_files: dict[Path, PackedFile] = {}
-    problems: list[str] = []
-    if os.path.isdir(path):
-        files = _list_log_files(path, problems)
-    elif is_archive(path):
-        packed_files, problem = read_packed_files(path, partial(_may_be_packed_log, path.as_posix()))
-        files = list(packed_files)
-        problems += [problem] if problem else []
-    else:
-        return {path: None}
-    loose_files = [file for file in files if packed_files or file.parent == path]
-    found = [file for file in files if recognize_log(file)]
-    if not found and any(_is_loose_log(file, packed_files.get(file)) for file in loose_files):
-        found = loose_files
-    if not found:
-        raise ConfigError(
-            f"No etcd logs were found in {name}.",
-            " ".join(problems)
-            or "Pass a log file, a directory with *.log or *.log.gz files, or a must-gather.",
-        )
-    for problem in problems:
-        on_problem(problem)
-    return {file: packed_files.get(file) for file in sorted(found)}
-
-
-def _may_be_packed_log(archive: str, name: str) -> bool:
-    is_loose = name.count("/") < _MAX_LOOSE_LOG_DEPTH and has_log_suffix(name)
-    return is_loose or is_known_log(f"{archive}/{name}")
-
-
-def _list_log_files(path: Path, problems: list[str]) -> list[Path]:
-    """Return each file below ``path`` that may be a log, and add to ``problems``."""
-    errors: list[OSError] = []
-    walk = os.walk(path, onerror=errors.append)
-    files = [
-        file
-        for directory, _, file_names in islice(walk, MAX_SEARCHED_DIRECTORIES)
-        for file_name in file_names
-        if has_log_suffix(file_name) and os.path.isfile(file := Path(directory, file_name))
-    ]
-    if next(walk, None):
-        name = sanitize(str(path), 1000)
-        problems.append(f"Only {MAX_SEARCHED_DIRECTORIES:,} directories of {name} were searched.")
-    # Loose files are taken only from the directory itself, so its subdirectories do not matter then.
-    problems += [
-        f"Cannot search {sanitize(str(error.filename), 1000)}: {describe_exception(error)}."
-        for error in errors[:MAX_REPORTED_DIRECTORIES]
-        if not files or any(map(recognize_log, files))
-    ]
-    return files
-
-
-def _is_loose_log(file: Path, packed: PackedFile | None) -> bool:
-    """Return whether a file outside the known layouts is a log by its name, or may be one by its content."""
-    return ".log" in file.name.lower() or may_be_log(SavedLog(file, "", packed=packed))
-
-
 def _is_second_attempt(file: Path, files: Mapping[Path, PackedFile | None]) -> bool:
     """Return whether must-gather fetched this log again although its first request had returned lines."""
     first_attempt = file.with_name(file.name.replace(".insecure.log", ".log"))
@@ -154,8 +64,14 @@ class SavedLogReader:
 
     is_live = False
 
-    def __init__(self, saved_logs: Sequence[SavedLog], search_problems: Sequence[str] = ()) -> None:
+    def __init__(
+        self,
+        saved_logs: Sequence[SavedLog],
+        search_problems: Sequence[str] = (),
+        left_out: Sequence[str] = (),
+    ) -> None:
         self._saved_logs, self._search_problems = saved_logs, search_problems
+        self._left_out = ["Left out:", *left_out] if left_out else []
 
     def check_node(self, node: str) -> None:
         """Raise ConfigError if the names of the files show that none is from this node."""
@@ -171,7 +87,8 @@ class SavedLogReader:
         ]
         if not selected:
             raise ConfigError(
-                f"The saved logs include no {request.source.label}.", " ".join(self._search_problems)
+                f"The saved logs include no {request.source.label}.",
+                " ".join((*self._search_problems, *self._left_out)),
             )
         collector.expect_hosts(saved_log.host for saved_log in selected if saved_log.host)
         reference_time = self._find_etcd_end_time() if request.source.is_journal else None
@@ -219,6 +136,7 @@ class SavedLogReader:
             name = sanitize(str(lost.path), 1000)
             notes[lost.host].append(f"The kubelet no longer had the log that {name} should hold.")
         incomplete_hosts = {host for host, messages in notes.items() if messages}
+        notes[""] += self._left_out
         for host in set(collector.hosts) - failures.keys() - store.entries_by_host.keys():
             if start_time is None and request.source is LogSource.ETCD:  # a running etcd always logs
                 incomplete_hosts.add(host)
@@ -239,6 +157,11 @@ class SavedLogReader:
                 if times and "rotated" not in saved_log.path.parts[-2:]:
                     return times[-1]
         return None
+
+
+def find_logs_end_time(saved_logs: Sequence[SavedLog]) -> float:
+    """Return the last time that the logs state, or 0."""
+    return max((find_end_time(_read_preview(saved_log, None)) for saved_log in saved_logs), default=0.0)
 
 
 def _is_lost(entries: Sequence[LogEntry]) -> bool:

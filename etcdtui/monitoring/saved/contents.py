@@ -2,23 +2,27 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from functools import partial
+import json
+import re
+from collections.abc import Callable, Iterable
+from dataclasses import dataclass, field
+from functools import cache, partial
 from pathlib import Path
 from typing import Any, TypeVar
 
-from etcdtui.errors import UnexpectedOutput
+from etcdtui.errors import ConfigError, UnexpectedOutput
 from etcdtui.etcd import etcdctl_output
 from etcdtui.model.cluster.measurements.prometheus_data import FiringAlert
 from etcdtui.monitoring.logs.saved_file import READ_ERRORS
-from etcdtui.monitoring.saved.files import SavedFiles
+from etcdtui.monitoring.saved.files import SavedFiles, format_path
+from etcdtui.openshift.json_values import dict_at, text_at
 from etcdtui.openshift.must_gather.alerts import parse_firing_alerts
 from etcdtui.openshift.must_gather.collection_time import parse_timestamp_file
 from etcdtui.openshift.must_gather.documents import parse_documents
 from etcdtui.openshift.must_gather.layout import FileRole
 from etcdtui.openshift.must_gather.members import EtcdInfo
 from etcdtui.openshift.must_gather.saved_api import SavedApi, guess_resource
-from etcdtui.text import describe_exception
+from etcdtui.text import describe_exception, join_with_and
 
 T = TypeVar("T")
 
@@ -28,32 +32,131 @@ _ETCD_INFO_PARSERS: dict[str, tuple[str, Callable[[str], Any]]] = {
     "endpoint_health": ("health", etcdctl_output.parse_endpoint_health),
     "alarm_list": ("alarms", etcdctl_output.parse_alarm_list),
 }
+_FIELDS_BY_COMMAND = {
+    "member_list": {"header", "members"},
+    "endpoint_status": {"Endpoint", "Status"},
+    "endpoint_health": {"endpoint", "health"},
+    "alarm_list": {"alarms"},
+}
 
 
-def load_objects(files: SavedFiles) -> SavedApi:
+def load_contents(files: SavedFiles) -> tuple[SavedApi, EtcdInfo]:
+    """Return the objects and etcdctl's answers. Raises ConfigError if a command has two different answers."""
+    api, answers = _load_documents(files)
+    info = answers.info
+    if files.select(FileRole.ETCD_INFO):
+        reason = "has answers of etcdctl, and those of the must-gather were read instead."
+    elif 0 < _find_highest_revision(info) < _find_last_change_of_etcd(api):
+        reason = "has answers of etcdctl that are older than the objects. To read it, pass it without them."
+    elif info.members is None and not api.list_objects("pods") and not info.alarm_kinds:
+        reason = (
+            "has answers of etcdctl that may not cover all members. "
+            "Pass it together with the output of etcdctl member list -w json."
+        )
+    else:
+        return api, info
+    files.left_out |= dict.fromkeys(answers.paths.values(), reason)
+    return api, _load_etcd_info(files)
+
+
+def load_objects_and_revision(files: SavedFiles) -> tuple[SavedApi, int]:
+    """Return what dates the files. The revision is the highest in a member's status, or 0."""
+    api, answers = _load_documents(files)
+    return api, max(map(_find_highest_revision, (answers.info, _load_etcd_info(files))))
+
+
+def _load_documents(files: SavedFiles) -> tuple[SavedApi, _LooseAnswers]:
+    api, answers = _load_objects(files), _LooseAnswers()
+    for path in files.loose:
+        if _parse_file(files, path, partial(_add_loose_file, api, answers, path)) is False:
+            files.left_out[path] = "has none of the objects and answers of etcdctl that etcdtui reads."
+    return api, answers
+
+
+def _find_highest_revision(info: EtcdInfo) -> int:
+    return max((status.revision for _, status in info.statuses), default=0)
+
+
+@dataclass
+class _LooseAnswers:
+    by_field: dict[str, Any] = field(default_factory=dict)  # of EtcdInfo
+    paths: dict[str, Path] = field(default_factory=dict)
+
+    @property
+    def info(self) -> EtcdInfo:
+        return EtcdInfo(**self.by_field, were_all_queried=False)
+
+    def add(self, command: str, document: Any, path: Path) -> None:
+        name, parse = _ETCD_INFO_PARSERS[command]
+        answer, first_path = parse(json.dumps(document)), self.paths.setdefault(name, path)
+        if self.by_field.setdefault(name, answer) != answer:
+            names = join_with_and(sorted({format_path(first_path), format_path(path)}))
+            raise ConfigError(
+                f"There are different answers of etcdctl {command.replace('_', ' ')} in {names}.",
+                "Pass only the newest one to --from. With --cluster, one answer covers all members.",
+            )
+
+
+def _add_loose_file(api: SavedApi, answers: _LooseAnswers, path: Path, content: bytes) -> bool:
+    """Return whether the file has anything that is needed."""
+    own_objects, has_answer = SavedApi(), False
+    resource = guess_resource(path.as_posix())
+    for document in parse_documents(content):
+        if command := _identify_command(document):
+            answers.add(command, document, path)
+            has_answer = True
+        else:
+            _add_documents(api, resource, [document])
+            _add_documents(own_objects, resource, [document])
+            # Without an alarm, etcdctl prints no list.
+            has_answer |= isinstance(document, dict) and document.keys() <= {"header"}
+    return has_answer or own_objects != SavedApi()
+
+
+def _identify_command(document: Any) -> str:
+    """Return which command of etcdctl prints such a document, or ""."""
+    is_list = isinstance(document, list) and bool(document)
+    fields = dict_at(document[0] if is_list else document).keys()
+    return next((command for command, needed in _FIELDS_BY_COMMAND.items() if fields >= needed), "")
+
+
+def _find_last_change_of_etcd(api: SavedApi) -> int:
+    """Return the revision at which etcd's pods or its operator's report last changed, or 0."""
+    operators = (
+        item for item in api.list_objects("clusteroperators") if text_at(item, "metadata", "name") == "etcd"
+    )
+    items = (*operators, *api.list_objects("etcds"), *api.list_objects("pods"))
+    versions = (text_at(item, "metadata", "resourceVersion") for item in items)
+    return max((int(version) for version in versions if re.fullmatch("[0-9]{1,19}", version)), default=0)
+
+
+def _add_documents(api: SavedApi, resource: str, documents: Iterable[Any]) -> None:
+    for document in documents:
+        for item in document if isinstance(document, list) else [document]:
+            api.add_document(item, resource)
+
+
+def _load_objects(files: SavedFiles) -> SavedApi:
     api = SavedApi()
 
-    def add_documents(resource: str, content: bytes) -> bool:
-        for document in parse_documents(content):
-            for item in document if isinstance(document, list) else [document]:
-                api.add_document(item, resource)
+    def add_file(resource: str, content: bytes) -> bool:
+        _add_documents(api, resource, parse_documents(content))
         return True
 
+    is_cut_off = cache(files.is_cut_off)
     listed: set[tuple[str, str]] = set()
     # A must-gather has many objects twice: in a list, and each in a file of its own.
     for path, file in sorted(files.select(FileRole.OBJECTS).items(), key=lambda item: not item[1].is_list):
         if (file.root, file.name) in listed:
             continue
-        if not _parse_file(files, path, partial(add_documents, file.name)) or files.is_cut_off:
+        if not _parse_file(files, path, partial(add_file, file.name)) or is_cut_off(file.root):
             api.mark_incomplete(file.name)
         elif file.is_list and api.is_listed(file.name):
             listed.add((file.root, file.name))
-    for path in files.loose:
-        _parse_file(files, path, partial(add_documents, guess_resource(path.as_posix())))
     return api
 
 
-def load_etcd_info(files: SavedFiles) -> EtcdInfo:
+def _load_etcd_info(files: SavedFiles) -> EtcdInfo:
     answers = {}
     for path, file in files.select(FileRole.ETCD_INFO).items():
         name, parse = _ETCD_INFO_PARSERS[file.name]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -13,16 +13,20 @@ from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.member_state import MemberState, build_member_rows
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.logs.request import LogSource
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.origin import Origin, OriginKind
 from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.gather.view_file import decode_view
 from etcdtui.monitoring.logs.saved_file import READ_ERRORS
-from etcdtui.monitoring.logs.saved_logs import describe_log_files
+from etcdtui.monitoring.logs.saved_logs import SavedLogReader, describe_log_files, find_logs_end_time
 from etcdtui.monitoring.saved import contents
-from etcdtui.monitoring.saved.files import SavedFiles, find_saved_files
+from etcdtui.monitoring.saved.files import SavedFiles, format_path
+from etcdtui.monitoring.saved.kinds import FileKind
 from etcdtui.monitoring.saved.log_review import add_log_review
+from etcdtui.monitoring.saved.moment import choose_moment
 from etcdtui.monitoring.saved.probes import build_probe
+from etcdtui.monitoring.saved.search import search_paths
 from etcdtui.openshift import api_objects
 from etcdtui.openshift.etcd_pod import format_pod_name
 from etcdtui.openshift.json_values import dict_at, dicts_at, text_at
@@ -35,7 +39,6 @@ from etcdtui.text import describe_exception, join_with_and, sanitize
 
 # The steps are for the live cluster, where no key of this dashboard applies.
 _LIVE_CLUSTER_HINTS = HintStyle(())
-_MAX_REPORTED_PROBLEMS = 5
 # No cluster can disable these, so a list without one of them is a selection.
 _REQUIRED_OPERATORS = frozenset(
     {
@@ -60,15 +63,29 @@ class SavedCluster:
 
 def load_saved_cluster(paths: Sequence[Path]) -> SavedCluster:
     """Read files, directories and archives. Raises EtcdTuiError if they say nothing about a cluster."""
-    files = find_saved_files(paths)
-    logs = describe_log_files({path: files.packed[path] for path in files.logs})
+    files, logs = _read_paths(paths, needs_logs=False)
     view = _load_own_view(files) or _build_view(paths, files, logs)
     return SavedCluster(replace(view, hints=_LIVE_CLUSTER_HINTS), logs)
 
 
+def load_saved_logs(paths: Sequence[Path]) -> SavedLogReader:
+    """Read files, directories and archives. Raises EtcdTuiError if they have no log."""
+    files, logs = _read_paths(paths, needs_logs=True)
+    if not logs:
+        raise _make_nothing_found_error(
+            "etcd logs", "Pass a log, a directory of logs, or a must-gather.", files
+        )
+    return SavedLogReader(logs, files.list_problems(), files.list_left_out())
+
+
+def _read_paths(paths: Sequence[Path], *, needs_logs: bool) -> tuple[SavedFiles, list[SavedLog]]:
+    files = choose_moment(search_paths(paths), needs_logs=needs_logs)
+    return files, describe_log_files({path: files.packed[path] for path in sorted(files.logs)})
+
+
 def _load_own_view(files: SavedFiles) -> ClusterView | None:
     """Return the view that etcdtui gather saved. If it is unreadable, the rest is still a must-gather."""
-    for path, file in files.select(FileRole.OWN_VIEW).items():
+    for path in files.select(FileRole.OWN_VIEW):
         try:
             view = decode_view(files.read(path), files.problems.append)
         except READ_ERRORS as error:
@@ -76,34 +93,22 @@ def _load_own_view(files: SavedFiles) -> ClusterView | None:
         except EtcdTuiError as error:
             files.problems.append(str(error))
         else:
-            _refuse_other_objects(files, file.root)
-            return replace(view, origin=Origin(OriginKind.GATHER, problems=_limit_problems(files.problems)))
+            origin = Origin(OriginKind.GATHER, problems=files.list_problems(), left_out=files.list_left_out())
+            return replace(view, origin=origin)
     return None
 
 
-def _refuse_other_objects(files: SavedFiles, root: str) -> None:
-    """The saved view is of one moment, and is not rebuilt from objects. Further logs can still be shown."""
-    roles = (FileRole.OBJECTS, FileRole.ALERTS)
-    for path in (*files.loose, *(path for path, file in files.known.items() if file.role in roles)):
-        if not path.is_relative_to(root):
-            raise ConfigError(
-                f"The archive that etcdtui saved cannot be combined with {sanitize(str(path), 1000)}.",
-                "Pass the archive to --from by itself, and the other files in a second command.",
-            )
-
-
 def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLog]) -> ClusterView:
-    api, info = contents.load_objects(files), contents.load_etcd_info(files)
+    api, info = contents.load_contents(files)
     recorded_time = contents.load_collection_time(files)
-    if api.is_empty and info.members is None:
-        raise _make_nothing_found_error(paths, files)
     if len(api.cluster_ids) > 1:
         message = f"The files are of {len(api.cluster_ids)} clusters."
         raise ConfigError(message, "Pass the files of only one cluster to --from.")
-    now = recorded_time or estimate_collection_time(api) or paths[0].stat().st_mtime
+    now = recorded_time or estimate_collection_time(api) or _guess_collection_time(files, logs)
     pods = {text_at(pod, "metadata", "name"): pod for pod in api.list_objects("pods")}
     members = info.members or list_configured_members(list(pods.values()))
-    _mark_partial_resources(api, members, has_etcd_info=info != EtcdInfo())
+    has_etcd_info = bool(files.select(FileRole.ETCD_INFO)) and info != EtcdInfo()
+    _mark_partial_resources(api, members, has_etcd_info=has_etcd_info)
     _mark_selections(api, files)
     files.problems.extend(info.describe_unmatched_failures(members) if members else ())
     platform = api.read_facts(now)
@@ -115,7 +120,8 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
     alerts = contents.load_alerts(files, now)
     kind = OriginKind.MUST_GATHER if files.select(FileRole.ETCD_INFO) else OriginKind.FILES
     view = ClusterView(
-        _find_cluster_name(api) or sanitize(paths[0].resolve().name, 100),
+        _find_cluster_name(api)
+        or sanitize("stdin" if str(paths[0]) == "-" else paths[0].resolve().name, 100),
         now,
         Reading(members, now) if members else Reading(),
         tuple(endpoints),
@@ -124,8 +130,18 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
         prometheus=PrometheusData(Reading() if alerts is None else Reading(alerts, now)),
     )
     view = add_log_review(view, logs, files.problems.append)
-    problems = _limit_problems(files.problems)
-    origin = Origin(kind, recorded_time is None, problems, tuple(map(str, paths)), info.alarm_kinds)
+    if api.is_empty and members is None and view.log_review is None and not info.alarm_kinds:
+        hint = "--from reads a must-gather, etcd's log, and the output of oc get -o yaml and etcdctl -w json."
+        files.left_out |= dict.fromkeys(sorted(files.logs), FileKind.LOG.describe())
+        raise _make_nothing_found_error("objects of a control plane", hint, files)
+    origin = Origin(
+        kind,
+        recorded_time is None,
+        files.list_problems(),
+        tuple(map(str, paths)),
+        info.alarm_kinds,
+        files.list_left_out(),
+    )
     view = replace(view, origin=origin)
     probes = {
         row.member.id: build_probe(
@@ -135,6 +151,12 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
         if row.state is not MemberState.UNKNOWN
     }
     return replace(view, probes=probes)
+
+
+def _guess_collection_time(files: SavedFiles, logs: Sequence[SavedLog]) -> float:
+    file_times = map(files.get_modification_time, (*files.known, *files.loose, *files.logs))
+    etcd_logs = [log for log in logs if log.belongs_to(LogSource.ETCD)]
+    return find_logs_end_time(etcd_logs) or max(file_times, default=0.0)
 
 
 def _mark_partial_resources(api: SavedApi, members: MemberList | None, *, has_etcd_info: bool) -> None:
@@ -182,19 +204,7 @@ def _find_cluster_name(api: SavedApi) -> str:
     return ""
 
 
-def _limit_problems(problems: Sequence[str]) -> tuple[str, ...]:
-    omitted_count = len(problems) - _MAX_REPORTED_PROBLEMS
-    more = [f"{omitted_count:,} more could not be read."] if omitted_count > 0 else []
-    return (*problems[:_MAX_REPORTED_PROBLEMS], *more)
-
-
-def _make_nothing_found_error(paths: Iterable[Path], files: SavedFiles) -> EtcdTuiError:
-    names = join_with_and([sanitize(str(path), 1000) for path in paths])
-    hint = "Pass a must-gather, the output of oc adm inspect, or files from oc get -o yaml."
-    if files.logs:
-        command = _LIVE_CLUSTER_HINTS.format_cli_command("logs --from PATH")
-        hint = f"It has etcd's logs. To read them, run: {command}"
-    return ConfigError(
-        " ".join((f"No objects of a control plane were found in {names}.", *_limit_problems(files.problems))),
-        hint,
-    )
+def _make_nothing_found_error(subject: str, hint: str, files: SavedFiles) -> EtcdTuiError:
+    names = join_with_and(sorted(map(format_path, files.given)))
+    sentences = (f"No {subject} were found in {names}.", *files.list_problems(), *files.list_left_out())
+    return ConfigError(" ".join(sentences), hint)

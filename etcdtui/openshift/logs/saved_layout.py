@@ -14,6 +14,11 @@ _MUST_GATHER_PATTERN = re.compile(
 )
 _POD_LOGS_PATTERN = re.compile(r"/openshift-etcd_etcd-([^/_]+)_[^/]+/etcd/(\d{1,9})\.log[^/]*$")
 _JOURNAL_PATTERN = re.compile(r"/host_service_logs/masters/(kubelet|crio)_service\.log(?:\.gz)?$")
+# The installer's log bundle names a host by its address.
+_BUNDLE_PATTERN = re.compile(
+    r"/(?:bootstrap|control-plane/([^/]+))/"
+    r"(?:containers/etcd(?:-member)?-[0-9a-f]{12,64}|journals/(kubelet|crio))\.log(?:\.gz)?$"
+)
 _SUFFIX_PATTERN = re.compile(r"(?:\.(?:log(?:[.-][\d-]+)?|txt|jsonl?)(?:\.gz)?|\.gz)$", re.IGNORECASE)
 
 
@@ -55,15 +60,24 @@ def recognize_log(path: Path) -> SavedLog | None:
         return SavedLog(path, match[1], LogSource.ETCD)
     if match := _JOURNAL_PATTERN.search(text):
         return SavedLog(path, "", LogSource(match[1]))  # Its lines name their hosts.
+    if match := _BUNDLE_PATTERN.search(text):
+        if match[2]:
+            return SavedLog(path, "", LogSource(match[2]))
+        return SavedLog(path, match[1] or "bootstrap", LogSource.ETCD)
     return None
 
 
 def is_known_log(path: str) -> bool:
     """Like ``recognize_log``, for an absolute POSIX path. It is quick enough for every file of an archive."""
-    patterns = (_MUST_GATHER_PATTERN, _POD_LOGS_PATTERN, _JOURNAL_PATTERN)
-    if "/etcd/" not in path and "_service.log" not in path:
-        return False
-    return any(pattern.search(path) for pattern in patterns) and has_log_suffix(path)
+    return bool(find_place_in_layout(path)) and has_log_suffix(path)
+
+
+def find_place_in_layout(path: str) -> str:
+    """Return the end of a known log's path, which all copies of that log share, or ""."""
+    if "/etcd" not in path and "/kubelet" not in path and "/crio" not in path:
+        return ""
+    patterns = (_MUST_GATHER_PATTERN, _POD_LOGS_PATTERN, _JOURNAL_PATTERN, _BUNDLE_PATTERN)
+    return next((match[0] for pattern in patterns if (match := pattern.search(path))), "")
 
 
 def mark_previous_logs(saved_logs: Sequence[SavedLog]) -> list[SavedLog]:

@@ -57,6 +57,11 @@ _ROLE_BY_PATH = {
     OWN_VIEW_FILE: FileRole.OWN_VIEW,
 }
 _OBJECT_DIRECTORIES = ("/namespaces/", "/cluster-scoped-resources/", "/etcd_info/")
+_IMAGE_MARK = "-sha256-"
+_COLLECTED_DIRECTORY_PATTERN = re.compile(
+    "/(?:namespaces|cluster-scoped-resources|etcd_info|(?:host_service|audit|network)_logs|insights-data"
+    f"|rendered-assets)/|{_IMAGE_MARK}[0-9a-f]+/[^/]+/"
+)
 
 
 def recognize_file(path: str) -> GatherFile | None:
@@ -83,12 +88,24 @@ def recognize_file(path: str) -> GatherFile | None:
     return None
 
 
+def find_root(path: str) -> str:
+    """Return the root of the must-gather that a log is in, or ""."""
+    return path[: max(0, path.rfind("/namespaces/"), path.rfind("/host_service_logs/"))]
+
+
+def is_image_directory(name: str) -> bool:
+    return _IMAGE_MARK in name
+
+
 def is_in_layout(path: str) -> bool:
-    """Return whether the file is below one of a must-gather's directories of objects."""
-    return any(directory in path for directory in _OBJECT_DIRECTORIES)
+    """Return whether the file is below a directory that a must-gather or the installer has filled."""
+    return _COLLECTED_DIRECTORY_PATTERN.search(path) is not None
 
 
-def may_hold_objects(path: str) -> bool:
-    """Return whether a file outside a must-gather's layout may be the output of oc get."""
+def may_hold_secrets(path: str) -> bool:
     name = path.rpartition("/")[2].lower()
-    return name.endswith((".yaml", ".yml", ".json")) and "secret" not in name and "/secrets/" not in path
+    return (
+        "/secrets/" in path
+        or name.endswith((".key", ".pem"))
+        or any(word in name for word in ("secret", "kubeconfig", "password"))
+    )

@@ -35,6 +35,7 @@ class EtcdInfo:
     statuses: Sequence[tuple[str, EndpointStatus]] = ()  # each with its URL
     health: Sequence[EndpointHealth] = ()
     alarms: Sequence[MemberAlarm] = ()
+    were_all_queried: bool = True  # A person may have asked only some members for their status.
 
     @property
     def alarm_kinds(self) -> tuple[str, ...]:
@@ -139,7 +140,7 @@ def _explain_missing_status(
     node = get_seen(platform.find_node(member.name), None)
     if pod is not None and pod.etcd_error and pod.waiting and (node is None or node.ready):
         return Problem(Fault.REFUSED, f"Its container was not running ({sanitize(pod.waiting, 60)}).")
-    if health is not None or (info.statuses and member.listed):
+    if health is not None or (info.statuses and member.listed and info.were_all_queried):
         return Problem(Fault.SILENT, "It did not answer etcdctl.")
     return _NOT_QUERIED
 

@@ -18,7 +18,8 @@ import pytest
 
 from etcdtui.cli.main import main
 from etcdtui.etcd.logs import json_records
-from etcdtui.monitoring.logs import archives, saved_file, saved_logs
+from etcdtui.monitoring.logs import saved_file, saved_logs
+from etcdtui.monitoring.saved import archives, search
 from tests.support.logs.sample_lines import (
     add_runtime_time,
     generate_busy_log,
@@ -244,7 +245,7 @@ def test_summary_covers_the_lines_that_were_discarded(tmp_path, capsys, monkeypa
 def test_packed_must_gather_has_the_lines_of_the_unpacked_one(form, must_gather, capsys):
     archive = shutil.make_archive(str(must_gather / "packed"), form, must_gather, "image")
     for source in ("etcd", "kubelet"):
-        expected = read_lines(capsys, "--source", source, "--from", must_gather)
+        expected = read_lines(capsys, "--source", source, "--from", must_gather / "image")
         assert read_lines(capsys, "--source", source, "--from", archive) == expected
 
 
@@ -319,5 +320,5 @@ def test_summary_without_warnings_says_whether_the_logs_were_read_in_full(other_
 
 def test_directory_that_was_not_searched_to_its_end_gets_a_notice(must_gather, capsys, monkeypatch):
     directories = [directory for directory, _, _ in os.walk(must_gather)]
-    monkeypatch.setattr(saved_logs, "MAX_SEARCHED_DIRECTORIES", len(directories) - 1)
+    monkeypatch.setattr(search, "MAX_SEARCHED_DIRECTORIES", len(directories) - 1)
     assert "were searched" in read_lines(capsys, "--from", must_gather, code=1)[-1]["message"]

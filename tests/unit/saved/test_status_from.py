@@ -68,7 +68,7 @@ def test_healthy_must_gather_is_healthy_at_its_own_time_and_names_its_gaps_once(
 ):
     status = read_status(gather.save(tmp_path))
     assert (status["headline"], status["leader"], status["at"]) == ("HEALTHY", "cp-a", NOW)
-    assert status["saved"] == {"kind": "must-gather", "time_estimated": False, "problems": []}
+    assert status["saved"] == {"kind": "must-gather", "time_estimated": False, "problems": [], "left_out": []}
     assert {source["reason"] for source in status["not_read"]} == {"not-saved"}
     assert len(find_findings(status, "not-read")) == 1
     assert status["next_steps"] == []
@@ -242,15 +242,14 @@ def test_file_without_usable_objects_is_refused_with_the_reason(tmp_path, capsys
     assert "secret-text" not in error
 
 
-def test_two_collections_or_clusters_are_not_mixed(gather, tmp_path, capsys):
+def test_two_collections_or_clusters_are_not_mixed(gather, tmp_path, capsys, read_status):
     gather.save(tmp_path / "both" / "monday")
     gather.save(tmp_path / "both" / "friday")
-    assert main(["status", "--from", str(tmp_path / "both")]) == 64
+    assert len(read_status(tmp_path / "both")["saved"]["left_out"]) == 1
     other = make_object("ClusterVersion", "version", {}, spec={"clusterID": "two"})
     (tmp_path / "other.yaml").write_text(yaml.safe_dump(other))
     assert main(["status", "--from", str(tmp_path / "both" / "monday"), str(tmp_path / "other.yaml")]) == 64
     error = capsys.readouterr().err
-    assert "2 collections" in error
     assert "2 clusters" in error
 
 
@@ -414,14 +413,15 @@ def test_pending_request_is_reported_and_only_a_must_gather_has_all(
 
 
 @pytest.mark.parametrize("name", ["node.json", "cluster-scoped-resources/core/nodes/cp-a.json"])
-def test_objects_beside_an_archive_of_gather_are_refused(gather, tmp_path, capsys, read_status, name):
+def test_objects_beside_an_archive_of_gather_are_left_out(gather, tmp_path, read_status, name):
     view = load_saved_cluster([gather.save(tmp_path / "own")]).view
     gather.extra_files |= {"etcdtui/view.json": encode_view(view).decode(), "README": "text"}
     assert read_status(*(gather.save(tmp_path / "own") / ROOT).iterdir())["saved"]["kind"] == "gather"
     (other := tmp_path / "other" / name).parent.mkdir(parents=True)
     save_objects(other, gather.nodes["cp-a"])
-    assert main(["status", "--from", str(gather.pack(tmp_path / "own.tgz")), str(tmp_path / "other")]) == 64
-    assert "Pass the archive to --from by itself" in " ".join(capsys.readouterr().err.split())
+    saved = read_status(gather.pack(tmp_path / "own.tgz"), tmp_path / "other")["saved"]
+    assert saved["kind"] == "gather"
+    assert saved["left_out"][0].startswith(str(tmp_path / "other"))
 
 
 @pytest.mark.parametrize("message", [WAL_ERROR["message"], "an unknown message"])

@@ -1,0 +1,99 @@
+"""Tells what a saved file is from its first bytes."""
+
+from __future__ import annotations
+
+import re
+from enum import Enum
+
+from etcdtui.etcd.logs.line_formats import COLOUR_PATTERN
+from etcdtui.monitoring.logs.saved_file import count_log_lines, detect_encoding
+
+HEAD_BYTES = 64 * 1024
+_MAX_WARNINGS_IN_PASTE = 20  # etcdctl and oc log their errors above their output
+
+
+class FileKind(Enum):
+    """Each has a noun phrase, and says what to do with a file that a command cannot use."""
+
+    TAR = "a tar archive", ""
+    ZIP = "a zip archive", ""
+    GZIP = "compressed with gzip", ""
+    XZ = "compressed with xz", ""
+    BZIP2 = "compressed with bzip2", ""
+    ZSTD = "compressed with zstd", "Unpack it first, with unzstd."
+    SEVEN_ZIP = "a 7z archive", "Unpack it first, with 7z x."
+    RAR = "a RAR archive", "Unpack it first, with unrar x."
+    DATABASE = "an etcd database or snapshot", "Check it with etcdtui verify."
+    PICTURE = "a picture or a PDF", "Save the output as text."
+    BINARY = "binary data", ""
+    LINK = "a link", "Pass its target to --from."
+    EMPTY = "empty", ""
+    DOCUMENTS = "output of oc or etcdctl", "Read it with etcdtui status --from."
+    LOG = "a log", "Read it by itself with etcdtui logs --from."
+    ETCDCTL_TABLE = "etcdctl's output as text", "Run etcdctl again with -w json."
+    OC_TABLE = "oc's output as text", "Save the output of oc get -o yaml instead."
+    TEXT = "text in an unknown format", ""
+
+    def describe(self) -> str:
+        """Return what follows a file's name in a message."""
+        noun, step = self.value
+        return f"is {noun}. {step}".rstrip()
+
+
+COMPRESSIONS = (FileKind.GZIP, FileKind.XZ, FileKind.BZIP2)
+CONTAINERS = (FileKind.TAR, FileKind.ZIP, *COMPRESSIONS)
+TEXTS = (
+    FileKind.DOCUMENTS,
+    FileKind.LOG,
+    FileKind.TEXT,
+    FileKind.EMPTY,
+    FileKind.ETCDCTL_TABLE,
+    FileKind.OC_TABLE,
+)
+
+_MAGICS = {
+    FileKind.GZIP: rb"\x1f\x8b",
+    FileKind.ZIP: rb"PK(?:\x03\x04|\x05\x06)",
+    FileKind.XZ: rb"\xfd7zXZ",
+    FileKind.BZIP2: rb"BZh\d1AY",
+    FileKind.ZSTD: rb"\x28\xb5\x2f\xfd",
+    FileKind.SEVEN_ZIP: rb"7z\xbc\xaf",
+    FileKind.RAR: rb"Rar!\x1a",
+    FileKind.TAR: rb".{257}ustar(?:  )?\0",
+    FileKind.DATABASE: rb".{16}\xed\xda\x0c\xed",
+    FileKind.PICTURE: rb"\x89PNG|\xff\xd8\xff|GIF8[79]a|%PDF-",
+}
+_DOCUMENT_PATTERN = re.compile(
+    r"^[ \t\[{-]*+(?:(?:apiVersion|kind): "
+    r'|"(?:apiVersion|kind|metadata|header|Endpoint|health|members|alarms)" ?:'
+    r'|"endpoint": ?"[^"\n]*", ?"health")',
+    re.MULTILINE,
+)
+_TABLE_PATTERNS = {
+    FileKind.ETCDCTL_TABLE: r"^(?:\| +(?:ENDPOINT|ID) +\||\S+ is (?:un)?healthy: "
+    r"|\w+, started, |http\S+, \w+, 3\.)",
+    FileKind.OC_TABLE: r"^(?:NAME(?:SPACE)?  +[A-Z]|Name:  +\S)",
+}
+_CONTROL_PATTERN = re.compile(r"[\x00-\x06\x0e-\x1a]")
+
+
+def identify_kind(head: bytes) -> FileKind:
+    for kind, magic in _MAGICS.items():
+        if re.match(magic, head, re.DOTALL):
+            return kind
+    text = head.decode(detect_encoding(head), "replace").lstrip("\ufeff")
+    text = COLOUR_PATTERN.sub("", text).replace("\xa0", " ")
+    if not text.strip():
+        return FileKind.EMPTY
+    known_count, unknown_count = count_log_lines(head)
+    if known_count > max(unknown_count, _MAX_WARNINGS_IN_PASTE):
+        return FileKind.LOG
+    if _DOCUMENT_PATTERN.search(text):
+        return FileKind.DOCUMENTS
+    for kind, pattern in _TABLE_PATTERNS.items():
+        if re.search(pattern, text, re.MULTILINE):
+            return kind
+    if known_count >= max(unknown_count, 1):
+        return FileKind.LOG
+    # A log that was truncated while it was open starts with zeros.
+    return FileKind.BINARY if _CONTROL_PATTERN.search(text.lstrip("\0")) else FileKind.TEXT

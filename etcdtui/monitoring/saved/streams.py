@@ -1,0 +1,107 @@
+"""Reads data that can be read only once, as blocks. What precedes a damaged part is still delivered."""
+
+from __future__ import annotations
+
+import bz2
+import gzip
+import io
+import lzma
+import math
+import zipfile
+from collections.abc import Iterator
+from functools import partial
+from typing import Any
+
+from etcdtui.etcd.snapshot.resources_archive import ARCHIVE_ERRORS
+from etcdtui.monitoring.logs.saved_file import BLOCK_BYTES, UnreadableContent
+from etcdtui.monitoring.saved.kinds import HEAD_BYTES, FileKind
+
+MAX_XZ_MEMORY_BYTES = 80 * 1024**2  # xz -9 needs 65 MiB
+DAMAGED = "it is truncated or damaged"
+# zipfile raises RuntimeError for encryption.
+STREAM_ERRORS: tuple[type[Exception], ...] = (
+    *ARCHIVE_ERRORS,
+    lzma.LZMAError,
+    zipfile.BadZipFile,
+    RuntimeError,
+)
+
+Blocks = Iterator[bytes]
+
+
+class ForwardFile:
+    """Presents blocks as a file that seeks only forward. Reading beyond ``limit`` counts as damage."""
+
+    def __init__(self, blocks: Blocks) -> None:
+        self._blocks, self._block, self._position = blocks, io.BytesIO(), 0
+        self.limit = math.inf
+        self.last_read = b""
+
+    def read(self, size: int = -1, /) -> bytes:
+        if size < 0 or self._position + size > self.limit:
+            raise UnreadableContent(DAMAGED)
+        data = self._block.read(size)
+        while len(data) < size and (block := next(self._blocks, b"")):
+            self._block = io.BytesIO(block)
+            data += self._block.read(size - len(data))
+        self._position += len(data)
+        self.last_read = data
+        return data
+
+    def seek(self, position: int, /) -> int:
+        while self._position != position:
+            if not self.read(min(position - self._position, BLOCK_BYTES)):
+                raise UnreadableContent(DAMAGED)
+        return position
+
+    def tell(self) -> int:
+        return self._position
+
+    def seekable(self) -> bool:
+        return True
+
+
+def iter_blocks(file: Any) -> Blocks:
+    """``file`` needs ``read1``, which the declared types of tarfile and zipfile lack."""
+    return iter(partial(file.read1, BLOCK_BYTES), b"")
+
+
+def peek_head(blocks: Blocks) -> tuple[bytes, Blocks]:
+    """Return the start of the data, and all of it. An error is raised only when the latter reaches it."""
+    head, failure = b"", None
+    try:
+        while len(head) < HEAD_BYTES and (block := next(blocks, b"")):
+            head += block
+    except STREAM_ERRORS as error:
+        failure = error
+
+    def replay() -> Blocks:
+        if head:
+            yield head
+        if failure:
+            raise failure
+        yield from blocks
+
+    return head[:HEAD_BYTES], replay()
+
+
+def decompress(kind: FileKind, blocks: Blocks) -> Blocks:
+    if kind is FileKind.XZ:
+        return _decompress_xz(blocks)
+    file: Any = ForwardFile(blocks)
+    return iter_blocks(gzip.open(file) if kind is FileKind.GZIP else bz2.open(file))
+
+
+def _decompress_xz(blocks: Blocks) -> Blocks:
+    """lzma.open takes as much memory as a file asks for, which can be 4 GiB."""
+    data = b""
+    while data := data or next(blocks, b""):
+        if not (data := data.lstrip(b"\0")):  # padding between streams
+            continue
+        decompressor = lzma.LZMADecompressor(memlimit=MAX_XZ_MEMORY_BYTES)
+        while not decompressor.eof:
+            if decompressor.needs_input and not (data := data or next(blocks, b"")):
+                raise UnreadableContent(DAMAGED)
+            if block := decompressor.decompress(data, BLOCK_BYTES):
+                yield block
+            data = decompressor.unused_data
