@@ -64,8 +64,9 @@ def format_reported_count(view: ClusterView, health: ClusterHealth) -> str:
 def format_collection_time(view: ClusterView) -> str:
     """Return when a saved view was collected, such as "2026-01-31 14:05 UTC"."""
     moment = time.strftime("%Y-%m-%d %H:%M UTC", time.gmtime(view.now))
-    is_estimated = view.origin is not None and view.origin.is_time_estimated
-    return f"{moment}{' or later' if is_estimated else ''}"
+    if view.origin is None or not view.origin.is_time_estimated:
+        return moment
+    return f"{moment} or {'earlier' if view.origin.is_file_time else 'later'}"
 
 
 def describe_origin(view: ClusterView) -> str:

@@ -27,6 +27,7 @@ class Origin:
     paths: tuple[str, ...] = ()  # as the user gave them
     alarms: tuple[str, ...] = ()  # saved apart from the members' status, which may be missing
     left_out: tuple[str, ...] = ()  # a sentence for each part that is of another moment or kind
+    is_file_time: bool = False  # the files state no time at all, so it is when they were written or copied
 
     @property
     def has_hosts(self) -> bool:

@@ -76,6 +76,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(BackupCopy, "read_error", ""),
         Added(OperatorFacts, "failing_since", None),
         Added(Origin, "left_out", []),
+        Added(Origin, "is_file_time", False),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

@@ -54,6 +54,11 @@ def load_contents(files: SavedFiles) -> tuple[SavedApi, EtcdInfo]:
             "Pass it together with the output of etcdctl member list -w json."
         )
     else:
+        if bool(info.statuses) != bool(info.health):
+            missing = "health" if info.statuses else "status"
+            files.problems.append(
+                f"To judge all members, add the output of etcdctl endpoint {missing} -w json."
+            )
         return api, info
     files.left_out |= dict.fromkeys(answers.paths.values(), reason)
     return api, _load_etcd_info(files)

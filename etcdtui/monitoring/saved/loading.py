@@ -104,7 +104,10 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
     if len(api.cluster_ids) > 1:
         message = f"The files are of {len(api.cluster_ids)} clusters."
         raise ConfigError(message, "Pass the files of only one cluster to --from.")
-    now = recorded_time or estimate_collection_time(api) or _guess_collection_time(files, logs)
+    stated_time = recorded_time or estimate_collection_time(api)
+    if not stated_time and info.members is None:  # A log does not date etcdctl's answers.
+        stated_time = find_logs_end_time([log for log in logs if log.belongs_to(LogSource.ETCD)])
+    now = stated_time or min(map(files.get_modification_time, (*files.known, *files.loose)), default=0.0)
     pods = {text_at(pod, "metadata", "name"): pod for pod in api.list_objects("pods")}
     members = info.members or list_configured_members(list(pods.values()))
     has_etcd_info = bool(files.select(FileRole.ETCD_INFO)) and info != EtcdInfo()
@@ -141,6 +144,7 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
         tuple(map(str, paths)),
         info.alarm_kinds,
         files.list_left_out(),
+        is_file_time=not stated_time,
     )
     view = replace(view, origin=origin)
     probes = {
@@ -151,12 +155,6 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
         if row.state is not MemberState.UNKNOWN
     }
     return replace(view, probes=probes)
-
-
-def _guess_collection_time(files: SavedFiles, logs: Sequence[SavedLog]) -> float:
-    file_times = map(files.get_modification_time, (*files.known, *files.loose, *files.logs))
-    etcd_logs = [log for log in logs if log.belongs_to(LogSource.ETCD)]
-    return find_logs_end_time(etcd_logs) or max(file_times, default=0.0)
 
 
 def _mark_partial_resources(api: SavedApi, members: MemberList | None, *, has_etcd_info: bool) -> None:

@@ -19,6 +19,7 @@ from etcdtui.text import join_with_and
 
 MOMENT_SECONDS = 900.0  # Several runs of oc adm inspect within this time are one collection.
 _ANSWER_ROLES = (FileRole.ETCD_INFO, FileRole.OWN_VIEW)
+_PLAIN_KINDS = (FileKind.TEXT, FileKind.EMPTY)
 _PASS_ALONE = "To read it, pass only it to --from."
 
 
@@ -54,9 +55,14 @@ def choose_moment(found: SavedFiles, *, needs_logs: bool) -> SavedFiles:
     if needs_logs or roots <= left_out.keys():
         files.logs |= _choose_other_logs(found, others, files.logs, takes_text=needs_logs)
     files.left_out = left_out
-    unused = [path for path in others if path not in groups and path not in files.logs]
-    for path in sorted(unused, key=lambda path: found.loose.get(path, FileKind.LOG) is not FileKind.LOG):
-        left_out[path] = found.loose.get(path, FileKind.LOG).describe()
+    unused = {
+        path: found.loose.get(path, FileKind.LOG)
+        for path in others
+        if path not in groups and path not in files.logs
+    }
+    # Only the first few are named, so those that may hold evidence come first.
+    for path in sorted(unused, key=lambda path: unused[path] in _PLAIN_KINDS):
+        left_out[path] = unused[path].describe()
     _drop_repeated_logs(files)
     left_out |= found.left_out
     return files
@@ -89,7 +95,7 @@ def _list_other_files(found: SavedFiles, groups: Mapping[Path, Sequence[Path]]) 
         kind = found.loose.get(path)
         if kind is FileKind.LOG:
             return "gather" not in path.name  # the collector's own log
-        return kind not in (FileKind.TEXT, FileKind.EMPTY)
+        return kind not in _PLAIN_KINDS
 
     return sorted(filter(is_foreign, {*found.loose, *found.logs} - grouped))
 
@@ -197,7 +203,7 @@ def _choose_loose_logs(found: SavedFiles, paths: Sequence[Path], *, takes_text: 
     def rank(path: Path) -> tuple[bool, int]:
         return found.packed[path] is not None, len(path.parts)
 
-    texts = [path for path in paths if takes_text and found.loose[path] in (FileKind.TEXT, FileKind.EMPTY)]
+    texts = [path for path in paths if takes_text and found.loose[path] in _PLAIN_KINDS]
     logs = [path for path in paths if found.loose[path] is FileKind.LOG or _is_named_log(path)]
     logs += found.given.intersection(texts)
     top_rank = min(map(rank, logs), default=None)

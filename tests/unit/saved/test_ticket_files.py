@@ -182,7 +182,7 @@ def test_archive_with_too_many_layers_is_refused():
     [
         (b"\x28\xb5\x2f\xfd\0", "unzstd"),
         (make_zip({"inner": b"7z\xbc\xaf\0"}), "file/inner is a 7z archive"),
-        (gzip.compress(bytes(16) + b"\xed\xda\x0c\xed"), "etcdtui verify"),
+        (gzip.compress(bytes(16) + b"\xed\xda\x0c\xed"), "verify command"),
         (b"\x89PNG\r\n", "as text"),
         (b"+----+\n|  ENDPOINT  |  ID |\n", "again with -w json"),
         (b"NAME   VERSION\netcd   4.18.1\n", "oc get -o yaml instead"),
@@ -214,6 +214,12 @@ def test_pasted_answers_of_etcdctl_give_the_members(gather, read):
     gather.silence("cp-b")
     status = read(write("paste", paste_answers(gather, "member_list", "endpoint_status", "endpoint_health")))
     assert (status["verdict"], status["leader"], status["voters_well"]) == ("DEGRADED", "cp-a", 2)
+
+
+def test_undated_answers_may_be_older_than_their_file(gather, capsys):
+    os.utime(write("paste", paste_answers(gather, "member_list")), (NOW, NOW))
+    main(["status", "--from", "paste"])
+    assert "2023-11-14 22:13 UTC or earlier" in capsys.readouterr().out
 
 
 def test_status_of_one_endpoint_leaves_the_other_members_unknown(gather, read):
