@@ -50,10 +50,7 @@ def run_dashboard(options: argparse.Namespace) -> int:
     config = load_cluster_config(options)
     require_valid_kubeconfig_flags(options, config)
     _require_terminal(f"In a script, use {format_cli_command('status')} or {format_cli_command('journal')}")
-    from etcdtui.ui.outline import show_outline
-
-    with show_outline(config.name):
-        return _run_with_context_switching(options, config)
+    return _run_with_context_switching(options, config)
 
 
 def _require_terminal(hint: str, saved_paths: Sequence[Path] = ()) -> None:

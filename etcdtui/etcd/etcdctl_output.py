@@ -2,26 +2,14 @@
 
 from __future__ import annotations
 
-import re
 from dataclasses import dataclass
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd import json_fields
+from etcdtui.etcd.go_duration import parse_go_duration
 from etcdtui.etcd.json_fields import MemberAlarm
 from etcdtui.model.membership.members import EndpointStatus, MemberList
 from etcdtui.text import sanitize
-
-_DURATION_PART_PATTERN = re.compile(r"(\d{1,9}(?:\.\d{0,12})?)(ns|us|µs|μs|ms|h|m|s)")
-_SECONDS_PER_UNIT = {
-    "h": 3600.0,
-    "m": 60.0,
-    "s": 1.0,
-    "ms": 1e-3,
-    "us": 1e-6,
-    "µs": 1e-6,
-    "μs": 1e-6,
-    "ns": 1e-9,
-}
 
 
 @dataclass(frozen=True, slots=True)
@@ -92,17 +80,6 @@ def parse_endpoint_hashes(output: str) -> tuple[EndpointHash, ...]:
 def parse_alarm_list(output: str) -> tuple[MemberAlarm, ...]:
     """Parse ``alarm list -w json``."""
     return json_fields.parse_alarms(json_fields.parse_json(output, "etcdctl alarm list"))
-
-
-def parse_go_duration(text: str) -> float | None:
-    """Return the seconds in a Go duration such as 5.2ms, 1m2.5s or 812µs, or None if it is invalid."""
-    total, position = 0.0, 0
-    while match := _DURATION_PART_PATTERN.match(text, position):
-        amount, unit = match.groups()
-        total += float(amount) * _SECONDS_PER_UNIT[unit]
-        position = match.end()
-    is_fully_parsed = position > 0 and position == len(text)
-    return total if is_fully_parsed else None
 
 
 def _parse_health_entry(item: object) -> EndpointHealth:

@@ -9,8 +9,9 @@ import re
 from collections.abc import Iterable
 from dataclasses import replace
 
+from etcdtui.etcd.go_duration import parse_go_duration
 from etcdtui.etcd.logs.catalogue import DELAYS, KNOWN_MESSAGES
-from etcdtui.etcd.logs.line_formats import parse_allowed_heartbeat_pause, parse_go_duration, parse_log_time
+from etcdtui.etcd.logs.line_formats import parse_allowed_heartbeat_pause, parse_log_time
 from etcdtui.model.cluster.measurements.latency import HISTORY_WINDOW_SECONDS
 from etcdtui.model.cluster.measurements.profile import LARGE_RESPONSE_BYTES, LogEvent, LogEventKind
 from etcdtui.text import sanitize

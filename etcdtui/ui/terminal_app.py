@@ -45,6 +45,8 @@ class TerminalApp(BaseApp):
 
         The dropped keys were meant for the previous screen.
         """
+        if isinstance(event, events.Key) and event.key == "ctrl+j":
+            event = events.Key("enter", "\r")  # Before the app starts, the terminal turns Enter into this.
         if isinstance(event, events.Key | events.Paste) and not event.is_forwarded:
             if (
                 self.screen_stack

@@ -16,7 +16,6 @@ from typing import Any, TextIO
 from textual.app import App
 from textual.drivers.linux_driver import LinuxDriver
 
-from etcdtui.ui.outline import OPEN_SCREEN, take_over_terminal
 from etcdtui.ui.rendering.ascii import needs_ascii, to_ascii
 from etcdtui.ui.textual_private import wrap_driver_output
 
@@ -36,22 +35,11 @@ class TerminalDriver(LinuxDriver):
         self.exit_event = _InputStopEvent(self.fileno)
         self._is_ascii = needs_ascii()
         self._is_hung_up = False
-        self._is_screen_open = False
         self._terminal_fds = [fd for fd in (0, 1, 2) if os.isatty(fd)]
         wrap_driver_output(self, lambda file: _GuardedOutput(file, self._handle_hangup))
         self._previous_handler = signal.signal(signal.SIGHUP, lambda *_: self._handle_hangup())
 
-    def start_application_mode(self) -> None:
-        """Take over from the outline, if that is shown. It stays visible until the app's first frame."""
-        original_modes = take_over_terminal()
-        self._is_screen_open = original_modes is not None
-        super().start_application_mode()  # type: ignore[no-untyped-call]
-        self._is_screen_open = False
-        self.attrs_before = original_modes or self.attrs_before
-
     def write(self, data: str) -> None:
-        if self._is_screen_open and data == OPEN_SCREEN:
-            return
         super().write(to_ascii(data) if self._is_ascii else data)
 
     def run_input_thread(self) -> None:

@@ -15,7 +15,7 @@ from tests.bench.report import Result
 from tests.bench.terminal import TerminalProgram
 
 PANE_TITLES = ("1 Members", "2 Latency", "3 Backups", "4 Findings")
-FOOTER_TEXT = "Quit"  # the outline has the titles too, but only the running app has a footer
+FOOTER_TEXT = "Quit"
 EMPTY_APP_TEXT = "nothing to show"
 _EMPTY_APP = f"""
 from textual.app import App

@@ -1,4 +1,4 @@
-"""Time from the start of the process until the first frame, until keys act, and until the verdict."""
+"""Time from the start of the process until a key acts, and until the verdict."""
 
 from __future__ import annotations
 
@@ -8,34 +8,38 @@ from pathlib import Path
 
 from etcdtui.lab.demo import Lab
 from tests.bench.baseline import CURRENT, run_version
-from tests.bench.launch import FOOTER_TEXT, PANE_TITLES, make_environment, time_empty_app
+from tests.bench.launch import make_environment, time_empty_app
 from tests.bench.report import Result, format_milliseconds, median
 
 HEALTHY_VERDICT = (re.compile("HEALTHY|WARNING"), "3/3 healthy")  # a lab without a backup gets a warning
-MAX_FRAME_RATIO, MAX_VERDICT_RATIO = 1.4, 3.5  # of an empty Textual app
+MAX_KEY_RATIO, MAX_VERDICT_RATIO = 2.5, 3.5  # of an empty Textual app
 REFERENCE = "an empty Textual app"
 
 
 def run_benchmark(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
     env = make_environment(directory)
-    _time_start(lab, directory)  # compiles the program and leaves an inventory
+    _time_verdict(lab, directory)  # compiles the program and leaves an inventory
     time_empty_app(env)  # compiles whatever only the empty app imports
-    rounds = [(*_time_start(lab, directory), time_empty_app(env)) for _ in range(6 if quick else 16)]
-    frames, footers, verdicts, empty_frames = zip(*rounds, strict=True)
-    unit = median(empty_frames)
-    raw = [
-        format_milliseconds("first frame", frames),
-        format_milliseconds(REFERENCE, empty_frames),
-        format_milliseconds("keys act", footers) + f"; {median(footers) / unit:.2f} ×",
+    rounds = [
+        (_time_first_key(lab, directory), _time_verdict(lab, directory), time_empty_app(env))
+        for _ in range(6 if quick else 16)
     ]
-    yield Result.from_ratio("first frame", median(frames) / unit, REFERENCE, MAX_FRAME_RATIO, raw)
+    keys, verdicts, empty_frames = zip(*rounds, strict=True)
+    unit = median(empty_frames)
+    raw = [format_milliseconds("keys act", keys), format_milliseconds(REFERENCE, empty_frames)]
+    yield Result.from_ratio("keys act", median(keys) / unit, REFERENCE, MAX_KEY_RATIO, raw)
     raw = [format_milliseconds("first verdict", verdicts)]
     yield Result.from_ratio("first verdict", median(verdicts) / unit, REFERENCE, MAX_VERDICT_RATIO, raw)
 
 
-def _time_start(lab: Lab, directory: Path) -> list[float]:
-    """Return the seconds until the panes' outline, the footer and the verdict appear."""
+def _time_first_key(lab: Lab, directory: Path) -> float:
+    """Return the seconds until the effect of keys that are typed at once."""
     with run_version(CURRENT, directory, lab.config) as program:
-        program.expect_text(*HEALTHY_VERDICT)
-        stages = (PANE_TITLES, (FOOTER_TEXT,), HEALTHY_VERDICT)
-        return [program.expect_text(*texts) - program.started_at for texts in stages]
+        # The cursor key reorders the text, so that the terminal's own echo does not match.
+        program.send(":zq\x1b[Dxj\x1b[F")
+        return program.expect_text("zxjq") - program.started_at
+
+
+def _time_verdict(lab: Lab, directory: Path) -> float:
+    with run_version(CURRENT, directory, lab.config) as program:
+        return program.expect_text(*HEALTHY_VERDICT) - program.started_at

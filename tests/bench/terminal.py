@@ -103,11 +103,6 @@ class TerminalProgram:
         with self._changed:
             return self._strip_escapes(0, len(self._blocks))
 
-    def count_output(self, sequence: str) -> int:
-        """Return how often this escape sequence or text was written."""
-        with self._changed:
-            return b"".join(data for _, data in self._blocks).count(sequence.encode())
-
     def get_output_tail(self) -> str:
         """End of the output in one line."""
         return " ".join(self.text().split())[-200:]

@@ -8,6 +8,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
 
+from etcdtui.etcd.go_duration import parse_go_duration
 from etcdtui.model.logs.entries import LogLevel
 
 ISO_TIME = r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(?:[.,]\d+)?(?:Z|[+-]\d\d:?\d\d)"
@@ -38,11 +39,9 @@ _HEADER_PATTERNS = tuple(
 )
 _QUOTED_PATTERN = re.compile(r'"([^"\\]*(?:\\.[^"\\]*)*)"(.*)', re.DOTALL)
 _TRUNCATED_FIELD_PATTERN = re.compile(r'"([\w-]+)": ?"([^"\\]*(?:\\.[^"\\]*)*)')
-_DURATION_PART_PATTERN = re.compile(r"(\d{1,12}(?:\.\d+)?)(ns|[µμu]s|ms|s|m|h)")
 _EXPECTED_DURATION_PATTERN = re.compile(r'"expected-duration": ?"([^"]+)"')
 _HEARTBEAT_INTERVAL_PATTERN = re.compile(r"exceeded the (\S+) timeout for ")
 PANIC_PREFIXES = ("panic: ", "fatal error: ", "unexpected fault address", "SIGQUIT: ", "SIGSEGV: ")
-_SECONDS_BY_UNIT = {"ns": 1e-9, "µs": 1e-6, "μs": 1e-6, "us": 1e-6, "ms": 1e-3, "s": 1, "m": 60, "h": 3600}
 
 
 @dataclass(frozen=True, slots=True)
@@ -119,12 +118,6 @@ def parse_time_without_year(month: int, day: int, clock: str, reference_time: fl
         if at is not None and at <= latest:
             return at
     return None
-
-
-def parse_go_duration(text: str) -> float | None:
-    """Parse a duration such as 133.05ms or 1m2.5s into seconds. Return None if it is not one."""
-    parts = _DURATION_PART_PATTERN.findall(text)
-    return sum(float(number) * _SECONDS_BY_UNIT[unit] for number, unit in parts) if parts else None
 
 
 def parse_allowed_heartbeat_pause(text: str) -> float:

@@ -10,6 +10,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 from functools import lru_cache
 
+from etcdtui.etcd.go_duration import parse_go_duration
 from etcdtui.etcd.logs.classification import MAX_CLASSIFIED_CHARS, classify_message
 from etcdtui.etcd.logs.line_formats import (
     COLOUR_PATTERN,
@@ -18,7 +19,6 @@ from etcdtui.etcd.logs.line_formats import (
     MONTHS,
     PANIC_PREFIXES,
     parse_allowed_heartbeat_pause,
-    parse_go_duration,
     parse_log_time,
     parse_time_without_year,
     split_line,
@@ -48,7 +48,7 @@ _PEER_PATTERN = re.compile(r'(?:peer-id(?:-from)?|remote-member-id)":"(\w+)"')
 _DURATION_FIELDS = ("took", "duration", "time spent", "exceeded-duration", "clock-drift")
 _DURATION_PATTERN = re.compile(rf',"(?:{"|".join(_DURATION_FIELDS)})":"(?:(\d{{1,9}}\.?\d*)ms|([^"]+))"')
 _TEXT_DURATION_PATTERN = re.compile(
-    r"(?:took too long \(|sync duration of |timeout for |\(took |is too high \[)(\d[\w.µ]*)"
+    r"(?:took too long \(|sync duration of |timeout for |\(took |is too high \[)(\d[\w.]*\w)"
 )
 _JOURNAL_TIME_PATTERN = re.compile(rf"({'|'.join(MONTHS)}) ([ \d]\d) (\d\d:\d\d:\d\d(?:\.\d+)?) ")
 _JOURNAL_SENDER_PATTERN = re.compile(r"([\w.-]+) [\w.@()/-]+\[\d+\]: ?")

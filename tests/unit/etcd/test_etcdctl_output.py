@@ -8,6 +8,7 @@ from hypothesis import strategies as st
 
 from etcdtui.errors import EtcdTuiError, UnexpectedOutput
 from etcdtui.etcd import etcdctl_output
+from etcdtui.etcd.go_duration import parse_go_duration
 from etcdtui.etcd.stderr_causes import find_cause, find_last_error_line
 from etcdtui.model.sources.problems import Fault
 from tests.support.recorded_output import HOSTILE_STRINGS, RECORDED_VERSIONS, load_recording
@@ -232,4 +233,4 @@ def test_empty_or_malformed_output_is_rejected_or_parsed_as_empty(parser, text):
     ],
 )
 def test_go_duration_is_parsed_to_seconds_or_none_if_invalid(text, seconds):
-    assert etcdctl_output.parse_go_duration(text) == (None if seconds is None else pytest.approx(seconds))
+    assert parse_go_duration(text) == (None if seconds is None else pytest.approx(seconds))

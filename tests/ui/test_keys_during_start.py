@@ -1,4 +1,4 @@
-"""The first frame is drawn before the app is loaded, and hands the terminal over to it."""
+"""Keys that are pressed before the app is loaded."""
 
 from __future__ import annotations
 
@@ -8,9 +8,7 @@ import sys
 from collections.abc import Iterator
 
 import pytest
-from rich.cells import cell_len
 
-from etcdtui.ui.outline import CLOSE_SCREEN, OPEN_SCREEN, render_outline
 from tests.bench.launch import make_environment
 from tests.bench.terminal import TerminalProgram
 
@@ -34,7 +32,7 @@ print(f"exit code {start()}, same modes: {termios.tcgetattr(0) == modes}.")
 
 @pytest.fixture
 def program(tmp_path) -> Iterator[TerminalProgram]:
-    """A dashboard that shows its outline, and whose host never answers."""
+    """A dashboard that is still loading, and whose host never answers."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         config = tmp_path / "clusters.toml"
         config.write_text(
@@ -44,26 +42,17 @@ def program(tmp_path) -> Iterator[TerminalProgram]:
         env = make_environment(tmp_path)
         del env["PYTHONPYCACHEPREFIX"]  # an empty cache would mean compiling every library
         with TerminalProgram(argv, env, columns=80, lines=24) as started:
-            started.expect_text("prod", "STARTING", "1 Members", "waiting for a key")
+            started.expect_text("waiting for a key")
             yield started
 
 
-@pytest.mark.parametrize(("width", "height"), [(80, 24), (120, 36), (200, 55), (40, 12), (5, 3), (1, 1)])
-def test_outline_fits_any_terminal_whatever_the_name(width, height):
-    lines = render_outline("東京\x1b[2J" * 20, width, height)
-    assert len(lines) == max(1, height - 1) and "\x1b" not in lines[0]
-    assert {cell_len(line) for line in lines if line} == {width}
-
-
 @pytest.mark.tier("ci")
-def test_keys_pressed_on_the_outline_act_once_the_app_is_loaded(program):
+def test_keys_pressed_during_the_start_act_once_the_app_is_loaded(program):
     program.send(":quit\r")
     program.expect_text("exit code 0, same modes: True.")
-    assert program.count_output(OPEN_SCREEN) == program.count_output(CLOSE_SCREEN) == 1
 
 
 @pytest.mark.tier("ci")
-def test_ctrl_c_on_the_outline_restores_the_terminal(program):
+def test_ctrl_c_during_the_start_leaves_the_terminal_as_it_was(program):
     program.process.send_signal(signal.SIGINT)
     program.expect_text("exit code 130, same modes: True.")
-    assert program.count_output(CLOSE_SCREEN) == 1
