@@ -41,6 +41,10 @@ _PRIVATE_KEY_PATTERN = re.compile(
     r"(?:(?:(?!-----).){0,20000}-----END [A-Z ]{0,40}-----|[^\n\"]*(?:\n[A-Za-z0-9+/=]+$)*)",
     re.DOTALL | re.MULTILINE,
 )
+# The definition of a container has as many lines as its script.
+_CONTAINER_PATTERN = re.compile(
+    r"&Container\{(?:Name:[\w.-]{0,99},)?+((?:(?!&Container\{).){0,100000}?)\} start failed", re.DOTALL
+)
 # One line of a key, which may be all that a log or a field holds of it: a whole one, or the padded last one.
 _BASE64_PATTERN = re.compile(
     r"(?<![A-Za-z0-9+/])(?:[A-Za-z0-9+/]{60,}+={0,2}|[A-Za-z0-9+/]{18,}+={1,2}(?![^\s\\\"',]))"
@@ -51,12 +55,19 @@ _CHARACTER_CLASSES = tuple(map(re.compile, ("[A-Z].*?[A-Z].*?[A-Z]", "[a-z]", "[
 _RULES = tuple(
     (words, re.compile(pattern))
     for words, pattern in (
+        # The kubelet prints the probes and the definitions of any pod. Their arguments may be anything,
+        # brackets included, so these reach to the last possible end, or else to that of the line.
+        (("&container{",), r"&Container\{(?:Name:[\w.-]{0,99},)?(?:(.*)\} start failed|(.*))"),
+        (("cmd=[", "command=["), r'(?i)(?:cmd|command)=\[(?:(.*)\](?=$| \w+=|"\}$|","\w+":)|(.*))'),
+        (("timed out",), r'command (?:timed out: )?(\\{0,7}")(.*?)\1 timed out'),
+        (("httpheader{",), r"HTTPHeader\{Name:[^,]{0,200},Value:(.*?)(?:,?\}|$)"),
         (("sha256~",), r"(sha256~[\w-]+)"),  # OpenShift's access token
         (("eyj",), r"(?<![\w-])(eyJ[\w-]+\.[\w-]+\.[\w-]*)"),  # a JSON Web Token
         (("age-secret-key-",), r"(AGE-SECRET-KEY-\w+)"),
         (("ls0tls1crudjt",), r"(LS0tLS1CRUdJT[\w+/=]+)"),  # PEM in base64
         (("bearer ",), r"Bearer +([\w.~+/=-]+)"),
         (("signature=", "credential="), r"(?:Signature|Credential)=([^\s&,\"\\]+)"),  # a signed S3 request
+        (("sig=",), r"(?:[?&]|\\u0026)sig=([^\s&\"\\]+)"),  # the same for Azure
         (("tokens/",), r"(?:access|authorize)tokens/([\w~-]+)"),  # Before 4.6, a token is its own key.
         # The user of a URL, unless the colon leads to a port. An SSH user is no secret.
         (("@",), r"://([^/\s:@\[\"]{0,200}:(?!\d{1,5}[/,])[^\s\"]{0,300})@|(?<!ssh)://([^/\s:@\"]{1,300})@"),
@@ -78,8 +89,7 @@ _RULES = tuple(
             _NAME_PARTS,
             rf"""(?i){_NAME_END}{_SEPARATOR}\[ ?(\\{{0,7}}["'])(.*?)(?:(?<!\\)\1 ?\]|$)""",
         ),
-        (("ipmitool", "sshpass"), rf" -[Pp] +(?:{_QUOTED}|{_BARE})"),
-        # The kubelet prints the environment of any container that fails to start.
+        (("ipmitool", "sshpass", " login "), rf" -[Pp] +(?:{_QUOTED}|{_BARE})"),
         (("envvar{",), r"EnvVar\{Name:[^,]{0,200},Value:(.*?)(?:,ValueFrom:|$)"),
         (('"value',), rf'(?i){_NAME_END}\\{{0,7}}", ?\\{{0,7}}"value\\{{0,7}}": ?{_QUOTED}'),
         ((" value:",), rf" value:{_QUOTED}"),  # a request in etcd's log
@@ -112,6 +122,7 @@ def redact_text(text: str) -> str:
     """Replace everything that has the form of a secret, or follows the name of one."""
     if "PRIVATE KEY" in text:
         text = _PRIVATE_KEY_PATTERN.sub(REDACTED, text)
+    text = _CONTAINER_PATTERN.sub(_replace_last_group, text)
     return "\n".join(map(_redact_line, text.split("\n")))
 
 

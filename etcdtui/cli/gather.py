@@ -13,7 +13,6 @@ from typing import TYPE_CHECKING
 from etcdtui.cli.cluster import (
     load_cluster_config,
     make_cluster,
-    print_probe_error,
     require_usable_kubeconfig,
 )
 from etcdtui.cli.options import EXIT_ERROR, Commands, SharedOptions, parse_local_path
@@ -29,8 +28,9 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command = commands.add_parser(
         "gather",
         parents=[shared.cluster],
-        description="Save the findings, logs, host evidence and API objects as one archive without secrets, "
-        "in the layout of a must-gather. Over SSH, it also works without quorum.",
+        description="Save the findings, logs, host evidence and API objects as one archive, "
+        "in the layout of a must-gather. Recognized secrets are removed, but review it before sharing. "
+        "Over SSH, it also works without quorum.",
         examples=("etcdtui gather", "etcdtui gather --ssh core@masternode1 --file case.tar.gz"),
         codes={0: "written, even if a source is missing", 2: "not written"},
     )
@@ -45,11 +45,9 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 def _run_gather_command(options: argparse.Namespace) -> int:
     from etcdtui.config.user import get_state_directory
-    from etcdtui.monitoring.first_view import collect_status_view
     from etcdtui.monitoring.logged_delays import has_any_member_logged_delays
     from etcdtui.procedures.gather.archive import require_writable_target
     from etcdtui.procedures.gather.gather import make_archive_name
-    from etcdtui.procedures.reports.incident import make_incident
     from etcdtui.procedures.service import Operations
 
     config = load_cluster_config(options)
@@ -62,12 +60,11 @@ def _run_gather_command(options: argparse.Namespace) -> int:
     cluster.start()
     try:
         cluster.start_prometheus_polling()
-        print_line(f"Checking {sanitize(config.name)}…", sys.stderr)
+        print_line(
+            f"Collecting the logs, host evidence and API objects of {sanitize(config.name)}…", sys.stderr
+        )
         check_logs = partial(has_any_member_logged_delays, cluster, time.time)
-        view = collect_status_view(cluster, None, check_logs, print_probe_error)
-        print_line("Collecting logs, host evidence and API objects…", sys.stderr)
-        incident = make_incident(view, cluster.command_log())
-        archive = Operations(cluster, get_state_directory()).save_archive(incident, target)
+        archive = Operations(cluster, get_state_directory()).save_archive(None, target, check_logs)
     finally:
         cluster.close()
     _print_archive(archive)

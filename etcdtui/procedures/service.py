@@ -94,7 +94,12 @@ class Operations(RestoreOperations):
         text = format_markdown(incident, self._journal.list_runs(cluster), logs)
         return report_files.save_report(self._state / "incidents", cluster, text, incident.view.now)
 
-    def save_archive(self, incident: Incident, target: Path | None = None) -> SavedArchive:
+    def save_archive(
+        self,
+        incident: Incident | None,
+        target: Path | None = None,
+        has_logged_delays: Callable[[], bool] | None = None,
+    ) -> SavedArchive:
         """Collect the evidence, and save it as an archive (default: beside the incident reports).
 
         Blocks for up to a few minutes. Raises EtcdTuiError.
@@ -106,8 +111,8 @@ class Operations(RestoreOperations):
             directory = self._state / "incidents"
             with translate_os_errors(f"{directory} cannot be created"):
                 directory.mkdir(mode=0o700, parents=True, exist_ok=True)
-            target = directory / f"{make_archive_name(self._cluster.name, incident.view.now)}.tar.gz"
-        return gather_archive(self._cluster, incident, self.list_runs, target)
+            target = directory / f"{make_archive_name(self._cluster.name, self._cluster.now())}.tar.gz"
+        return gather_archive(self._cluster, incident, self.list_runs, target, has_logged_delays)
 
     def run(self, procedure: Procedure, emit: Callable[[Event], None]) -> RunHandle:
         """Start a procedure; ``emit`` is called from another thread."""

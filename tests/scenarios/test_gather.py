@@ -11,18 +11,24 @@ from etcdtui import errors
 from etcdtui.etcd import etcdctl_output
 from etcdtui.lab.object_store import ETCDS, MACHINES, NODES, PODS
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.sources.readings import Reading
 from etcdtui.monitoring.command_log import CommandRecord
 from etcdtui.monitoring.first_view import collect_status_view
 from etcdtui.monitoring.gather import logs, objects
+from etcdtui.monitoring.logs.transports import HostLogTransport
 from etcdtui.monitoring.saved.loading import load_saved_cluster
 from etcdtui.procedures.reports.incident import make_incident
 from tests.sim import faults
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
+from tests.sim.log_scripts import OPERATOR_POD
 from tests.support.archives import read_archive
 
 LOG = "namespaces/openshift-etcd/pods/etcd-{}/etcd/etcd/logs/{}.log"
 JOURNAL = "host_service_logs/masters/kubelet_service.log"
+OPERATOR_LOG = (
+    f"namespaces/openshift-etcd-operator/pods/{OPERATOR_POD}/etcd-operator/etcd-operator/logs/current.log"
+)
 SECRET = "hunter2x"
 
 
@@ -84,6 +90,7 @@ def test_archive_has_the_layout_of_a_must_gather(simulate, tmp_path, ssh):
     view, archive = gather(etcdtui)
     files = read_archive(archive.path)
     assert stat.S_IMODE(archive.path.stat().st_mode) == 0o600
+    assert files[OPERATOR_LOG].endswith("Z Started.\n")
     assert "names and addresses" in files["README"]
     assert "walpb: crc mismatch" in files[LOG.format(NODE_3, "previous")]
     assert all(f" {node} kubelet" in files[JOURNAL] for node in (NODE_1, NODE_2, NODE_3))
@@ -119,6 +126,7 @@ def test_without_quorum_the_logs_are_collected_and_what_is_missing_is_named(simu
     assert_same_conclusions(view, archive)
     assert "walpb: crc mismatch" in files[LOG.format(NODE_2, "current")]
     assert json.loads(files["etcd_info/endpoint_health.json"])[0]["health"] is False
+    assert OPERATOR_LOG in files
     for subject in ("the API (", "the host evidence", f"the CRI-O journal of {NODE_3}"):
         assert subject in "\n".join(archive.missing) and subject in files["README"]
     assert f"Not read: the etcd log of {NODE_3}" in files["etcdtui/report.md"]
@@ -152,6 +160,29 @@ def test_api_that_fails_after_the_verdict_is_named_once(simulate):
     assert [line.partition(" (")[0] for line in missing if "API" in line] == ["the API"]
 
 
+@pytest.mark.tier("ci")
+def test_api_that_answers_during_the_collection_is_in_the_stored_view(simulate):
+    cluster, etcdtui = simulate()
+    inject(cluster, "wal", NODE_3)
+    etcdtui.wait(60)
+    view = collect_status_view(etcdtui.monitor)
+    archive = etcdtui.operations.save_archive(make_incident(replace(view, api=Reading()), ()))
+    assert len(open_archive(archive).platform.nodes) == 3
+    assert_same_conclusions(view, archive)
+
+
+@pytest.mark.tier("ci")
+def test_logs_that_ssh_fails_to_read_come_through_the_api(simulate, monkeypatch):
+    def fail(*_):
+        raise errors.Unreachable("SSH was lost.")
+
+    _, etcdtui = simulate()
+    monkeypatch.setattr(HostLogTransport, "read", fail)
+    _, archive = gather(etcdtui)
+    assert {JOURNAL, OPERATOR_LOG, LOG.format(NODE_1, "current")} <= read_archive(archive.path).keys()
+    assert "SSH was lost" not in "".join(archive.missing)
+
+
 @pytest.mark.parametrize("ssh", [True, pytest.param(False, marks=pytest.mark.tier("ci"))])
 def test_secrets_that_are_planted_in_every_source_are_not_in_the_archive(simulate, monkeypatch, ssh):
     cluster, etcdtui = simulate(ssh=ssh, machines=True)
@@ -182,7 +213,7 @@ def test_secrets_that_are_planted_in_every_source_are_not_in_the_archive(simulat
     assert [path for path, text in files.items() if SECRET in text] == []
     redacted = {path for path, text in files.items() if "…" in text}
     assert redacted >= {
-        *("README", "etcdtui/report.md", JOURNAL, LOG.format(NODE_3, "previous")),
+        *("README", "etcdtui/report.md", JOURNAL, OPERATOR_LOG, LOG.format(NODE_3, "previous")),
         f"etcdtui/hosts/{NODE_3}.yaml",
         f"cluster-scoped-resources/core/nodes/{NODE_1}.yaml",
         "cluster-scoped-resources/operator.openshift.io/etcds/cluster.yaml",

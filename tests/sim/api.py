@@ -32,7 +32,7 @@ from etcdtui.openshift.watches import TEST_WATCH_PATH
 from etcdtui.remote.kubernetes.api_errors import ApiRequest, make_status_error
 from tests.sim.api_cache import WatchCache
 from tests.sim.etcd import EtcdError
-from tests.sim.log_scripts import serve_log
+from tests.sim.log_scripts import list_operator_pods, serve_log
 
 OVN_PODS = "pods of OVN-Kubernetes"
 CLUSTER_VERSIONS, INFRASTRUCTURES, NETWORKS = "clusterversions", "infrastructures", "networks"
@@ -285,6 +285,8 @@ class ApiReader:
 
     def get_list(self, path, query=(), timeout=None):
         resource, _ = self._resolve("list", path)
+        if path.endswith("/openshift-etcd-operator/pods"):
+            return list_operator_pods()
         if resource == "clusteroperators":
             return self._list_operators()
         items = self._cluster.api.read_list(resource, self.host)

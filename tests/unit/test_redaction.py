@@ -40,6 +40,15 @@ KEY_LINE = "MIIEvQIBADANBgkqhkiG9w0BAQEFAASCBKcwggSjAgEAAoIBAQhunter2C7VJTUt9"
         "https://hunter2@git.example/a",
         "HTTPS_PROXY=me:hunter2@proxy:3128",
         "client-key-data: hunter2",
+        'cmd=["mongosh","--password","hunter2"]',
+        'cmd=["redis-cli","-a","hunter2"]',
+        "cmd=[sh -c [ -f a ] && mysqladmin -phunter2]",
+        'execCommand=["stop","hunter2"] containerName="db"',
+        'output="command \\"redis-cli -a hunter2\\" timed out"',
+        "&Container{Name:db,Command:[sh -c a\nb hunter2\n],} start failed in pod db",
+        "oc login -u me -p hunter2",
+        "https://store.example/a?sv=1&sig=hunter2",
+        "HTTPHeader{Name:Authorization,Value:Basic hunter2,}",
         '{"auths":{"quay.io":{"auth":"hunter2"}}}',
         '{"password": "a\\"hunter2"}',
         '{"secret":{"token":"hunter2"}}',
@@ -81,6 +90,22 @@ def test_secret_is_removed_also_inside_a_json_log_line(text):
 )
 def test_text_without_a_secret_is_unchanged(text):
     assert redact_text(text) == text
+
+
+@pytest.mark.parametrize(
+    ("text", "expected"),
+    [
+        ('"ExecSync failed" cmd=["a","[b] c"] pod="shop/db"', '"ExecSync failed" cmd=[…] pod="shop/db"'),
+        ('cmd=["sh","-c","[ -f a ] && cut off\nnext', "cmd=[…\nnext"),
+        (
+            "&Container{Name:db,Args:[a} b],} start failed: no image",
+            "&Container{Name:db,…} start failed: no image",
+        ),
+        ("&Container{Name:db,Args:[cut off\nnext", "&Container{Name:db,…\nnext"),
+    ],
+)
+def test_command_line_of_another_program_is_dropped_whole_and_its_error_stays(text, expected):
+    assert redact_text(text) == expected
 
 
 def test_key_without_an_end_does_not_take_the_rest_of_the_log():

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -12,9 +12,9 @@ from etcdtui.etcd.logs.parser import LogParser
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.logs.request import LogRequest, LogSource, NoticeKind
-from etcdtui.monitoring.gather.collection import Collection, Gap, unwrap_collection
+from etcdtui.monitoring.gather.collection import Collection, Gap, merge_collections, unwrap_collection
 from etcdtui.monitoring.logs.collector import LogCollector
-from etcdtui.monitoring.logs.transports import ApiLogTransport, HostLogTransport
+from etcdtui.monitoring.logs.transports import ApiLogTransport, HostLogTransport, LogExcerpt
 from etcdtui.openshift.logs.host_commands import LogWindow
 from etcdtui.openshift.must_gather.written_layout import format_log_path
 from etcdtui.parallel import call_for_each
@@ -28,13 +28,14 @@ MAX_ETCD_LINES, MAX_JOURNAL_LINES = 30_000, 5_000
 MAX_LOG_CHARS = 8 * 1024 * 1024  # of each log of each host
 
 
-def collect_logs(cluster: Cluster, view: ClusterView) -> Collection:
+def collect_logs(cluster: Cluster) -> Collection:
+    view = cluster.view()
     files: dict[str, str] = {}
     gaps = list(_list_members_without_host(view))
     hosts = {host.node or host.name: host for host in view.hosts}
     for source, timeout in TIMEOUT_BY_SOURCE.items():
         deadline = cluster.runtime.monotonic() + timeout
-        read = partial(_read_log, cluster, view, hosts, source, deadline)
+        read = partial(_read_log, cluster, hosts, source, deadline)
         for node, outcome in call_for_each("reading a log", read, hosts, timeout, cluster.runtime).items():
             collected = unwrap_collection(f"the {source.label}", outcome, timeout, node)
             gaps += collected.gaps
@@ -54,49 +55,65 @@ def _list_members_without_host(view: ClusterView) -> Iterable[Gap]:
 
 
 def _read_log(
-    cluster: Cluster,
-    view: ClusterView,
-    hosts: Mapping[str, HostView],
-    source: LogSource,
-    deadline: float,
-    node: str,
+    cluster: Cluster, hosts: Mapping[str, HostView], source: LogSource, deadline: float, node: str
 ) -> Collection:
-    transport = _open_transport(cluster, view, hosts[node], deadline)
+    """Read over SSH, and through the API if that gives nothing. A host's route can change at any time."""
+    host = cluster.view().find_host(node) or hosts[node]
+    subject, gaps = f"the {source.label}", []
+    if host.access_method is AccessMethod.SSH and host.link.problem is None:
+        try:
+            collected = _read_streams(open_host_transport(cluster, host.name, deadline), source, node)
+        except EtcdTuiError as error:
+            collected = Collection(gaps=(Gap(subject, error.message, node),))
+        if collected.files:
+            return collected
+        gaps = list(collected.gaps)
+    view = cluster.view()
+    if view.api_configured and view.api.problem is None and cluster.config.reach != "ssh":
+        return _read_streams(ApiLogTransport(cluster.get_api_client(), node), source, node)
+    if gaps:
+        return Collection(gaps=tuple(gaps))
+    problem = host.link.problem or view.api.problem
+    raise Unreachable(problem.message if problem else "Neither SSH nor the API reaches it.")
+
+
+def _read_streams(transport: HostLogTransport | ApiLogTransport, source: LogSource, node: str) -> Collection:
     streams = transport.list_streams(source)
     if not streams:
         raise NotFound("It has no etcd container.")
     window = LogWindow(MAX_JOURNAL_LINES if source.is_journal else MAX_ETCD_LINES)
-    files, gaps = {}, []
+    collections = []
     for stream in reversed(streams):
         part = LogSource.PREVIOUS if stream.is_previous or stream is not streams[-1] else source
+        subject = f"the {part.label}"
         try:
             excerpt = transport.read(stream, window)
         except EtcdTuiError as error:
-            gaps.append(Gap(f"the {part.label}", error.message, node))
+            collections.append(Collection(gaps=(Gap(subject, error.message, node),)))
             continue
-        text = "".join(f"{line}\n" for line in excerpt.lines)
-        is_too_long = len(text) > MAX_LOG_CHARS
-        files[format_log_path(node, part)] = text[-MAX_LOG_CHARS:].partition("\n")[2] if is_too_long else text
-        if is_too_long or (excerpt.is_cut and not source.is_journal):  # A journal is always longer.
-            gaps.append(Gap(f"the start of the {part.label}", "it is too long", node))
-    return Collection(files, tuple(gaps))
+        if source.is_journal:  # It is always longer, which is not worth a note.
+            excerpt = replace(excerpt, is_cut=False)
+        collections.append(make_log_file(format_log_path(node, part), excerpt, subject, node))
+    return merge_collections(collections)
 
 
-def _open_transport(
-    cluster: Cluster, view: ClusterView, host: HostView, deadline: float
-) -> HostLogTransport | ApiLogTransport:
+def make_log_file(path: str, excerpt: LogExcerpt, subject: str, node: str = "") -> Collection:
+    """Keep the end of a log within the limit, and say if its start is missing."""
+    text = "".join(f"{line}\n" for line in excerpt.lines)
+    if len(text) > MAX_LOG_CHARS:
+        text = text[-MAX_LOG_CHARS:].partition("\n")[2]
+    elif not excerpt.is_cut:
+        return Collection({path: text})
+    return Collection({path: text}, (Gap(f"the start of {subject}", "it is too long", node),))
+
+
+def open_host_transport(cluster: Cluster, host: str, deadline: float) -> HostLogTransport:
     def stop_at_deadline() -> bool:
         if cluster.runtime.monotonic() > deadline:
             raise TimedOut("It did not arrive in time.")
         return False
 
-    if host.access_method is AccessMethod.SSH and host.link.problem is None:
-        return HostLogTransport(cluster.runner(host.name), cluster.get_layout(host.name), stop_at_deadline)
-    problem = view.api.problem
-    if view.api_configured and problem is None and cluster.config.reach != "ssh":
-        return ApiLogTransport(cluster.get_api_client(), host.node or host.name)
-    problem = host.link.problem or problem
-    raise Unreachable(problem.message if problem else "Neither SSH nor the API reaches it.")
+    return HostLogTransport(cluster.runner(host), cluster.get_layout(host), stop_at_deadline)
 
 
 @dataclass(frozen=True, slots=True)

@@ -19,10 +19,10 @@ def format_pod_path(node: str) -> str:
     return f"/api/v1/namespaces/{NAMESPACE}/pods/{quote(format_pod_name(node), safe='')}"
 
 
-def list_pod_streams(pod: Mapping[str, Any]) -> tuple[LogStream, ...]:
-    """Return the logs of the etcd containers that the kubelet still has, oldest first."""
+def list_pod_streams(pod: Mapping[str, Any], container: str = _CONTAINER_NAME) -> tuple[LogStream, ...]:
+    """Return the logs of a container that the kubelet still has, oldest first."""
     statuses = (pod.get("status") or {}).get("containerStatuses") or []
-    status: Mapping[str, Any] = next((item for item in statuses if item.get("name") == _CONTAINER_NAME), {})
+    status: Mapping[str, Any] = next((item for item in statuses if item.get("name") == container), {})
     state = status.get("state") or {}
     streams = []
     if previous := (status.get("lastState") or {}).get("terminated"):

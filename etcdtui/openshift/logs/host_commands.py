@@ -14,7 +14,7 @@ LIST_TIMEOUT, READ_TIMEOUT = 4, 30  # seconds, enforced by the host
 MAX_READ_BYTES = 24 * 1024 * 1024
 MAX_SEARCHED_LINES = 250_000  # Most lines may be those that etcdtui's own queries cause.
 _EXIT_PREFIX = "etcdtui-exit "
-_POD_LOGS_DIRECTORY = "/var/log/pods"
+POD_LOGS_DIRECTORY = "/var/log/pods"
 
 
 @dataclass(frozen=True, slots=True)
@@ -53,7 +53,7 @@ def format_whole_second(at: float) -> str:
 
 
 def build_list_command(layout: Layout) -> tuple[str, ...]:
-    script, directory = load_script("logs/containers"), layout.resolve(_POD_LOGS_DIRECTORY)
+    script, directory = load_script("logs/containers"), layout.resolve(POD_LOGS_DIRECTORY)
     return (*layout.sudo, "sh", "-c", script, "etcdtui-log-list", str(LIST_TIMEOUT), directory)
 
 

@@ -12,9 +12,12 @@ from typing import TYPE_CHECKING
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.probes.kept_probe import choose_probe
 from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
 from etcdtui.model.cluster.view import API_SUBJECT, ClusterView
+from etcdtui.model.sources.wait_limits import LATE_API_TIMEOUT
 from etcdtui.monitoring.diagnoses import PROBE_WAIT_TIMEOUT
+from etcdtui.monitoring.first_view import collect_status_view, wait_for_sources
 from etcdtui.monitoring.gather.collection import (
     Collection,
     Gap,
@@ -24,15 +27,17 @@ from etcdtui.monitoring.gather.collection import (
 )
 from etcdtui.monitoring.gather.logs import CollectedLogReader, collect_logs
 from etcdtui.monitoring.gather.objects import OBJECTS_TIMEOUT, collect_objects
+from etcdtui.monitoring.gather.operator_log import collect_operator_log
 from etcdtui.monitoring.gather.view_file import VIEW_FILE
 from etcdtui.monitoring.logs.overview import read_log_overview
+from etcdtui.monitoring.readiness import is_api_awaited
 from etcdtui.openshift.must_gather.written_layout import format_timestamp
 from etcdtui.parallel import BackgroundCall, Value, call_for_each
 from etcdtui.procedures.gather.archive import write_archive
 from etcdtui.procedures.gather.etcd_info import collect_etcd_info
 from etcdtui.procedures.gather.own_files import describe_hosts, describe_view
 from etcdtui.procedures.gather.readme import describe_gaps, format_readme
-from etcdtui.procedures.reports.incident import Incident, format_markdown
+from etcdtui.procedures.reports.incident import Incident, format_markdown, make_incident
 
 if TYPE_CHECKING:
     from etcdtui.monitoring.cluster import Cluster
@@ -58,27 +63,47 @@ def make_archive_name(cluster: str, now: float) -> str:
 
 
 def gather_archive(
-    cluster: Cluster, incident: Incident, list_runs: Callable[[], Sequence[RunRecord]], target: Path
+    cluster: Cluster,
+    incident: Incident | None,
+    list_runs: Callable[[], Sequence[RunRecord]],
+    target: Path,
+    has_logged_delays: Callable[[], bool] | None = None,
 ) -> SavedArchive:
-    """Blocks. A source that fails is named in the result. Raises EtcdTuiError if nothing was written."""
-    objects = BackgroundCall(
+    """Blocks. A source that fails is named in the result. Raises EtcdTuiError if nothing was written.
+
+    ``incident`` is what a dashboard has seen so far. The stored view is taken after the collection, by when
+    slow sources have answered.
+    """
+    wait_for_sources(cluster)
+    objects_call = BackgroundCall(
         "reading the API objects",
-        partial(_collect_objects, cluster, incident.view),
+        partial(_collect_objects, cluster, cluster.view()),
         2 * OBJECTS_TIMEOUT,  # includes the login
         runtime=cluster.runtime,
     )
-    probed_view, probe_gaps = _probe_remaining_members(cluster, incident.view)
-    view = _choose_stored_view(incident.view, probed_view)
-    logs = collect_logs(cluster, view)
+    logs, operator_log = collect_logs(cluster), collect_operator_log(cluster)
+    objects = unwrap_collection(API_SUBJECT, objects_call.wait(), 2 * OBJECTS_TIMEOUT)
+    if objects.files:
+        cluster.wait(lambda view: not is_api_awaited(view), LATE_API_TIMEOUT)
+    view = _keep_better_probes(collect_status_view(cluster, None, has_logged_delays), cluster.view())
+    probed_view, probe_gaps = _probe_remaining_members(cluster, view)
+    view = _choose_stored_view(view, probed_view)
     view = replace(view, prometheus=cluster.view().prometheus)  # nothing has waited for it
-    assessment = assess_cluster(view)
-    incident = replace(incident, view=view, health=assessment.health, findings=assessment.findings)
+    if incident is None:
+        incident = make_incident(view, cluster.command_log())
+    else:
+        # Only the dashboard knows when its procedures started.
+        events = [event for event in incident.view.history.events if event not in view.history.events]
+        view = replace(view, history=view.history.add_events(events))
+        assessment = assess_cluster(view)
+        incident = replace(incident, view=view, health=assessment.health, findings=assessment.findings)
     collected = merge_collections(
         (
+            objects,
             Collection({VIEW_FILE: view}, (*_list_view_gaps(view), *probe_gaps)),
-            unwrap_collection(API_SUBJECT, objects.wait(), 2 * OBJECTS_TIMEOUT),
             collect_etcd_info(view),
             logs,
+            operator_log,
             describe_view(view),
             describe_hosts(probed_view),
             _write_report(incident, list_runs, logs),
@@ -97,6 +122,15 @@ def _collect_objects(cluster: Cluster, view: ClusterView) -> Collection:
     if (gap := view.api_gap) is not None and not gap.is_late:
         return Collection(gaps=(Gap(API_SUBJECT, gap.explanation),))
     return collect_objects(cluster.get_api_client(), cluster.runtime)
+
+
+def _keep_better_probes(view: ClusterView, watched: ClusterView) -> ClusterView:
+    """A dashboard may have read more on a busy host than the last probe did."""
+    probes = {
+        member_id: choose_probe(view, member_id, watched.probes.get(member_id), probe)
+        for member_id, probe in view.probes.items()
+    }
+    return replace(view, probes={**watched.probes, **probes})
 
 
 def _probe_remaining_members(cluster: Cluster, view: ClusterView) -> tuple[ClusterView, list[Gap]]:
@@ -146,7 +180,7 @@ def _list_view_gaps(view: ClusterView) -> list[Gap]:
     for source in list_unread_sources(view):
         if source.kind is SourceKind.HOST:
             gaps.append(Gap("the host evidence", source.unknown.explanation, source.name))
-        elif source.kind is not SourceKind.API:  # That is read again, for the objects.
+        else:
             gaps.append(Gap(source.unknown.subject, source.unknown.explanation))
     if view.api_gap is None:
         alerts = view.prometheus.alerts

@@ -14,8 +14,8 @@ from etcdtui.redaction import make_redactor
 from etcdtui.text import join_with_and, sanitize
 
 PRIVACY_NOTE = (
-    "It contains names and addresses. Secrets and snapshots are not collected, and keys, tokens and "
-    "passwords are removed. Review it before sharing."
+    "It contains names and addresses. Secrets and snapshots are not collected, and recognized keys, "
+    "tokens and passwords are removed. Review it before sharing."
 )
 _CONTENTS = {
     "etcdtui/report.md": "the incident report",
@@ -25,7 +25,7 @@ _CONTENTS = {
     "etcdtui/graphs.csv": "the points of the graphs",
     "etcdtui/view.json": "the evidence that --from assesses",
     "etcd_info/": "etcdtui's own queries, in etcdctl's format",
-    "namespaces/": f"API objects, and up to {MAX_ETCD_LINES:,} lines of each etcd log",
+    "namespaces/": f"API objects, and up to {MAX_ETCD_LINES:,} lines of each log",
     "cluster-scoped-resources/": "API objects",
     "host_service_logs/": f"up to {MAX_JOURNAL_LINES:,} lines of each node's journals",
 }
