@@ -35,9 +35,9 @@ def run_benchmark(lab: Lab, directory: Path, quick: bool) -> Iterator[Result]:
 def _time_first_key(lab: Lab, directory: Path) -> float:
     """Return the seconds until the effect of keys that are typed at once."""
     with run_version(CURRENT, directory, lab.config) as program:
-        # The cursor key reorders the text, so that the terminal's own echo does not match.
-        program.send(":zq\x1b[Dxj\x1b[F")
-        return program.expect_text("zxjq") - program.started_at
+        program.send(":zqxj")
+        # The terminal's own echo has the same text, but comes before the panes.
+        return program.expect_text(re.compile("1 Members.*:zqxj", re.DOTALL)) - program.started_at
 
 
 def _time_verdict(lab: Lab, directory: Path) -> float:

@@ -15,6 +15,16 @@ import pytest
 from tests.bench.launch import FOOTER_TEXT, make_environment
 from tests.support.waiting import WAIT_TIMEOUT
 
+_PROGRAM = """
+import runpy, sys
+class Announcer:
+    def find_spec(self, name, *rest):
+        if name == "textual":
+            print("loading textual", flush=True)
+sys.meta_path.insert(0, Announcer())
+runpy.run_module("etcdtui", run_name="__main__")
+"""
+
 
 @pytest.mark.tier("ci")
 @pytest.mark.parametrize(
@@ -22,7 +32,7 @@ from tests.support.waiting import WAIT_TIMEOUT
     [
         (FOOTER_TEXT, False),
         (FOOTER_TEXT, True),
-        pytest.param("STARTING", False, marks=pytest.mark.tier("all")),
+        pytest.param("loading textual", False, marks=pytest.mark.tier("all")),
     ],
 )
 def test_dashboard_exits_with_0_when_its_terminal_is_closed(tmp_path, awaited_text, sends_sighup):
@@ -33,7 +43,7 @@ def test_dashboard_exits_with_0_when_its_terminal_is_closed(tmp_path, awaited_te
         )
         terminal, child_end = pty.openpty()  # it reports no size, like a serial console
         process = subprocess.Popen(
-            [sys.executable, "-m", "etcdtui", "--config", str(config)],
+            [sys.executable, "-c", _PROGRAM, "--config", str(config)],
             stdin=child_end,
             stdout=child_end,
             stderr=child_end,
