@@ -13,9 +13,11 @@ from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.invariants.checks import (
     Invariant,
     InvariantCheck,
+    describe_gaps,
     list_known_alarms,
     list_removed_alarm_members,
 )
+from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.findings.codes import FindingCode
@@ -45,6 +47,8 @@ _EXPLANATIONS = {
     Invariant.PEERS_REACHABLE: "A member can keep voting like this, but may not catch up after a restart",
     Invariant.API_CURRENT: "The usual cause is that etcd's revision went backwards in a restore or an undo",
 }
+# A member reads its revision just before its index, so a busy one can seem to lack a few revisions.
+MAX_SEEMING_GAP_REVISIONS = 100
 
 
 def check_violations(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -78,6 +82,29 @@ def check_violations(view: ClusterView, health: ClusterHealth) -> Iterator[Findi
             failure_keys = tuple(map(make_failed_member_key, at_fault))
             finding = replace(finding, severity=Severity.WARNING, effect_of=failure_keys, cause=cause)
         yield finding
+
+
+def check_unconfirmed_revisions(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report a gap that only one answer shows, since saved files get no second one."""
+    gaps = compare_revisions(view).unconfirmed_gaps
+    if view.origin is None or not gaps:
+        return
+    behind_ids = {gap.behind_id for gap in gaps}
+    names = text.join_with_and([row.member.label for row in health.members if row.member.id in behind_ids])
+    count = max(gap.revisions for gap in gaps)
+    command = view.hints.format_cli_command("status")
+    yield Finding(
+        FindingCode.REVISIONS_DIFFER,
+        "revisions-unconfirmed",
+        Severity.WARNING if count > MAX_SEEMING_GAP_REVISIONS else Severity.ADVICE,
+        f"The data may differ: etcd on {names} seems to lack {text.format_count(count, 'revision')}.",
+        make_rows("Observed", *describe_gaps(gaps, health.members))
+        + make_rows("Note", "One answer does not prove it."),
+        make_manual_step(
+            "Before you change anything, confirm it on the live cluster", command, changes_nothing=True
+        ),
+        effect_of=("revisions", "alarm-corrupt"),
+    )
 
 
 def check_alarms(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -146,4 +173,4 @@ def _make_corrupt_finding(view: ClusterView, health: ClusterHealth, violation: I
     )
 
 
-RULES: tuple[Rule, ...] = (check_violations, check_alarms)
+RULES: tuple[Rule, ...] = (check_violations, check_unconfirmed_revisions, check_alarms)

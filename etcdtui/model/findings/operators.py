@@ -49,6 +49,7 @@ from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.model.sources.unknown import get_seen
 
 MAX_CONDITIONS_QUOTED = 4
+MAX_OPERATOR_LEAD_SECONDS = 900.0  # An operator may miss a node during its drain, while it is still Ready.
 # Far more than the operator's usual lag, because it cannot report while an alarm blocks writes.
 REPORT_OVERDUE_SECONDS = 1800.0
 _NO_BACKUP_NOTE = EvidenceRow(
@@ -118,13 +119,14 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
         step = replace(step, problem=FindingCode.OPERATOR_DEGRADED)
         step = make_operator_wait(step, f"to report the recovery. {advice}")
     evidence = make_rows("Condition", *map(quote_condition, conditions[:MAX_CONDITIONS_QUOTED]))
-    causes = _list_degraded_operator_causes(view, name)
+    causes = _list_degraded_operator_causes(view, operator)
     if name == "etcd":
         causes = (ENDPOINTS_FINDING_KEY, *causes)
     if conditions and find_rollout_obstacle(conditions) is conditions[0]:
         causes += (f"rollout-stuck-{name}", "rollout-stuck") if name == "etcd" else (f"rollout-stuck-{name}",)
     is_node_fault = bool(conditions) and conditions[0].type == "NodeControllerDegraded"
-    if name != "etcd" and is_node_fault and view.platform.etcd_report.unready_nodes:
+    is_older = bool(_list_nodes_that_failed_later(view, operator))
+    if name != "etcd" and is_node_fault and not is_older and view.platform.etcd_report.unready_nodes:
         causes += ("operator-etcd",)  # all four report the same node, even if the Nodes were not read
     # A failed member does not explain these, so they must stay visible under its finding.
     notes = [
@@ -210,24 +212,41 @@ def _check_rollouts_of_degraded_operators(operators: Sequence[OperatorFacts]) ->
     )
 
 
-def _list_degraded_operator_causes(view: ClusterView, name: str) -> tuple[str, ...]:
+def _list_degraded_operator_causes(view: ClusterView, operator: OperatorFacts) -> tuple[str, ...]:
     """Return the keys of the findings that would explain a degraded operator.
 
     Any failed member explains the etcd operator. For the other operators, the member's node must be down too.
     A node that is down and has no member explains all of them.
     """
+    name, later_names = operator.name, _list_nodes_that_failed_later(view, operator)
     nodes = [n for n in join_nodes(view) if name == "etcd" or (n.api_node and not n.api_node.ready)]
+    nodes = [node for node in nodes if node.name not in later_names]
     keys = [make_failed_member_key(n.row.member) for n in nodes if n.row and not n.row.is_healthy]
     if name == "etcd":  # a voting member has a finding if it is at risk, as when its pod keeps failing
         rows = (node.row for node in nodes if node.row and node.row.is_healthy)
         keys += (make_failed_member_key(row.member) for row in rows if row.pod and not row.pod.is_ready)
     if name == "etcd" or any(node.row is None for node in nodes):
         keys.append("voters")
-    unready_names = [node.name for node in view.platform.unready_nodes]
+    unready_names = [node.name for node in view.platform.unready_nodes if node.name not in later_names]
     if report := view.platform.etcd_report.member_report:
         names = (member for member in report.failed_names if name == "etcd" or member in unready_names)
-        keys += map(make_reported_member_key, names)
+        keys += (make_reported_member_key(member) for member in names if member not in later_names)
     return (*keys, *(f"node-{node}" for node in unready_names))
+
+
+def _list_nodes_that_failed_later(view: ClusterView, operator: OperatorFacts) -> set[str]:
+    """Return the nodes that are down, but were still working when the operator failed."""
+    conditions = list_degraded(view.platform.list_conditions(operator.name))
+    # A node's time starts again whenever its status changes, so the operator's own reasons count more.
+    blames_nodes = conditions and all(get_meaning(condition).follows_member for condition in conditions)
+    if operator.failing_since is None or blames_nodes:
+        return set()
+    limit = operator.failing_since + MAX_OPERATOR_LEAD_SECONDS
+    return {
+        node.name
+        for node in view.platform.unready_nodes
+        if min(node.ready_changed_at, node.cordoned_at or node.ready_changed_at) > limit
+    }
 
 
 def check_other_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -238,14 +257,18 @@ def check_other_operators(view: ClusterView, health: ClusterHealth) -> Iterator[
         return
     nodes = get_seen(view.platform.nodes, ())
     causes = tuple(f"leaving-{node.name}" for node in nodes if node.update is NodeUpdate.FAILED)
-    if view.platform.unready_nodes:
-        causes += _list_degraded_operator_causes(view, "")
-    elif health.expected_members:
+    if health.expected_members and not view.platform.unready_nodes:
         causes += ("voters",)
-    effects = [operator for operator in failing if causes and operator.name in _NODE_DEPENDENT_OPERATORS]
-    for operator in effects:
-        yield _make_operator_advice(f"operator-{operator.name}", [operator], causes)
-    if others := [operator for operator in failing if operator not in effects]:
+    others = []
+    for operator in failing:
+        own_causes = causes
+        if view.platform.unready_nodes:
+            own_causes += _list_degraded_operator_causes(view, operator)
+        if own_causes and operator.name in _NODE_DEPENDENT_OPERATORS:
+            yield _make_operator_advice(f"operator-{operator.name}", [operator], own_causes)
+        else:
+            others.append(operator)
+    if others:
         yield _make_operator_advice("other-operators", others, ())
 
 

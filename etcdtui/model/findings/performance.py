@@ -49,6 +49,7 @@ RAPID_GROWTH_HORIZON_SECONDS = 4 * 3600.0  # the horizon of the etcdExcessiveDat
 MIN_GROWTH_TREND_SECONDS = 600.0
 MIN_P99_WINDOW_SECONDS = 10.0  # Over a shorter window, the p99 is just the slowest fsync.
 SNAPSHOT_CATCH_UP_ENTRIES = 5000  # A follower that is further behind is sent a full snapshot.
+SLOW_HEALTH_CHECK_SECONDS = 0.5  # It takes about three round trips, and 6 to 25 ms on healthy clusters.
 
 
 def check_disk_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -90,6 +91,32 @@ def check_disk_latency(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
             member_id=slowest.id,
             effect_of=(make_slow_member_key(slowest),),
         )
+
+
+def check_saved_health_checks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
+    """Report slow health checks of etcdctl, which are the only timing that a must-gather has."""
+    if view.host_gap is None:
+        return
+    urls = [endpoint.url for endpoint in view.endpoints]
+    seconds_by_name = {
+        row.member.label if urls.count(row.endpoint.url) == 1 else "a member with a masked address": seconds
+        for row in health.members
+        if row.endpoint and (seconds := row.endpoint.health_check_duration or 0.0) > SLOW_HEALTH_CHECK_SECONDS
+    }
+    if not seconds_by_name:
+        return
+    times = text.join_with_and([f"{seconds:.1f} s on {name}" for name, seconds in seconds_by_name.items()])
+    command = view.hints.format_cli_command("diagnose")
+    yield Finding(
+        FindingCode.QUORUM_SLOW,
+        "slow-health-check",
+        Severity.WARNING,
+        f"etcdctl's health check took {times}.",
+        make_rows("Note", "This is one quorum read, including its connection. A slow leader delays it too."),
+        make_manual_step(
+            "To confirm it and find the cause, run this on the live cluster", command, changes_nothing=True
+        ),
+    )
 
 
 def check_lag(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -245,4 +272,10 @@ def _measure_recent_growth(view: ClusterView, row: MemberHealth, size: int) -> f
     return recent_growth.rate if is_trend else 0.0
 
 
-RULES: tuple[Rule, ...] = (check_disk_latency, check_lag, check_database_sizes, check_database_growth)
+RULES: tuple[Rule, ...] = (
+    check_disk_latency,
+    check_saved_health_checks,
+    check_lag,
+    check_database_sizes,
+    check_database_growth,
+)

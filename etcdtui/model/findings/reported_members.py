@@ -93,7 +93,8 @@ def _make_failure_finding(view: ClusterView, name: str) -> Finding:
         f"etcd on {label} {state}, according to the operator.",
         subject=name,
     )
-    step = f"To find the cause, diagnose {label} with access to the hosts: add --ssh core@NODE"
+    command = view.hints.format_cli_command("diagnose", label, "--ssh", "core@NODE")
+    step = f"To find the cause, run this with access to the hosts: {command}"
     problem: str = Cause.UNKNOWN
     pod = get_seen(view.platform.find_pod_on_node(name), None)
     if node := _find_unready_node(view, name):
@@ -142,6 +143,9 @@ def check_reported_backup(view: ClusterView, health: ClusterHealth) -> Iterator[
     age = view.now - (operator.recent_backup_at or view.now)
     age_note = f" ({text.format_duration(age)} old)" if age > 0 else ""
     node = text.sanitize(operator.recent_backup_node, 100) or "A control plane node"
+    step = "Copy it off the node, in case a restore becomes necessary."
+    if _find_unready_node(view, operator.recent_backup_node):
+        step = "That node is down, so do not count on this backup. Keep its disk until you have another."
     yield Finding(
         FindingCode.BACKUP_ON_CLUSTER,
         "reported-backup",
@@ -149,7 +153,7 @@ def check_reported_backup(view: ClusterView, health: ClusterHealth) -> Iterator[
         f"{node} holds a backup from before an update{age_note}.",
         make_rows("Operator", shorten_message(operator.recent_backup, 400))
         + make_rows("Note", "The backup was not checked."),
-        make_manual_step("Copy it off the node, in case a restore becomes necessary."),
+        make_manual_step(step),
         operator.recent_backup_node,
     )
 

@@ -13,8 +13,9 @@ from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.operators.open_items import is_revision_pending
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring.saved.loading import load_saved_cluster
-from tests.support.must_gather import IDS, MustGather
+from tests.support.must_gather import DAY, IDS, MustGather, make_condition, make_object
 
 DAMAGE = "panic: freepages: failed to get all reachable pages (page 12: multiple references)"
 
@@ -112,3 +113,53 @@ def test_termination_message_is_used_if_there_is_no_log(gather, assess, reason, 
     (container,) = gather.pods["cp-b"]["status"]["containerStatuses"]
     container["lastState"]["terminated"] |= {"reason": reason, "message": message}
     assert assess("/logs/").get_diagnosis(IDS["cp-b"]).cause is cause
+
+
+@pytest.mark.parametrize(("missing", "headline"), [(300, "WARNING"), (2, "HEALTHY")])
+def test_revision_gap_in_one_answer_is_reported_with_its_member(gather, assess, missing, headline):
+    gather.statuses["cp-b"]["header"]["revision"] -= missing
+    assessment = assess()
+    (finding,) = find_findings(assessment, FindingCode.REVISIONS_DIFFER)
+    assert f"cp-b seems to lack {missing} revisions" in finding.summary
+    assert (assessment.headline[0], finding.step.command) == (headline, "etcdtui status")
+
+
+@pytest.mark.parametrize("is_masked", [False, True])
+def test_slow_health_check_is_a_warning_that_names_only_a_known_member(gather, assess, is_masked):
+    gather.health["cp-b"]["took"] = "1.6s"
+    if is_masked:
+        mask_addresses(gather)
+    (finding,) = find_findings(assess(), FindingCode.QUORUM_SLOW)
+    assert finding.severity is Severity.WARNING and "1.6 s" in finding.summary
+    assert re.findall("cp-.", finding.summary) == ([] if is_masked else ["cp-b"])
+
+
+def add_degraded_operator(gather, name, age, message, *conditions):
+    degraded = make_condition("Degraded", "True", age, message=message)
+    status = {"conditions": [make_condition("Available", "True"), degraded, *conditions]}
+    path = f"cluster-scoped-resources/config.openshift.io/clusteroperators/{name}.yaml"
+    gather.extra_files[path] = json.dumps(make_object("ClusterOperator", name, status))
+
+
+@pytest.mark.parametrize(
+    ("name", "age", "message", "is_effect"),
+    [
+        ("authentication", 3100, "a pod is missing", True),
+        ("authentication", DAY, "a pod is missing", False),
+        ("kube-apiserver", DAY, "ConfigObservationDegraded: a secret is missing", False),
+        ("kube-apiserver", DAY, 'NodeControllerDegraded: node "cp-b" not ready', True),
+    ],
+)
+def test_operator_that_failed_before_a_node_is_not_its_effect(gather, assess, name, age, message, is_effect):
+    gather.lose_node("cp-b")
+    add_degraded_operator(gather, name, age, message)
+    assert (not find_findings(assess(), FindingCode.OPERATOR_DEGRADED)) == is_effect
+
+
+@pytest.mark.parametrize(("node", "is_copied"), [("cp-a", True), ("cp-b", False)])
+def test_backup_is_to_be_copied_only_from_a_node_that_is_up(gather, assess, node, is_copied):
+    gather.lose_node("cp-b")
+    message = f'UpgradeBackup pre 4.18 located at path /etc/kubernetes/cluster-backup/a on node "{node}"'
+    add_degraded_operator(gather, "etcd", 60, "", make_condition("RecentBackup", "True", message=message))
+    (finding,) = find_findings(assess(), FindingCode.BACKUP_ON_CLUSTER)
+    assert ("Copy it" in finding.next_step) == is_copied
