@@ -16,11 +16,11 @@ from tests.bench.launch import FOOTER_TEXT, make_environment
 from tests.support.waiting import WAIT_TIMEOUT
 
 _PROGRAM = """
-import runpy, sys
+import os, runpy, sys
 class Announcer:
     def find_spec(self, name, *rest):
         if name == "textual":
-            print("loading textual", flush=True)
+            os.write(1, b"loading textual")  # print may write twice, and fail on the closed terminal
 sys.meta_path.insert(0, Announcer())
 runpy.run_module("etcdtui", run_name="__main__")
 """
