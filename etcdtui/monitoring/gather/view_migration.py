@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.platform import OperatorFacts
@@ -74,6 +75,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(BackupCopy, "contents", None),
         Added(BackupCopy, "damage", ""),
         Added(BackupCopy, "read_error", ""),
+        Removed(WriteKey, "MARK"),
         Added(OperatorFacts, "failing_since", None),
         Added(Origin, "left_out", []),
         Added(Origin, "is_file_time", False),
