@@ -198,6 +198,8 @@ class Commands:
             assert step_advice.message
         elif step_advice.kind is NextStepKind.BACKUP:
             assert step_advice.command
+        elif step_advice.kind is NextStepKind.WAIT and step_advice.member_id is None:
+            assert self.situation.update and step_advice.wait_seconds, "it waits for what may never end"
         elif step_advice.kind is NextStepKind.WAIT:
             assert self.find_cause(step_advice.member_id) in TRANSIENT_CAUSES, (
                 "it waits for what may never end"

@@ -9,6 +9,8 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, MemberHealth, MemberState
 from etcdtui.model.cluster.unread_sources import find_unread_containers
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.diagnosis.causes import Trait, has_trait
+from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.slowness.next_leader import list_unreachable_followers
 from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Acceptance, Obstacle, ObstacleKind
 from etcdtui.model.obstacles.situation import Situation, describe_states
@@ -152,6 +154,16 @@ def require_dependable_peers(situation: Situation) -> Iterator[Obstacle]:
 
 def require_dependable_target(situation: Situation) -> Iterator[Obstacle]:
     return _report_imminent_failures(situation, [situation.target] if situation.target else [])
+
+
+def require_restartable_peers(situation: Situation) -> Iterator[Obstacle]:
+    """A rollout would stop for good at a member that cannot be restarted."""
+    for row in situation.peers:
+        for report in diagnose_all_members(situation.view).get(row.member.id, ()):
+            if report and has_trait(report.cause, Trait.PREVENTS_RESTART):
+                reason = f"{row.member.label} cannot be restarted ({report.summary})"
+                hint = f"Deal with that first ({situation.diagnosis_hint})."
+                yield Obstacle(Refusal.MEMBER_UNHEALTHY, reason, hint, (row.member.id,))
 
 
 def accept_failing_peers(situation: Situation) -> Iterator[Obstacle]:

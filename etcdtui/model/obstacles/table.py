@@ -27,6 +27,7 @@ from etcdtui.model.obstacles.member_rules import (
     require_known_members,
     require_no_learner,
     require_peers_caught_up,
+    require_restartable_peers,
     require_running_target,
     require_started_learners,
     require_target_caught_up,
@@ -121,6 +122,7 @@ _EXCHANGE = (
 _RENEWAL = (
     require_known_members,
     require_healthy_peers,
+    require_restartable_peers,
     require_no_learner,
     accept_restarts(_UPDATE_OR_DELETION),
 )

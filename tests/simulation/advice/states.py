@@ -168,7 +168,11 @@ def _generate_states_without_backup():
 
 def _generate_refused_states(states):
     """Take each fault alone, some that can hide each other, and a sample of the rest."""
-    names = [name for name in states if re.match(r"one/|around/.*wal|same/.*(disk-almost-full|slow)", name)]
+    names = [
+        name
+        for name in states
+        if re.match(r"one/|two/.*,kubelet|around/.*wal|same/.*(disk-almost-full|slow)", name)
+    ]
     others = [name for name, state in states.items() if name not in names and not state.plans_at_once]
     for name in (*names, *sample_states(others, REFUSED_SAMPLE_SIZE)):
         yield f"refused/{name}", replace(states[name], follows_refusals=True)

@@ -22,6 +22,7 @@ QUICK_STATES = ("all/stopped", "abandoned/api/host-kept/member-removed")
 CI_STATES = (
     "same/disk-full,db",
     "two/stopped,slow",
+    "refused/two/wrong-name,kubelet",
     "refused/same/disk-almost-full,port",
     "refused/around/load-balancer,wal",
     "incident/certificates-copied-to-two/4.19",
