@@ -39,7 +39,6 @@ SEED = 25
 ALARMS = ("", "NOSPACE", "CORRUPT")
 UPDATES = ("", "rollout", "Working", "Degraded")  # the last two are states of masternode3
 VARIANTS = {"disk almost full", "expiring", "wrong name", "chrony"}  # of other faults; tested only alone
-UNREADY_NODE_WARNING = "The etcd operator's rollout waits for every node"  # it does not advise against
 LEARNER_ID = 0xA9
 TRANSIENT_CAUSES = {Cause.STARTING, Cause.DEFRAGMENTING, Cause.NODE_UPDATE}
 FAULTS = MEMBER_FAULTS | {
@@ -199,7 +198,7 @@ class Commands:
         elif step_advice.kind is NextStepKind.BACKUP:
             assert step_advice.command
         elif step_advice.kind is NextStepKind.WAIT and step_advice.member_id is None:
-            assert self.situation.update and step_advice.wait_seconds, "it waits for what may never end"
+            assert step_advice.wait_seconds, "a wait for the operators has no limit"
         elif step_advice.kind is NextStepKind.WAIT:
             assert self.find_cause(step_advice.member_id) in TRANSIENT_CAUSES, (
                 "it waits for what may never end"
@@ -265,10 +264,7 @@ def check_agreement(commands):
             assert repair.next_step == step_advice, f"fix advises otherwise: {repair}"
         else:
             assert advised is NextStepKind.REPAIR, "fix plans what is not advised"
-        recommended = isinstance(replacement, Procedure) and (
-            not replacement.warning
-            or (situation.second == "kubelet" and replacement.warning.startswith(UNREADY_NODE_WARNING))
-        )
+        recommended = isinstance(replacement, Procedure) and not replacement.warning
         assert recommended == (advised is NextStepKind.REPLACE), (
             f"replace says otherwise: {str(replacement)[:300]}"
         )

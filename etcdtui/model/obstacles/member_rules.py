@@ -160,10 +160,14 @@ def require_restartable_peers(situation: Situation) -> Iterator[Obstacle]:
     """A rollout would stop for good at a member that cannot be restarted."""
     for row in situation.peers:
         for report in diagnose_all_members(situation.view).get(row.member.id, ()):
-            if report and has_trait(report.cause, Trait.PREVENTS_RESTART):
+            if row.is_voting and report and has_trait(report.cause, Trait.PREVENTS_RESTART):
                 reason = f"{row.member.label} cannot be restarted ({report.summary})"
                 hint = f"Deal with that first ({situation.diagnosis_hint})."
                 yield Obstacle(Refusal.MEMBER_UNHEALTHY, reason, hint, (row.member.id,))
+
+
+def warn_of_unrestartable_peers(situation: Situation) -> Iterator[Obstacle]:
+    return (replace(obstacle, kind=ObstacleKind.WARNING) for obstacle in require_restartable_peers(situation))
 
 
 def accept_failing_peers(situation: Situation) -> Iterator[Obstacle]:

@@ -36,6 +36,7 @@ from etcdtui.model.obstacles.member_rules import (
     warn_of_learners,
     warn_of_slow_peers,
     warn_of_unhealthy_voters,
+    warn_of_unrestartable_peers,
 )
 from etcdtui.model.obstacles.membership_rules import (
     require_etcd_to_accept_member,
@@ -194,7 +195,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.RESTART_RESTORED: (require_no_other_restart,),
     # Removing a member that has failed costs no vote, and can only lower the number that is needed.
     Action.REMOVE: (*_REMOVAL, warn_of_nospace_for_debug_pods),
-    Action.REPLACE: (*_REMOVAL, warn_of_alarms_for_operator, *_ROLLOUT_RISKS),
+    Action.REPLACE: (*_REMOVAL, warn_of_alarms_for_operator, warn_of_unrestartable_peers, *_ROLLOUT_RISKS),
     Action.ADD_NODE: _ADDITION_BY_OPERATOR,
     Action.EXCHANGE: (*_EXCHANGE, accept_rollout_before_exchange),
     Action.CONTINUE_EXCHANGE: _EXCHANGE,

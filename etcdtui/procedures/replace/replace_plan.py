@@ -22,6 +22,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.nodes import ClusterNode
+from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView, HostView
@@ -44,6 +45,7 @@ from etcdtui.procedures.obstacle_checks import (
     Intent,
     add_probes,
     name_missing_probes,
+    probe_members,
 )
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.registry import read_decision
@@ -241,19 +243,25 @@ def _require_replaceable_node(
             probe = context.cluster.probe_member(member.id, lambda progress: None)
             judgement = judge_removal(view, member.id, request.marked, now=now, probe=probe)
     if not judgement.allowed:
-        hint, step = judgement.hint or judgement.quorum_after, _find_earlier_step(view, node, judgement.code)
+        hint, step = (
+            judgement.hint or judgement.quorum_after,
+            _find_earlier_step(context, node, judgement.code),
+        )
         raise NotAllowed(judgement.message, hint, code=judgement.code, next_step=step)
     return node, judgement
 
 
-def _find_earlier_step(view: ClusterView, node: ClusterNode, code: Refusal) -> NextStep | None:
+def _find_earlier_step(context: PlanContext, node: ClusterNode, code: Refusal) -> NextStep | None:
     """Return the cluster's first step, if the state of the other members is what stands in the way."""
-    assessment = assess_cluster(view)
+    assessment = assess_cluster(context.view)
     if (
         code not in (Refusal.NO_QUORUM, Refusal.QUORUM_AT_RISK, Refusal.MEMBER_UNHEALTHY)
         or not assessment.problems
     ):
         return None
+    unprobed_rows = [problem.node.row for problem in assessment.problems if problem.diagnosis is None]
+    if member_ids := [row.member.id for row in unprobed_rows if row]:
+        assessment = assess_cluster(probe_members(context.cluster, member_ids, context.view))
     step = next(iter(assessment.next_steps), None)
     return step if step and step.node != node.name else None
 
@@ -587,6 +595,9 @@ def _plan_backup(
         )
     except NotAllowed as exc:
         return None, (f"No backup can be taken now: {exc.message}",)
+    name = next((host.node or host.name for host in view.hosts if host.name == procedure.decision.host), "")
+    if name in find_restore_pods(view):  # which may stay until this replacement has added a member
+        return None, (f"No backup is offered, because its script fails while {name} runs the restore pod.",)
     return procedure.decision, ()
 
 

@@ -255,7 +255,7 @@ def _restart_api_servers(cluster, step):
 
 def _list_named_hosts(cluster, step):
     hosts = truth.list_live_hosts(cluster)
-    return [host for host in hosts if step.message.startswith("On each host") or host.name in step.message]
+    return [host for host in hosts if "On each host" in step.message or host.name in step.message]
 
 
 def _repair_api_servers(cluster, step):

@@ -22,6 +22,8 @@ QUICK_STATES = ("all/stopped", "abandoned/api/host-kept/member-removed")
 CI_STATES = (
     "same/disk-full,db",
     "two/stopped,slow",
+    "abandoned/etcd-restore/restored",
+    "refused/two/corrupt,kubelet",
     "refused/two/wrong-name,kubelet",
     "refused/same/disk-almost-full,port",
     "refused/around/load-balancer,wal",
