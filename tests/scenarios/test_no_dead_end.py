@@ -176,7 +176,11 @@ class Commands:
 
     def list_advice(self):
         """Return every piece of advice from which a user could start."""
-        advice = [finding.step for finding in self.findings]
+        advice = [
+            replace(finding.step, member_id=finding.step.member_id or finding.member_id)
+            for finding in self.findings
+            if finding.step
+        ]
         advice += [reason.next_step for reason in check_take_down(self.view, 0xA1).blockers]
         advice += [
             NextStep(kind, "", row.member.id)

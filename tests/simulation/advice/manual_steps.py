@@ -128,7 +128,15 @@ def _end_slowness(cluster, host, step):
     return was_slow
 
 
+def _retire_host(cluster, host, step):
+    has_successor = host.name not in cluster.voting_hosts and truth.has_all_voters(cluster, 3)
+    if is_retired := has_successor and "drain it and power it off" in step.message:
+        host.power_off()
+    return is_retired
+
+
 _HOST_CURES = {
+    Cause.NO_MEMBER: _retire_host,
     Cause.SLOW: _end_slowness,
     Cause.STRAY_PROCESS: _end_stray_process,
     Cause.MACHINE_MISSING: _remove_learner,
