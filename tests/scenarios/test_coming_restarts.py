@@ -127,6 +127,13 @@ def test_exchange_asks_about_a_new_state_before_its_next_change(
     assert NODE_3 in cluster.voting_hosts and not list_written(cluster, "delete")
 
 
+def test_exchange_whose_successor_was_removed_is_refused_without_a_question_about_the_rollout(simulate):
+    cluster, etcdtui = simulate()
+    user = make_user().at("settle", StepState.DONE, lambda: cluster.remove_member("masternode4"))
+    assert etcdtui.run(etcdtui.plan(EXCHANGE), user).ending is not Ending.DONE
+    assert not list_accepting_phrases(user.questions) and not list_written(cluster, "delete")
+
+
 @pytest.mark.parametrize("machines", ["api", "set", "none"])
 def test_exchange_does_not_ask_about_its_own_cordon_node_and_rollouts(simulate, machines):
     cluster, etcdtui = simulate(machines=machines)

@@ -34,6 +34,7 @@ class Action(Enum):
     ADD_NODE = auto()  # for a node that has no member
     EXCHANGE = auto()
     CONTINUE_EXCHANGE = auto()  # while its own rollouts may be running
+    COMMIT_TO_EXCHANGE = auto()  # in addition, before its first change and before the old member leaves
     ROLL_OUT = auto()  # a step of a replacement, after which the members restart in turn
     AWAIT_OPERATOR = auto()  # anything else that prepares a node for its member
     ADD_LEARNER = auto()  # without an operator

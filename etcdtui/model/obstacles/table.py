@@ -199,6 +199,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.ADD_NODE: _ADDITION_BY_OPERATOR,
     Action.EXCHANGE: (*_EXCHANGE, accept_rollout_before_exchange),
     Action.CONTINUE_EXCHANGE: _EXCHANGE,
+    Action.COMMIT_TO_EXCHANGE: (accept_rollout_before_exchange,),
     Action.ROLL_OUT: (require_known_members, require_voting_peers, *_ROLLOUT_RISKS),
     Action.AWAIT_OPERATOR: (require_healthy_peers,),
     Action.ADD_LEARNER: (

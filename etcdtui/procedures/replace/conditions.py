@@ -17,7 +17,6 @@ from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import Check, Condition, HostCommand, ManualTask, Step, StepContext
 from etcdtui.procedures.obstacle_checks import (
-    Intent,
     check_api_read,
     make_renewable_risk_condition,
 )
@@ -60,9 +59,10 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
     ]
     for decision in replacement.members:
         own_steps = all_steps.narrow_to(decision.target)
-        risky_steps = _group_risky_steps(decision, own_steps)
-        for intent, keys in risky_steps.items():
-            conditions.append(make_renewable_risk_condition(intent, replacement.accept, keys))
+        intent, risky = checks.make_risk_intent(decision), own_steps.select(_get_risky_effects(decision))
+        if decision.is_exchange:
+            intent = replace(intent, action=Action.CONTINUE_EXCHANGE)
+        conditions.append(make_renewable_risk_condition(intent, replacement.accept, risky))
         conditions += get_provider(decision).make_conditions(own_steps)
         if decision.is_exchange:
             conditions += _make_exchange_conditions(decision, own_steps)
@@ -70,9 +70,13 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
             conditions += _make_removal_conditions(decision, own_steps)
         conditions += _make_rejoin_conditions(decision, own_steps)
         if decision.platform.operator:
-            for intent, keys in risky_steps.items():
-                check = _add_restart_advice(decision, check_api_read(intent))
-                conditions.append(Condition("risks are known", check, keys))
+            check = _add_restart_advice(decision, check_api_read(intent))
+            conditions.append(Condition("risks are known", check, risky))
+        if decision.is_exchange:  # last, because a change of the members that refuses also causes a rollout
+            intent = replace(intent, action=Action.COMMIT_TO_EXCHANGE)
+            settled = _select_steps_without_own_rollout(decision, own_steps)
+            conditions.append(make_renewable_risk_condition(intent, replacement.accept, settled))
+            conditions.append(Condition("risks are known", check_api_read(intent), settled))
     return tuple(
         replace(condition, check=checks.wait_longer_during_rollout(first, condition.check))
         for condition in conditions
@@ -103,22 +107,14 @@ def _check_no_operator(context: StepContext) -> CheckResult:
     )
 
 
-def _group_risky_steps(decision: ReplaceDecision, steps: StepSelector) -> dict[Intent, frozenset[str]]:
-    """Return the steps before which each action's risks are checked.
-
-    An exchange causes rollouts itself. One is somebody else's only before its first change, and when the old
-    member leaves, for which the run has let its own finish.
-    """
-    intent, risky = checks.make_risk_intent(decision), steps.select(_get_risky_effects(decision))
-    if not decision.is_exchange:
-        return {intent: risky}
-    settled = steps.select(Effect.POWERS_OFF_HOST | Effect.DELETES_MACHINE)
-    if decision.needs_successor and not decision.platform.enables_guard:
-        settled = settled.union([step.key for step in steps.steps if step.key in risky][:1])
-    return {
-        replace(intent, action=Action.EXCHANGE): settled,
-        replace(intent, action=Action.CONTINUE_EXCHANGE): risky - settled,
-    }
+def _select_steps_without_own_rollout(decision: ReplaceDecision, steps: StepSelector) -> frozenset[str]:
+    """Select an exchange's first change, and the old member's exit, before which its rollouts have ended."""
+    leaving = steps.select(Effect.POWERS_OFF_HOST | Effect.DELETES_MACHINE)
+    if not decision.needs_successor or decision.platform.enables_guard:
+        return leaving
+    return leaving.union(
+        [step.key for step in steps.steps if step.effects & _get_risky_effects(decision)][:1]
+    )
 
 
 def _get_risky_effects(decision: ReplaceDecision) -> Effect:

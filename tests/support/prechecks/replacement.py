@@ -16,6 +16,7 @@ from tests.support.prechecks.tables import (
     change_state,
     fail_second_member,
     fill_second_disk,
+    finish_rollout,
     lose_api,
     lose_backup_location,
     lose_backups,
@@ -113,6 +114,7 @@ def remove_hook(situation):
 
 def remove_successor(situation):
     situation.cluster.remove_member("masternode4")
+    finish_rollout(situation)
 
 
 def stop_old_member(situation):

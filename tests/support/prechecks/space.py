@@ -9,6 +9,7 @@ from tests.support.prechecks.tables import (
     change_state,
     fail_second_member,
     fill_second_disk,
+    finish_rollout,
     lose_api,
     lose_backup_location,
     lose_backups,
@@ -22,10 +23,9 @@ def elect_own_member(situation):
 
 
 def replace_second_member(situation):
-    """The view has not yet noticed the rollout that follows."""
-    situation.alter_view(api=situation.monitor.view().api)
     situation.cluster.etcd.quorum.update_member(0xA2, id=0xB2)
     situation.hosts[NODE_2].data.member_id = 0xB2
+    finish_rollout(situation)
 
 
 def clear_alarm(situation):

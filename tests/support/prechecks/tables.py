@@ -77,6 +77,13 @@ def change_state(situation, **changes):
     situation.cluster.etcd.quorum.commit(**changes)
 
 
+def finish_rollout(situation):
+    """Show the API as it is once a change of the voters has been rolled out."""
+    api, voters = situation.monitor.view().api, situation.cluster.state.voters
+    facts = replace(api.value, revision_voters=frozenset(member.id for member in voters))
+    situation.alter_view(api=replace(api, value=facts))
+
+
 def make_read_only(situation):
     situation.alter_view(read_only=True)
 
