@@ -14,13 +14,13 @@ import pytest
 
 from etcdtui.errors import ConfigError, NotFound
 from etcdtui.etcd.snapshot.contents import LiveKey
-from etcdtui.openshift.objects.encode import encode_value
 from etcdtui.procedures.recover.plan import RecoverRequest
 from etcdtui.ui.backups import search
 from etcdtui.ui.backups.object_text import MAX_LINES, ObjectVersion, describe_difference, describe_object
 from etcdtui.ui.messages import ObjectChosen
 from etcdtui.ui.rendering.styled_text import to_plain_text
 from tests.bench.synthetic_snapshot import write_values
+from tests.support.backups.object_encoding import encode_value
 from tests.support.ui import fake_backups
 from tests.support.ui.driver import AppDriver, drive_app
 from tests.support.ui.fake_backups import NEW_STAMP, OLD_STAMP, FakeClusterWithKeys, FakeLiveKeys

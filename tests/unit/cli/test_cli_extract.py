@@ -10,10 +10,10 @@ import pytest
 import yaml
 
 from etcdtui.cli.main import build_parser, main
-from etcdtui.openshift.objects.encode import encode_value
 from etcdtui.openshift.objects.encryption import parse_keys
 from etcdtui.openshift.objects.manifest import MASK
 from etcdtui.openshift.objects.wire import write_field
+from tests.support.backups.object_encoding import encode_value
 from tests.support.objects import ROUTE, SECRET, encrypt, make_encryption_config, write_backup
 
 LOGIN, WEB = "/kubernetes.io/secrets/shop/login", "/openshift.io/routes/shop/web"

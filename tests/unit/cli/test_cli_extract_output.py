@@ -13,7 +13,7 @@ import yaml
 
 from etcdtui.cli.main import main
 from etcdtui.local_files import PartialFile
-from etcdtui.openshift.objects.encode import encode_value
+from tests.support.backups.object_encoding import encode_value
 from tests.support.objects import write_backup
 from tests.support.proc import read_terminal
 

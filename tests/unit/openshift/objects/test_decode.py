@@ -11,11 +11,11 @@ import yaml
 
 from etcdtui.openshift.objects import decode, field_table
 from etcdtui.openshift.objects.decode import MAX_OBJECT_BYTES, PROTOBUF_MAGIC, decode_value
-from etcdtui.openshift.objects.encode import encode_value
 from etcdtui.openshift.objects.manifest import MASK, mask_secrets, strip_server_fields
 from etcdtui.openshift.objects.values import SPECIAL_TYPE_READERS
 from etcdtui.openshift.objects.wire import Undecodable, write_field
 from etcdtui.openshift.objects.yaml_writer import dump_yaml
+from tests.support.backups.object_encoding import encode_value
 from tests.support.objects import ROUTE, SECRET
 from tests.support.tiers import parametrize_by_tier
 
