@@ -136,7 +136,7 @@ def add_maintenance_verdicts(snapshot, answer, withheld):
     """Ask a copy of a view about one of the members that are refused for each set of reasons."""
     reference = get_reference(snapshot, Command.VIEW)
     questions = {
-        frozenset(reason.code for reason in decision.result.reasons): question
+        frozenset(reason.code for reason in decision.result.blockers): question
         for question, decision in reference.decisions.items()
         if decision.is_refused
     }

@@ -117,7 +117,7 @@ def _check_refusals(answer, reference, withheld):
 def _get_refusal_code(result):
     if isinstance(result, EtcdTuiError):
         return getattr(result, "code", None)
-    return next((reason.code for reason in result.reasons if reason.code), None)
+    return next((reason.code for reason in result.blockers), None)
 
 
 # -- Rule 4

@@ -46,7 +46,7 @@ OTHER_PURPOSES = {
         "describe_other_unhealthy_members",
         "_describe_members",
     },
-    "check a result": {"_check_cluster_healthy", "_lacks_readings"},
+    "check a result": {"_check_cluster_healthy", "list_silent_sources"},
 }
 NEEDING_PEERS = (
     Action.TAKE_DOWN,
