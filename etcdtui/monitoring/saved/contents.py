@@ -6,6 +6,7 @@ import json
 import re
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
+from decimal import Decimal
 from functools import cache, partial
 from pathlib import Path
 from typing import Any, TypeVar
@@ -32,6 +33,7 @@ _ETCD_INFO_PARSERS: dict[str, tuple[str, Callable[[str], Any]]] = {
     "endpoint_health": ("health", etcdctl_output.parse_endpoint_health),
     "alarm_list": ("alarms", etcdctl_output.parse_alarm_list),
 }
+_LONG_ID_PATTERN = re.compile(r'"(?:ID|member_id|cluster_id)": (\d{18,20})\b')
 _FIELDS_BY_COMMAND = {
     "member_list": {"header", "members"},
     "endpoint_status": {"Endpoint", "Status"},
@@ -93,7 +95,10 @@ class _LooseAnswers:
 
     def add(self, command: str, document: Any, path: Path) -> None:
         name, parse = _ETCD_INFO_PARSERS[command]
-        answer, first_path = parse(json.dumps(document)), self.paths.setdefault(name, path)
+        answer = parse(json.dumps(document))
+        if _has_rounded_ids(document):
+            raise UnexpectedOutput("its IDs are rounded, as by jq. Save etcdctl's output unchanged")
+        first_path = self.paths.setdefault(name, path)
         if self.by_field.setdefault(name, answer) != answer:
             names = join_with_and(sorted({format_path(first_path), format_path(path)}))
             raise ConfigError(
@@ -116,6 +121,12 @@ def _add_loose_file(api: SavedApi, answers: _LooseAnswers, path: Path, content: 
             # Without an alarm, etcdctl prints no list.
             has_answer |= isinstance(document, dict) and document.keys() <= {"header"}
     return has_answer or own_objects != SavedApi()
+
+
+def _has_rounded_ids(document: Any) -> bool:
+    """Before version 1.7, jq keeps 17 digits. Such IDs would seem to be another cluster's."""
+    ids = {int(digits) for digits in _LONG_ID_PATTERN.findall(json.dumps(document))}
+    return len(ids) > 1 and all(Decimal(repr(float(number))) == number for number in ids)
 
 
 def _identify_command(document: Any) -> str:

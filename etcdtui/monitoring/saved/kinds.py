@@ -82,7 +82,7 @@ def identify_kind(head: bytes) -> FileKind:
         if re.match(magic, head, re.DOTALL):
             return kind
     text = head.decode(detect_encoding(head), "replace").lstrip("\ufeff")
-    text = COLOUR_PATTERN.sub("", text).replace("\xa0", " ")
+    text = COLOUR_PATTERN.sub("", text).replace("\xa0", " ").replace("\r", "\n")
     if not text.strip():
         return FileKind.EMPTY
     known_count, unknown_count = count_log_lines(head)

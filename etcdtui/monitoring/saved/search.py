@@ -63,7 +63,10 @@ class _Search:
             if archive := next(filter(os.path.isfile, top.parents), None):
                 self._open_file(archive)
             if not self._was_top_seen and archive not in self._found.cut_off:
-                raise ConfigError(f"There is no file or directory {name}.", "Check the path given to --from.")
+                hint = "Check the path given to --from."
+                if name.startswith("stdin/"):
+                    hint = 'Save the input to a file, and put its name in place of "stdin".'
+                raise ConfigError(f"There is no file or directory {name}.", hint)
         if self._loose_count > MAX_LOOSE_FILES:
             step = "Pass the files that you need to --from."
             if not self._has_layout:
@@ -79,7 +82,7 @@ class _Search:
         for count, (directory, subdirectories, names) in enumerate(os.walk(self._top, onerror=report)):
             if count == MAX_SEARCHED_DIRECTORIES:
                 self._found.cut_off[self._top] = (
-                    f"only {MAX_SEARCHED_DIRECTORIES:,} directories were searched."
+                    f"only {MAX_SEARCHED_DIRECTORIES:,} directories were searched. Pass one of them."
                 )
                 return
             subdirectories[:] = sorted(name for name in subdirectories if name != ".git")

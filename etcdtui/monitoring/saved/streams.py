@@ -7,20 +7,24 @@ import gzip
 import io
 import lzma
 import math
+import struct
 import zipfile
 from collections.abc import Iterator
 from functools import partial
 from typing import Any
 
-from etcdtui.etcd.snapshot.resources_archive import ARCHIVE_ERRORS
-from etcdtui.monitoring.logs.saved_file import BLOCK_BYTES, UnreadableContent
+from etcdtui.monitoring.logs.saved_file import BLOCK_BYTES, READ_ERRORS, UnreadableContent
 from etcdtui.monitoring.saved.kinds import HEAD_BYTES, FileKind
 
 MAX_XZ_MEMORY_BYTES = 80 * 1024**2  # xz -9 needs 65 MiB
 DAMAGED = "it is truncated or damaged"
-# zipfile raises RuntimeError for encryption.
+# tarfile and zipfile let the errors of their own parsing through.
 STREAM_ERRORS: tuple[type[Exception], ...] = (
-    *ARCHIVE_ERRORS,
+    *READ_ERRORS,
+    ValueError,
+    LookupError,
+    ArithmeticError,
+    struct.error,
     lzma.LZMAError,
     zipfile.BadZipFile,
     RuntimeError,

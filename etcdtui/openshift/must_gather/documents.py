@@ -36,7 +36,7 @@ class _InvalidSyntax(UnexpectedOutput):
 
 def parse_documents(content: bytes) -> list[Any]:
     """Return the documents of a file. Raises UnexpectedOutput, whose message quotes nothing of the file."""
-    text = content.decode(json.detect_encoding(content), "replace").replace("\r\n", "\n")
+    text = re.sub(r"\r+\n?", "\n", content.decode(json.detect_encoding(content), "replace"))
     text = COLOUR_PATTERN.sub("", text).replace("\u00a0", " ")
     if indent := re.match(r"\n*( +)", text):  # as Markdown quotes code
         text = f"\n{text}".replace(f"\n{indent[1]}", "\n")[1:]

@@ -60,7 +60,7 @@ _OBJECT_DIRECTORIES = ("/namespaces/", "/cluster-scoped-resources/", "/etcd_info
 _IMAGE_MARK = "-sha256-"
 _COLLECTED_DIRECTORY_PATTERN = re.compile(
     "/(?:namespaces|cluster-scoped-resources|etcd_info|(?:host_service|audit|network)_logs|insights-data"
-    f"|rendered-assets)/|{_IMAGE_MARK}[0-9a-f]+/[^/]+/"
+    f"|static-pods|rendered-assets)/|_logs_kubelet[.]gz$|{_IMAGE_MARK}[0-9a-f]+/[^/]+/"
 )
 
 

@@ -235,6 +235,17 @@ def test_status_without_the_member_list_asks_for_it(gather, read_refusal):
     )
 
 
+def test_ids_that_jq_has_rounded_are_refused(read_refusal):
+    answer = {"header": {"cluster_id": 14841639068965180000}, "members": [{"ID": 10276657743932975000}]}
+    assert "IDs are rounded" in read_refusal(write("members", json.dumps(answer)))
+
+
+@pytest.mark.parametrize("line_end", ["\r", "\r\r\n"])
+def test_paste_with_a_terminals_line_ends_is_read(read, line_end):
+    text = f"$ oc get\n{yaml.safe_dump(make_sick_operator())}$ ".replace("\n", line_end)
+    assert read(write("paste", text))["verdict"] == "DEGRADED"
+
+
 def test_answers_of_two_moments_are_not_mixed(gather, read_refusal):
     write("before", paste_answers(gather, "member_list", "endpoint_status"))
     gather.silence("cp-b")
