@@ -6,6 +6,7 @@ from collections.abc import Collection
 
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.measurements.prometheus_data import ALERTS_MAX_AGE_SECONDS
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
 from etcdtui.model.cluster.view import METRICS_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.findings.codes import FindingCode
@@ -18,7 +19,7 @@ SourceKey = tuple[str, str]  # its kind and its name
 def list_silent_sources(view: ClusterView, health: ClusterHealth) -> frozenset[SourceKey]:
     """Return the sources that rules cannot read now, including those that no verdict has to name."""
     silent: set[SourceKey] = {(source.kind, source.name) for source in list_unread_sources(view)}
-    silent |= {(SourceKind.API, part) for part, _ in view.platform.iter_unknown_parts()}
+    silent |= {(SourceKind.API, part) for part in ApiPart if view.platform.is_unknown(part)}
     if view.prometheus.alerts.get_if_fresh(view.now, ALERTS_MAX_AGE_SECONDS) is None:
         silent.add(("alerts", ""))
     for row in health.members:

@@ -133,6 +133,9 @@ class PlatformFacts:
                     fact = replace(fact, subject=f"the other {part.subject.removeprefix('the ')}")
                 yield part, fact
 
+    def is_unknown(self, part: ApiPart) -> bool:
+        return isinstance(getattr(self, part.name.lower()), Unknown)
+
     def _is_needed(self, part: ApiPart) -> bool:
         if part is ApiPart.ENDPOINTS:
             return self.is_operator_disconnected

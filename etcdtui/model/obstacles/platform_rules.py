@@ -44,6 +44,7 @@ def require_api_read(situation: Situation) -> Iterator[Obstacle]:
     # A login with the permissions for monitoring cannot read all of these, so they block only while late.
     optional = (facts.etcd_operator, facts.topology, facts.machines, facts.pools, facts.revision_voters)
     seen_names = {operator.name for operator in facts.seen_operators}
+    hint = f"To check your access, run: {view.hints.format_cli_command('doctor')}"
     if not view.api_configured:
         yield Obstacle.from_warning(
             Refusal.NO_API, "rollouts and nodes were not checked: no API is configured"
@@ -53,12 +54,14 @@ def require_api_read(situation: Situation) -> Iterator[Obstacle]:
         if view.api.problem:
             state = f"is not responding: {sanitize(view.api.problem.message).rstrip('.')}"
         reason = f"rollouts and nodes cannot be checked, because the API {state}"
-        yield Obstacle(Refusal.NO_API, reason, kind=ObstacleKind.UNKNOWN)
+        yield Obstacle(Refusal.NO_API, reason, hint, kind=ObstacleKind.UNKNOWN)
     elif awaited := (*list_unknown(facts.nodes, facts.pods, facts.operators), *select_late(optional)):
         reason = f"rollouts and nodes cannot be checked without {describe_unknown(awaited)}"
-        yield Obstacle(Refusal.NO_API, reason, kind=ObstacleKind.UNKNOWN)
+        yield Obstacle(Refusal.NO_API, reason, hint, kind=ObstacleKind.UNKNOWN)
     elif missing := [name for name in CONTROL_PLANE_OPERATORS if name not in seen_names]:
-        yield Obstacle(Refusal.NO_API, f"the rollout state of {join_with_and(missing)} could not be read")
+        yield Obstacle(
+            Refusal.NO_API, f"the rollout state of {join_with_and(missing)} could not be read", hint
+        )
     elif unread := list_unknown(facts.etcd_operator, facts.topology):
         yield Obstacle.from_warning(Refusal.NO_API, f"the API did not show {describe_unknown(unread)}")
 
@@ -105,21 +108,23 @@ def require_ready_nodes_and_pods(situation: Situation) -> Iterator[Obstacle]:
     if isinstance(facts.nodes, Unknown):
         return
 
+    hint = "To see why, run: oc get nodes,pods -n openshift-etcd -o wide"
+
     def report_unready(name: str, state: str) -> Obstacle:
         is_target = name == situation.node.name
-        return Obstacle.from_warning(code, f"{state} already") if is_target else Obstacle(code, state)
+        return Obstacle.from_warning(code, f"{state} already") if is_target else Obstacle(code, state, hint)
 
     for node in facts.nodes:
         if not node.ready:
             yield report_unready(node.name, f"the node {sanitize(node.name, 100)} is not Ready")
     for member in (row.member for row in situation.health.members if row.member.started):
         if all(node.name != member.name for node in facts.nodes):
-            yield Obstacle(code, f"the API has no node {member.label}")
+            yield Obstacle(code, f"the API has no node {member.label}", hint)
         pod, subject = facts.find_pod_on_node(member.name), f"the etcd pod on {member.label}"
         if isinstance(pod, Unknown):
             continue
         if pod is None:
-            yield Obstacle(code, f"{subject} is missing")
+            yield Obstacle(code, f"{subject} is missing", hint)
         elif not pod.is_ready:
             yield report_unready(member.name, f"{subject} is {pod.ready}/{pod.containers} ready")
     if names := [sanitize(n.name, 100) for n in join_nodes(situation.view) if n.api_node and not n.row]:

@@ -108,9 +108,11 @@ class _RestartRule:
             hint = f"Uncordon {sanitize(situation.node.name, 100)}, then wait until it has finished."
         are_all_available = all(node.ready and not node.cordoned for node in nodes)
         for pool in (pool for pool in facts.seen_pools if not pool.paused):
-            if pool.updated < min(pool.nodes, len(relevant)):
+            # A pool can count more nodes than were seen, so it is capped only if one was left out here.
+            node_count = pool.nodes if len(relevant) == len(nodes) else min(pool.nodes, len(relevant))
+            if pool.updated < node_count:
                 state = f"is updating ({pool.updated} of {format_count(pool.nodes, 'node')} done)"
-            elif pool.updating and are_all_available and pool.nodes <= len(relevant):
+            elif pool.updating and are_all_available and pool.nodes == node_count:
                 state = "is about to update its nodes"
             else:
                 continue

@@ -46,7 +46,6 @@ from etcdtui.procedures.obstacle_checks import (
     Intent,
     add_probes,
     check_no_new_risk,
-    find_awaited_source,
     name_missing_probes,
 )
 from etcdtui.procedures.planning import PlanContext
@@ -65,6 +64,7 @@ class DefragmentDecision:
     turns: tuple[DefragmentTarget, ...]
     accept: tuple[AcceptableRisk, ...] = ()
     has_api: bool = False  # the API answered during planning, so the user expects rollouts to be noticed
+    unread_parts: tuple[str, ...] = ()  # of the API, which had failed by then, and which the plan named
 
 
 @dataclass(frozen=True, slots=True)
@@ -147,9 +147,9 @@ def plan_defragmentation(view: ClusterView, cluster: ClusterAccess, *, procedure
         f"Databases: {sizes}.",
         *_describe_automatic_defragmentation(view, cluster),
     )
-    awaited = find_awaited_source(obstacles, expects_api=True)
-    has_api = view.api_gap is None and (awaited is None or awaited.is_late)
-    procedure = build(procedure_id, view.name, DefragmentDecision(targets, risks, has_api), reasons)
+    failed_parts = tuple(part.value for part, gap in view.platform.iter_unknown_parts() if not gap.is_late)
+    decision = DefragmentDecision(targets, risks, view.api_gap is None, failed_parts)
+    procedure = build(procedure_id, view.name, decision, reasons)
     return name_missing_probes(procedure, obstacles)
 
 
@@ -239,7 +239,11 @@ def _make_conditions(decision: DefragmentDecision, steps: tuple[Step, ...]) -> t
 
 @deferred
 def _check_undisturbed(context: StepContext, decision: DefragmentDecision) -> CheckResult:
-    result = check_no_new_risk(_INTENT, decision.accept, expects_api=decision.has_api)(context)
+    unread_parts = {part for part, _ in context.view().platform.iter_unknown_parts()}
+    is_expected = bool(unread_parts) and unread_parts.issubset(decision.unread_parts)
+    result = check_no_new_risk(_INTENT, decision.accept, expects_api=decision.has_api and not is_expected)(
+        context
+    )
     if result.code is not Refusal.NO_API:
         return result
     return replace(

@@ -31,7 +31,7 @@ from etcdtui.model.cluster.view import (
     HOST_MAX_AGE_SECONDS,
     ClusterView,
 )
-from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.model.sources.unknown import Unknown, get_seen, list_unknown
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 NODE_STARTUP_SECONDS = 600.0  # for a new Node to become Ready
@@ -90,12 +90,12 @@ def is_revision_pending(view: ClusterView, revision_voters: frozenset[int] | Non
 
 def is_rollout_due(view: ClusterView) -> bool | Unknown:
     """Return whether the etcd operator has a revision to roll out, or has yet to make one."""
-    operator, voters = view.platform.etcd_operator, view.platform.revision_voters
-    if isinstance(operator, Unknown):
-        return operator
-    if operator is not None and operator.nodes_behind:
+    facts = view.platform
+    if facts.seen_etcd_operator.nodes_behind or is_revision_pending(
+        view, get_seen(facts.revision_voters, None)
+    ):
         return True
-    return voters if isinstance(voters, Unknown) else is_revision_pending(view, voters)
+    return next(iter(list_unknown(facts.etcd_operator, facts.revision_voters)), False)
 
 
 def is_guard_blocking(report: OperatorReport, health: ClusterHealth) -> bool:
@@ -168,6 +168,8 @@ def describe_overdue_rollout(view: ClusterView) -> OpenItem | None:
             return None
         state = f"the rollout has not finished after {format_duration(view.now - since)}"
         return explain_overdue_rollout(view, "etcd", state)
+    if isinstance(view.platform.etcd_operator, Unknown):
+        return None  # only its status shows that no rollout has started
     if is_rollout_due(view) is not True or (seconds := count_quiet_seconds(view)) < ROLLOUT_OVERDUE_SECONDS:
         return None
     state = f"the rollout has not started after {format_duration(seconds)}"

@@ -9,13 +9,14 @@ import pytest
 
 from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.cluster.nodes import find_member_node
+from etcdtui.model.cluster.platform import PoolFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
 from etcdtui.model.obstacles.table import RULES_BY_ACTION, list_obstacles
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import UnknownReason
-from tests.support.clusters.api_facts import without_parts
+from tests.support.clusters.api_facts import with_facts, without_parts
 from tests.support.clusters.maintenance_views import list_messages, make_maintenance_ready_view
 from tests.support.clusters.views import make_down_endpoint
 from tests.support.source_calls import PACKAGE
@@ -135,3 +136,15 @@ def test_maintenance_waits_for_the_lock_of_a_late_host_and_names_one_that_has_fa
     assert check_with(Reading()).is_unknown
     verdict = check_with(Reading(problem=Problem(Fault.SILENT, "It does not respond.")))
     assert verdict.allowed and "masternode3" in verdict.message and "locks" in verdict.message
+
+
+def test_pending_revision_refuses_maintenance_even_if_the_operator_is_unread():
+    view = with_facts(make_maintenance_ready_view(), revision_voters=frozenset({0xA1}))
+    view = without_parts(view, ApiPart.ETCD_OPERATOR, reason=UnknownReason.FORBIDDEN)
+    assert find_blocker(ask(view, Action.TAKE_DOWN)).code == "rollout-running"
+
+
+@pytest.mark.parametrize("updated", [3, 4])
+def test_updating_pool_that_counts_a_deleted_node_refuses_maintenance(updated):
+    view = with_facts(make_maintenance_ready_view(), pools=(PoolFacts("master", 4, updated, updating=True),))
+    assert find_blocker(ask(view, Action.TAKE_DOWN)).code == "update-running"
