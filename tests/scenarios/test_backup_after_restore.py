@@ -3,9 +3,9 @@
 import shutil
 
 import pytest
-from etcdtui.model.advice.recent_backup import check_recent_backup
 
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup
@@ -24,10 +24,10 @@ def judge_backups(etcdtui):
     etcdtui.monitor.refresh_backup_listings()
     view = etcdtui.wait(30)
     (finding,) = (finding for finding in assess_cluster(view).findings if finding.key == "backup")
-    (reason,) = check_recent_backup(view)
+    blockers = check_take_down(view, view.members.value.members[0].id).blockers
     return (
         finding.code,
-        reason.code,
+        next((blocker.code for blocker in blockers if blocker.code is Refusal.NO_BACKUP), None),
         bool(describe_reused_backup(view)),
         check_fresh_backup(etcdtui.monitor).allowed,
     )

@@ -199,3 +199,14 @@ def test_maintenance_command_prints_a_row_for_each_reason_and_a_code_for_each_bl
         (reason["weight"], reason["code"]) for reason in json.loads(capsys.readouterr().out)["reasons"]
     }
     assert reasons == {("no", "update-running"), ("no", "no-backup"), ("warning", None), ("ok", None)}
+
+
+@pytest.mark.parametrize(("later_parts", "count"), [((), 3), ((ApiPart.NODES,), 1)])
+def test_defragmentation_does_without_only_the_parts_that_its_plan_named(simulate, later_parts, count):
+    cluster, etcdtui = simulate()
+    add_free_pages(cluster)
+    parts = [ApiPart.POOLS]
+    distort_views(etcdtui, lambda view: without_parts(view, *parts, reason=UnknownReason.FAILED))
+    user = User().at("defragment a2", StepState.DONE, lambda: parts.extend(later_parts))
+    etcdtui.run(etcdtui.plan(DefragmentRequest()), user)
+    assert len(cluster.list_changes("defrag")) == count

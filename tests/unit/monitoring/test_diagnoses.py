@@ -72,7 +72,7 @@ def test_status_shows_a_running_defragmentation_and_advises_waiting() -> None:
     status = status_to_json(assess_cluster(view))
     assert status["members"][2]["cause"] == first.cause == "being-defragmented"
     assert first.severity is Severity.ADVICE and "3 min so far" in first.summary
-    assert first.action is not None and first.action.kind is NextStepKind.WAIT
+    assert first.step is not None and first.step.kind is NextStepKind.WAIT
 
 
 def test_watcher_probes_a_failed_member_with_backoff_until_it_recovers(
