@@ -10,6 +10,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.object_store import NODES
 from etcdtui.model.advice.restore_advice import RestoreNeed
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.openshift.csrs import AUTO_APPROVAL_SECONDS
 from etcdtui.procedures.restore.advice import advise_on_survey
@@ -219,7 +220,9 @@ class Follower:
         if situation in self._taken or len(self._taken) > MAX_ACTIONS:
             raise Violation(Failure.CIRCLE, _describe(step))
         self._taken.add(situation)
-        if step.kind is NextStepKind.MANUAL:
+        if step.problem == FindingCode.BACKUP_UNVERIFIED:  # the user may verify that one, or take another
+            self._run_command(NextStep(NextStepKind.BACKUP, step.message, command="etcdtui backup"))
+        elif step.kind is NextStepKind.MANUAL:
             self._work_by_hand(step)
         else:
             self._run_command(step)
