@@ -9,7 +9,7 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui.cli.health.next_steps import format_manual_repair, format_next_steps
-from etcdtui.cli.health.status_text import format_evidence, unread_to_json
+from etcdtui.cli.health.status_text import format_evidence, origin_to_json, unread_to_json
 from etcdtui.cli.options import EXIT_UNKNOWN
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_node, list_members
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
@@ -78,6 +78,7 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
             ],
             "next_steps": [step_to_json(step) for step in assessment.next_steps],
             "not_read": unread_to_json(view),
+            "saved": origin_to_json(view.origin),
         }
         print(json.dumps(document, indent=2))
     else:

@@ -66,7 +66,7 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
         "schema": SCHEMA_VERSION,
         "cluster": view.name,
         "at": view.now,
-        "saved": _origin_to_json(view.origin),
+        "saved": origin_to_json(view.origin),
         "verdict": health.level.json_value,
         "headline": assessment.headline[0],
         "exit_code": int(health.level),
@@ -118,7 +118,7 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
     }
 
 
-def _origin_to_json(origin: Origin | None) -> dict[str, Any] | None:
+def origin_to_json(origin: Origin | None) -> dict[str, Any] | None:
     if origin is None:
         return None
     return {

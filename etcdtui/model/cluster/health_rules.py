@@ -34,12 +34,31 @@ def assess_cluster_health(view: ClusterView) -> ClusterHealth:
     """Return the cluster's health as shown in the header and the member table."""
     rows = build_member_rows(view)
     health = replace(_assess_members(view, rows), invariants=check_invariants(view, rows))
+    if _lacks_only_saved_answers(view, health):
+        return replace(health, level=HealthLevel.UNKNOWN)
     if not health.violations or health.level not in (HealthLevel.HEALTHY, HealthLevel.DEGRADED):
         return health
     sentences = [f"{violation.summary}." for violation in health.violations]
     if any(not row.is_voting and not row.member.learner for row in rows):
         sentences.append(health.summary)
     return replace(health, level=HealthLevel.DEGRADED, summary=" ".join(sentences))
+
+
+def _lacks_only_saved_answers(view: ClusterView, health: ClusterHealth) -> bool:
+    """Return whether nothing but a gap in the files speaks against a healthy cluster."""
+    # A whole archive of gather keeps the verdict that it had live.
+    if view.origin is None or (view.origin.has_hosts and not view.origin.problems):
+        return False
+    unhealthy = [row for row in health.members if not row.is_healthy and not row.member.learner]
+    report = view.platform.etcd_report.member_report
+    return (
+        health.is_confirmed_by_etcd
+        and {row.state for row in unhealthy} == {MemberState.UNKNOWN}
+        and all(row.problem is None or row.problem.fault is Fault.NOT_QUERIED for row in unhealthy)
+        and not health.violations
+        and not _count_nodes_if_more_than_voters(view, health.quorum)
+        and (report is None or report.available == report.members)
+    )
 
 
 def _assess_members(view: ClusterView, rows: tuple[MemberHealth, ...]) -> ClusterHealth:
@@ -221,7 +240,7 @@ def _explain_unknown_health(view: ClusterView) -> str:
             )
         if host.missing_tools:
             return f"{transport_status}, but etcd cannot be queried from {host.name}: {host.missing_tools[0]}"
-    if view.api_configured and view.api.problem and not view.hosts:
+    if view.api_problem and view.api.problem and not view.hosts:
         return f"The API is not responding: {view.api.problem.message}"
     if are_nodes_forbidden(view) and not view.hosts:
         return "This login cannot see any control plane nodes."

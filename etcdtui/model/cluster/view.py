@@ -32,7 +32,7 @@ from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import DiskMetrics, EndpointStatus, Member, MemberList
 from etcdtui.model.sources.logins import PendingLogin
 from etcdtui.model.sources.origin import Origin
-from etcdtui.model.sources.problems import Problem
+from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 
@@ -225,7 +225,8 @@ class ClusterView:
     @property
     def api_problem(self) -> Problem | None:
         """Why the API fails, or else why the login does while a host stands in."""
-        return (self.api.problem or self.api_route.login_problem) if self.api_configured else None
+        problem = self.api.problem or self.api_route.login_problem
+        return problem if self.api_configured and problem and problem.fault is not Fault.NOT_SAVED else None
 
     @property
     def has_host_api(self) -> bool:

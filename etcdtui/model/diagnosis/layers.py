@@ -404,7 +404,7 @@ def _check_node(evidence: Evidence) -> _LayerResult:
         return LayerStatus.NOT_CHECKED, "no Kubernetes API configured", ()
     if isinstance(nodes := evidence.view.platform.nodes, Unknown):
         problem = evidence.view.api.problem
-        if problem is None:
+        if problem is None or problem.fault is Fault.NOT_SAVED:
             return LayerStatus.UNKNOWN, f"not read: {nodes.explanation}", ()
         return LayerStatus.UNKNOWN, "the API is not responding", [problem.message]
     machine = evidence.probe.machine

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from collections import deque
 from collections.abc import Callable, Sequence
 from dataclasses import replace
@@ -18,7 +19,8 @@ from etcdtui.monitoring.logs.saved_file import READ_ERRORS, SavedFileParser
 from etcdtui.openshift.logs.saved_layout import SavedLog
 from etcdtui.text import describe_exception, sanitize
 
-MAX_REVIEWED_ENTRIES = 250_000  # of all members together; each takes about 600 bytes
+MAX_REVIEWED_BYTES = 160 * 1024**2  # in memory, of all members together; about 250,000 usual warnings
+_BYTES_PER_ENTRY = 200  # without its text
 
 
 def add_log_review(
@@ -30,7 +32,7 @@ def add_log_review(
     entries: list[LogEntry] = []
     for host in hosts:
         own_logs = [log for log in etcd_logs if log.host == host]
-        entries += _read_telling_entries(own_logs, view.now, MAX_REVIEWED_ENTRIES // len(hosts), on_problem)
+        entries += _read_telling_entries(own_logs, view.now, MAX_REVIEWED_BYTES // len(hosts), on_problem)
     times = [entry.at for entry in entries if entry.has_own_time]
     if not times:
         return view
@@ -51,19 +53,29 @@ def _rank_by_age(log: SavedLog) -> tuple[bool, bool, str]:
 
 
 def _read_telling_entries(
-    logs: Sequence[SavedLog], now: float, limit: int, on_problem: Callable[[str], None]
+    logs: Sequence[SavedLog], now: float, max_bytes: int, on_problem: Callable[[str], None]
 ) -> deque[LogEntry]:
-    kept: deque[LogEntry] = deque(maxlen=limit)
+    kept: deque[LogEntry] = deque()
+    kept_bytes, was_cut = 0, False
     for log in logs:
         try:
             for entries in SavedFileParser(log, now).parse_all():
-                # The first line dates the start of the log.
-                kept.extend(entry for entry in entries if not kept or _is_telling(entry))
+                for entry in entries:
+                    if not kept or _is_telling(entry):  # The first line dates the start of the log.
+                        kept.append(entry)
+                        kept_bytes += _measure_bytes(entry)
+                while kept_bytes > max_bytes:
+                    kept_bytes -= _measure_bytes(kept.popleft())
+                    was_cut = True
         except READ_ERRORS as error:
             on_problem(f"Cannot read {sanitize(str(log.path), 1000)}: {describe_exception(error)}.")
-    if len(kept) == limit:
-        on_problem(f"Only the last {limit:,} warnings in the log of {logs[0].host} were judged.")
+    if was_cut:
+        on_problem(f"Only the last {len(kept):,} warnings in the log of {logs[0].host} were judged.")
     return kept
+
+
+def _measure_bytes(entry: LogEntry) -> int:
+    return _BYTES_PER_ENTRY + sys.getsizeof(entry.text)
 
 
 def _is_telling(entry: LogEntry) -> bool:

@@ -2,11 +2,12 @@
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import Any
 
-from etcdtui.errors import NotFound, UnexpectedOutput
+from etcdtui.errors import ConfigError, NotFound, UnexpectedOutput
 from etcdtui.model.cluster.platform_facts import ApiPart, PartialLists, PlatformFacts
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
@@ -14,9 +15,11 @@ from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift import api_objects, machine_api, operator_activity
 from etcdtui.openshift.api_parts import READ_SEQUENCES, GetList, can_read_part, combine_parts, read_part
 from etcdtui.openshift.json_values import dict_at, dicts_at, text_at
+from etcdtui.text import format_size
 
 SavedObject = Mapping[str, Any]
 
+MAX_OBJECTS_BYTES = 256 * 1024**2  # in memory, of all files together
 _RESOURCE_BY_KIND = {
     "Node": "nodes",
     "Etcd": "etcds",
@@ -57,9 +60,13 @@ class SavedApi:
     _objects: dict[str, dict[str, SavedObject]] = field(default_factory=dict)
     _listed: set[str] = field(default_factory=set)  # a whole list of these was saved
     _incomplete: set[str] = field(default_factory=set)
+    _kept_bytes: int = 0
 
     def add_document(self, document: Any, resource: str = "") -> None:
-        """Add an object or a list. ``resource`` is for those without a kind. Raises UnexpectedOutput."""
+        """Add an object or a list. ``resource`` is for those without a kind.
+
+        Raises UnexpectedOutput, or ConfigError once the objects take too much memory.
+        """
         kind = text_at(document, "kind")
         if "items" not in dict_at(document):
             self._add_object(document, resource)
@@ -89,7 +96,14 @@ class SavedApi:
         if resource == "clusterversions":
             self.cluster_ids.add(text_at(item, "spec", "clusterID"))
         objects = self._objects.setdefault(resource, {})
-        objects[name] = max(item, objects.get(name, item), key=_get_resource_version)
+        previous = objects.get(name)
+        objects[name] = max(item, previous or item, key=_get_resource_version)
+        self._kept_bytes += _measure_bytes(objects[name]) - _measure_bytes(previous)
+        if self._kept_bytes > MAX_OBJECTS_BYTES:
+            raise ConfigError(
+                f"The saved objects need more than {format_size(MAX_OBJECTS_BYTES)} of memory.",
+                "Pass only the files about the control plane to --from.",
+            )
         return resource
 
     def mark_incomplete(self, resource: str) -> None:
@@ -160,6 +174,19 @@ def guess_resource(path: str) -> str:
             if name in (resource, resource.removesuffix("s")) or f"cluster{name}s" == resource:
                 return resource
     return ""
+
+
+def _measure_bytes(item: SavedObject | None) -> int:
+    pending: list[Any] = [item] if item else []
+    size = 0
+    while pending:
+        value = pending.pop()
+        size += sys.getsizeof(value)
+        if isinstance(value, dict):
+            pending += (*value, *value.values())
+        elif isinstance(value, list):
+            pending += value
+    return size
 
 
 def _get_resource_version(item: SavedObject) -> tuple[int, str]:

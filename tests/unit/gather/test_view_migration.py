@@ -155,6 +155,14 @@ def test_member_with_an_unreadable_answer_is_unknown_and_not_down(open_view, rea
         MemberState.HEALTHY,
         MemberState.UNKNOWN,
     }
+    assert conclude(view)["verdict"] == "CANNOT TELL"
+
+
+def test_unreadable_api_reading_is_unknown_and_no_outage(open_view):
+    view = open_view(put_unknown_value("0.5.0/healthy", ("api",)))
+    codes = {finding.code for finding in assess_cluster(view).findings}
+    assert "not-read" in codes and "api-unavailable" not in codes
+    assert view.platform.nodes.reason is UnknownReason.NOT_SAVED
 
 
 def test_missing_host_fact_makes_only_that_host_unknown(open_view):

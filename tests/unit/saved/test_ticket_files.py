@@ -18,7 +18,8 @@ import yaml
 
 from etcdtui.cli.main import main
 from etcdtui.errors import EtcdTuiError, UnexpectedOutput
-from etcdtui.monitoring.saved import search
+from etcdtui.monitoring.saved import log_review, search
+from etcdtui.openshift.must_gather import saved_api
 from etcdtui.openshift.must_gather.documents import parse_documents
 from tests.support.logs.sample_lines import make_line, make_slow_read
 from tests.support.must_gather import DAY, NOW, ROOT, MustGather, make_condition, make_list, make_object
@@ -289,3 +290,24 @@ def test_installers_bundle_gives_each_hosts_log_once_beside_its_packed_copy(read
         write(name, text)
     summary = read(".", command="logs --summary")
     assert (summary["members"], summary["lines"]) == (["192.0.2.1", "bootstrap"], 2)
+
+
+def test_objects_of_all_files_share_one_limit(monkeypatch, read, read_refusal):
+    monkeypatch.setattr(saved_api, "MAX_OBJECTS_BYTES", 150_000)
+    for path in map(Path, ("copies/a.json", "copies/again/a.json", "b.json")):
+        write(path, json.dumps(make_object("Node", path.stem, {"images": ["x" * 100_000]})))
+    assert read("copies")["saved"]["problems"] == []
+    assert "objects need more than" in read_refusal(".")
+
+
+def test_review_of_long_warnings_is_cut_by_their_size(monkeypatch, read):
+    monkeypatch.setattr(log_review, "MAX_REVIEWED_BYTES", 35_000)
+    log = write("cp-a.log", f"{make_line(NOW, 'warn', 'x' * 10_000)}\n" * 5)
+    assert read(log)["saved"]["problems"] == ["Only the last 3 warnings in the log of cp-a were judged."]
+
+
+def test_diagnose_json_names_what_was_left_out(read):
+    write("operator.json", json.dumps(make_sick_operator()))
+    write("screen.png", b"\x89PNG")
+    (left_out,) = read(".", command="diagnose")["saved"]["left_out"]
+    assert left_out.startswith("screen.png is a picture")
