@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import re
+import sys
 from collections.abc import Iterable
 from typing import Any
 
@@ -11,8 +12,10 @@ import yaml
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd.logs.line_formats import COLOUR_PATTERN
+from etcdtui.text import format_size
 
 MAX_DEPTH = 100
+MAX_TEXT_BYTES = 128 * 1024**2  # in memory, where one emoji makes each character take four bytes
 MAX_VALUES = 2_000_000  # in one file; a Node has about a thousand
 _TOO_MANY_VALUES = f"it has more than {MAX_VALUES:,} values"
 _VALUE_START_PATTERN = re.compile(r"\S")
@@ -36,7 +39,10 @@ class _InvalidSyntax(UnexpectedOutput):
 
 def parse_documents(content: bytes) -> list[Any]:
     """Return the documents of a file. Raises UnexpectedOutput, whose message quotes nothing of the file."""
-    text = re.sub(r"\r+\n?", "\n", content.decode(json.detect_encoding(content), "replace"))
+    text = content.decode(json.detect_encoding(content), "replace")
+    if sys.getsizeof(text) > MAX_TEXT_BYTES:
+        raise UnexpectedOutput(f"its text needs more than {format_size(MAX_TEXT_BYTES)} of memory")
+    text = re.sub(r"\r+\n?", "\n", text)
     text = COLOUR_PATTERN.sub("", text).replace("\u00a0", " ")
     if indent := re.match(r"\n*( +)", text):  # as Markdown quotes code
         text = f"\n{text}".replace(f"\n{indent[1]}", "\n")[1:]

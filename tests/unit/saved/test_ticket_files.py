@@ -311,3 +311,11 @@ def test_diagnose_json_names_what_was_left_out(read):
     write("screen.png", b"\x89PNG")
     (left_out,) = read(".", command="diagnose")["saved"]["left_out"]
     assert left_out.startswith("screen.png is a picture")
+
+
+def test_text_is_limited_by_its_size_in_memory(monkeypatch):
+    monkeypatch.setattr("etcdtui.openshift.must_gather.documents.MAX_TEXT_BYTES", 2000)
+    text = f"kind: {'x' * 1000}"
+    assert parse_documents(text.encode())
+    with pytest.raises(UnexpectedOutput, match="of memory"):
+        parse_documents(f"{text}\N{FIRE}".encode())
