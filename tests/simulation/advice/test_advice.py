@@ -22,6 +22,7 @@ QUICK_STATES = ("all/stopped", "abandoned/api/host-kept/member-removed")
 CI_STATES = (
     "same/disk-full,db",
     "two/stopped,slow",
+    "planned/set/host-kept/redeployed",
     "abandoned/etcd-restore/restored",
     "refused/two/corrupt,kubelet",
     "refused/two/wrong-name,kubelet",
