@@ -18,7 +18,10 @@ SourceKey = tuple[str, str]  # its kind and its name
 
 def list_silent_sources(view: ClusterView, health: ClusterHealth) -> frozenset[SourceKey]:
     """Return the sources that rules cannot read now, including those that no verdict has to name."""
-    silent: set[SourceKey] = {(source.kind, source.name) for source in list_unread_sources(view)}
+    unread = list_unread_sources(view)
+    silent: set[SourceKey] = {(source.kind, source.name) for source in unread}
+    # Some rules do without a source that has failed, but say nothing while it may still answer.
+    silent |= {(f"late {source.kind}", source.name) for source in unread if source.unknown.is_late}
     silent |= {(SourceKind.API, part) for part in ApiPart if view.platform.is_unknown(part)}
     if view.prometheus.alerts.get_if_fresh(view.now, ALERTS_MAX_AGE_SECONDS) is None:
         silent.add(("alerts", ""))
