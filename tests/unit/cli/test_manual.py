@@ -39,6 +39,7 @@ README = Path(__file__).parents[3] / "README.md"
 PACKAGE_DIRECTORY = PAGES_DIRECTORY.parent
 PAGES = list_pages()
 CONTRIBUTING = README.with_name("CONTRIBUTING.md")
+DESIGN = README.with_name("DESIGN.md")
 CODE_READMES = sorted(
     path
     for directory in (PACKAGE_DIRECTORY, README.with_name("tests"))
@@ -50,6 +51,7 @@ DOCUMENT_FILES = [
     PAGES_DIRECTORY / "README.md",
     README,
     CONTRIBUTING,
+    DESIGN,
     README.with_name("CHANGELOG.md"),
     *(PAGES_DIRECTORY / f"{page.topic}.md" for page in PAGES),
 ]
@@ -370,9 +372,13 @@ def test_keys_page_lists_every_dashboard_command_with_its_key():
 
 
 def read_code_notes() -> str:
-    """Return the sections of CONTRIBUTING.md that refer to the source code."""
+    """Return the design rules, and the sections of CONTRIBUTING.md that refer to the source code."""
     text = CONTRIBUTING.read_text(encoding="utf-8")
-    return extract_section(text, "Architecture") + extract_section(text, "Adding a feature")
+    return (
+        extract_section(text, "Architecture")
+        + extract_section(text, "Adding a feature")
+        + DESIGN.read_text("utf-8")
+    )
 
 
 def test_architecture_notes_list_exactly_the_packages_that_exist():
