@@ -3,20 +3,19 @@
 from __future__ import annotations
 
 import os
-import subprocess
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from functools import cache
 from pathlib import Path
 
-from etcdtui.errors import EtcdTuiError
 from tests.bench.launch import make_environment
 from tests.bench.report import Result, format_milliseconds
 from tests.bench.terminal import TerminalProgram
+from tests.support.releases import extract_release
 
 REPOSITORY = Path(__file__).resolve().parents[2]
-BASELINE, CURRENT = VERSIONS = ("585636e2", "current")
+BASELINE, CURRENT = VERSIONS = ("0.5.0", "current")
 # With the real thresholds, a busy machine looks like a slow cluster, which the dashboard would profile.
 STARTUP_DIRECTORY, SLOWNESS_FACTOR = "tests/support/child_startup", 100
 SETTLE_SECONDS = 12.0  # after the verdict, until the work of the start is over
@@ -33,7 +32,7 @@ def run_version(
     version: str, directory: Path, config: Path, module_args: Sequence[str] = ("etcdtui",)
 ) -> Iterator[TerminalProgram]:
     """Run a version's dashboard, with its own state for each lab."""
-    source = REPOSITORY if version == CURRENT else _export_baseline(directory / BASELINE)
+    source = REPOSITORY if version == CURRENT else _export_baseline(directory)
     env = make_environment(directory) | {
         "XDG_STATE_HOME": str(config.parent / f"state-{version}"),
         "PYTHONPATH": f"{source}{os.pathsep}{source / STARTUP_DIRECTORY}",
@@ -57,11 +56,5 @@ def compare_times(
 
 
 @cache
-def _export_baseline(target: Path) -> Path:
-    argv = ["git", "-C", str(REPOSITORY), "archive", BASELINE, "etcdtui", STARTUP_DIRECTORY]
-    archive = subprocess.run(argv, capture_output=True, check=False)
-    if archive.returncode:
-        raise EtcdTuiError(f"git cannot export {BASELINE}.", "Use a clone with the full history.")
-    target.mkdir(exist_ok=True)
-    subprocess.run(["tar", "-x", "-C", str(target)], input=archive.stdout, check=True)
-    return target
+def _export_baseline(directory: Path) -> Path:
+    return extract_release(BASELINE, directory, STARTUP_DIRECTORY)

@@ -22,7 +22,7 @@ from tests.bench.report import Result, format_milliseconds, p95
 from tests.bench.startup import HEALTHY_VERDICT
 from tests.bench.terminal import TerminalProgram
 
-MAX_KEY_RATIO = 0.5  # of the baseline
+MAX_KEY_RATIO = 1.1  # of the baseline
 MAX_FROZEN_RATIO = 1.5  # of the time while the hosts respond
 MAX_EXIT_RATIO = 1.0  # of the time until the first verdict
 PAUSE_SECONDS = 0.137  # not a divisor of a second, to cover all times between two frames

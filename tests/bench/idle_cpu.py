@@ -24,7 +24,7 @@ from tests.bench.launch import compare_memory
 from tests.bench.report import Result
 from tests.bench.terminal import TerminalProgram
 
-MAX_CPU_RATIO, MAX_MEMORY_RATIO = 0.6, 3.3
+MAX_CPU_RATIO, MAX_MEMORY_RATIO = 1.1, 3.3
 WINDOW_SECONDS = 20  # a multiple of the interval at which the metrics and the API are read
 COUNTING_SECONDS = 10
 

@@ -10,10 +10,10 @@ from pathlib import Path
 
 from tests.bench.baseline import REPOSITORY
 from tests.bench.report import Result, median
-from tests.live.released_source import extract_release
+from tests.support.releases import extract_release
 
 NAME = "outage of a restore"
-RELEASE, RELEASE_COMMIT = "0.5.0", "97db1034"
+RELEASE = "0.5.0"
 RIG = str(REPOSITORY / "tests/rig/run")
 
 
@@ -21,7 +21,7 @@ def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
     if os.geteuid():
         yield Result(NAME, "not measured: the rig needs root", "", None)
         return
-    methods = {"script": "script", "current": REPOSITORY, RELEASE: extract_release(RELEASE_COMMIT, directory)}
+    methods = {"script": "script", "current": REPOSITORY, RELEASE: extract_release(RELEASE, directory)}
     seconds: dict[str, list[float]] = {name: [] for name in methods}
     for name in (*methods, *(() if quick else ("current", "script"))):
         seconds[name].append(measure_on_new_rig(str(methods[name])))

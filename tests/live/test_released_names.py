@@ -12,12 +12,12 @@ import pytest
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending
 from tests.live.labs import Lab
-from tests.live.released_source import extract_release
+from tests.support.releases import extract_release
 from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = pytest.mark.live
 
-RELEASE = "37de8766"
+RELEASE = "0.2.0"
 ROOT = Path(__file__).parents[2]
 
 

@@ -19,7 +19,6 @@ from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
-from tests.live.released_source import extract_release
 from tests.live.replacement_runs import (
     FAILED_NODE,
     AutoAnsweredRun,
@@ -30,23 +29,21 @@ from tests.live.replacement_runs import (
 )
 from tests.live.ssh_only import monitor_over_ssh, write_ssh_only_config
 from tests.support.labs.restore_runs import PhraseTypingRun, read_wanted_keys, run_lab_etcdctl
+from tests.support.releases import extract_release
 from tests.support.waiting import WAIT_TIMEOUT
 
 pytestmark = pytest.mark.live
 
-# the released commits
-FIRST, SECOND, THIRD, FOURTH, FIFTH = "2787d0b", "52cd7cf4", "37de8766", "585636e2", "43969201"
-SIXTH = "97db1034"
 ROOT = Path(__file__).parents[2]
 
 
-def with_release(*commits):
-    return pytest.mark.parametrize("released", commits, indirect=True)
+def with_release(*releases):
+    return pytest.mark.parametrize("released", releases, indirect=True)
 
 
 @pytest.fixture
 def released(request, tmp_path):
-    """The directory of a released program, named after its commit."""
+    """The directory of a released program, named after its release."""
     return extract_release(request.param, tmp_path)
 
 
@@ -74,7 +71,7 @@ def run_released_program(released, monitor: LabMonitor, state, *args, until=("",
     process = subprocess.Popen(
         [
             sys.executable,
-            Path(__file__).with_name(f"released_{released.name}.py"),
+            Path(__file__).with_name(f"released_{released.name.replace('.', '_')}.py"),
             config or monitor.lab.config,
             state,
             *args,
@@ -120,7 +117,7 @@ def resume_interrupted_run(monitor: LabMonitor, state):
     return operations, operations.resume(run)
 
 
-@with_release(FIRST)  # test_released_names.py resumes a backup of the third
+@with_release("0.1.0a")  # test_released_names.py resumes a backup of 0.2.0
 def test_backup_interrupted_in_an_earlier_release_is_resumed_and_verified(
     released, monitor: LabMonitor, state
 ):
@@ -135,7 +132,7 @@ def test_backup_interrupted_in_an_earlier_release_is_resumed_and_verified(
         run_etcdtui(monitor, "verify", backup["stamp"])
 
 
-@with_release(FIRST)
+@with_release("0.1.0a")
 def test_restore_interrupted_in_an_earlier_release_resumes_without_rerunning_the_script(
     released, monitor: LabMonitor, state
 ):
@@ -154,7 +151,7 @@ def test_restore_interrupted_in_an_earlier_release_resumes_without_rerunning_the
     assert read_wanted_keys(monitor) == before
 
 
-@with_release(THIRD)
+@with_release("0.2.0")
 def test_restore_blocked_by_the_quorum_guard_in_an_earlier_release_is_finished(released, state, tmp_path):
     with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
         run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
@@ -172,7 +169,7 @@ def test_restore_blocked_by_the_quorum_guard_in_an_earlier_release_is_finished(r
         assert "guard off" in run_etcdtui(monitor, "journal", plan.id, "--json")
 
 
-@with_release(FIRST)
+@with_release("0.1.0a")
 def test_replacement_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     before = read_key_revisions(monitor)
     target = monitor.observe().member(FAILED_NODE).member.id
@@ -186,18 +183,22 @@ def test_replacement_interrupted_in_an_earlier_release_is_finished(released, mon
     assert before <= read_key_revisions(monitor)
 
 
-@with_release(SECOND, FOURTH, FIFTH)
+@with_release("0.1.0b", "0.3.0", "0.4.0")
 def test_repair_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     monitor.lab.run_action("freeze", FAILED_NODE)
     run_released_program(released, monitor, state, "repair", FAILED_NODE, until=("end", "verifying"))
     run_etcdtui(monitor, "resume", "--yes")
     (run,) = Journal(state / "journal").list_runs("lab")
-    assert (run.kind, run.schema, run.ending) == ("repair", 1 if released.name == SECOND else 2, Ending.DONE)
+    assert (run.kind, run.schema, run.ending) == (
+        "repair",
+        1 if released.name == "0.1.0b" else 2,
+        Ending.DONE,
+    )
     assert [entry.step for entry in run.entries if entry.kind == "command"] == ["end"]
     monitor.wait_until_healthy()
 
 
-@with_release(FOURTH)
+@with_release("0.3.0")
 def test_restore_interrupted_in_an_earlier_release_can_be_undone(released, monitor: LabMonitor, state):
     assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
     run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
@@ -212,7 +213,7 @@ def test_restore_interrupted_in_an_earlier_release_can_be_undone(released, monit
     assert operations.find_restore_to_undo() is None
 
 
-@with_release(FIFTH)
+@with_release("0.4.0")
 def test_undo_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
     run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
@@ -239,7 +240,7 @@ def finish_restore(monitor: LabMonitor, state):
     return plan
 
 
-@with_release(SIXTH)
+@with_release("0.5.0")
 def test_restore_begun_without_a_kubeconfig_and_undo_begun_with_one_are_finished_over_ssh(
     released, monitor: LabMonitor, state, tmp_path
 ):
@@ -257,7 +258,7 @@ def test_restore_begun_without_a_kubeconfig_and_undo_begun_with_one_are_finished
         assert read_wanted_keys(over_ssh) == {"/wanted/after"}
 
 
-@with_release(SIXTH)
+@with_release("0.5.0")
 def test_quorum_restore_begun_without_a_kubeconfig_is_finished_with_one(released, state, tmp_path):
     with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
         run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
@@ -272,7 +273,7 @@ def test_quorum_restore_begun_without_a_kubeconfig_is_finished_with_one(released
         assert read_wanted_keys(monitor) == {"/wanted/before"}
 
 
-@with_release(SIXTH)
+@with_release("0.5.0")
 def test_replacement_that_took_openshift_for_plain_etcd_is_stopped_and_finished_by_a_new_plan(
     released, monitor: LabMonitor, state, tmp_path
 ):

@@ -30,7 +30,7 @@ def give_released_steps(etcdtui, plan):
     header = json.loads(first)
     released = next(
         other
-        for other in read_released_headers("97db1034")
+        for other in read_released_headers("0.5.0")
         if other["procedure"] == plan.kind
         and (other["parameters"]["api"], other["parameters"]["ovn"])
         == (False, "" if plan.decision.etcd_only else "4.14 to 4.17")

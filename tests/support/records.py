@@ -46,6 +46,6 @@ def rebuild_from_record(plan, *, without=()):
     return rebuild_procedure(run)
 
 
-def read_released_headers(commit):
-    lines = (RELEASED / f"journal-{commit}.jsonl").read_text("utf-8").splitlines()
+def read_released_headers(release):
+    lines = (RELEASED / f"journal-{release}.jsonl").read_text("utf-8").splitlines()
     return [json.loads(line) for line in lines]

@@ -5,7 +5,7 @@ import json
 from etcdtui.procedures.journal.writer import Journal
 from tests.support.records import read_released_headers
 
-RELEASED_HEADERS = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
+RELEASED_HEADERS = [*read_released_headers("0.1.0a"), *read_released_headers("0.1.0b")]
 
 
 def read_run_from_header(header, directory):

@@ -20,10 +20,10 @@ from tests.support.procedures.released_records import RELEASED_HEADERS, read_run
 from tests.support.records import read_released_headers, record_plan
 
 ADDED_SINCE = {"recover"}
-COMMITS_OF_CURRENT_SCHEMA = ("37de8766", "585636e2", "43969201", "97db1034")
+RELEASES_OF_CURRENT_SCHEMA = ("0.2.0", "0.3.0", "0.4.0", "0.5.0")
 HEADERS_WITHOUT_API = [
     header
-    for header in read_released_headers("97db1034")
+    for header in read_released_headers("0.5.0")
     if any(step["key"] == "by hand" for step in header["steps"])
 ]
 # Once all parameters are junk, records of one kind with the same parameter names are alike.
@@ -61,7 +61,7 @@ def test_sample_journals_cover_every_kind_of_procedure_that_was_released():
 
 
 def test_recovery_recorded_by_a_released_version_resumes_and_gains_the_final_checks(tmp_path):
-    header = read_released_headers("37de8766")[0]
+    header = read_released_headers("0.2.0")[0]
     procedure = registry.rebuild_for_resume(read_run_from_header(header, tmp_path))
     *earlier_keys, last_key = (step["key"] for step in header["steps"])
     assert [step.key for step in procedure.steps] == [*earlier_keys, "check", "owners", last_key]
@@ -87,7 +87,7 @@ def test_released_run_resumes_with_its_planned_steps_and_keeps_its_parameters(he
 
 @pytest.mark.parametrize(
     "header",
-    [header for commit in COMMITS_OF_CURRENT_SCHEMA for header in read_released_headers(commit)],
+    [header for release in RELEASES_OF_CURRENT_SCHEMA for header in read_released_headers(release)],
     ids=name_header,
 )
 def test_released_run_of_the_current_schema_resumes_with_its_planned_steps(header, tmp_path):

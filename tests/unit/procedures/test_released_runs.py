@@ -14,6 +14,7 @@ from etcdtui.procedures.reports.run_text import format_run_details
 from etcdtui.procedures.restore.change_report import has_changes_to_undo
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
 from tests.support.records import RELEASED, read_released_headers
+from tests.support.releases import COMMIT_BY_RELEASE
 
 RECORDS = sorted(RELEASED.glob("runs-*/*.jsonl"))
 with_each_record = pytest.mark.parametrize(
@@ -21,10 +22,10 @@ with_each_record = pytest.mark.parametrize(
 )
 
 
-@pytest.mark.parametrize("commit", ["2787d0b", "52cd7cf4", "37de8766", "585636e2", "43969201", "97db1034"])
-def test_each_release_has_records_of_the_main_procedures(commit):
-    kinds = {read_record(path).kind for path in RECORDS if path.parent.name == f"runs-{commit}"}
-    kinds |= {header["procedure"] for header in read_released_headers(commit)}
+@pytest.mark.parametrize("release", COMMIT_BY_RELEASE)
+def test_each_release_has_records_of_the_main_procedures(release):
+    kinds = {read_record(path).kind for path in RECORDS if path.parent.name == f"runs-{release}"}
+    kinds |= {header["procedure"] for header in read_released_headers(release)}
     assert kinds >= {"backup", "replace", "restore", "restore-undone"}
 
 

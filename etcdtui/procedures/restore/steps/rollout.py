@@ -88,7 +88,7 @@ def wrap_with_guard_steps(decision: RestoreTargets, *steps: Step) -> tuple[Step,
     guard_on_step = replace(
         make_enable_guard_step(RESTORED_OVERRIDES_PLACEHOLDER), skip_if=_check_guard_stays_off(decision)
     )
-    # Releases up to 37de8766 planned an etcd-only restore without these steps, and it could not finish.
+    # Releases up to 0.2.0 planned an etcd-only restore without these steps, and it could not finish.
     return (
         replace(guard_off_step, added_on_resume=decision.etcd_only),
         *steps,

@@ -19,7 +19,7 @@ from tests.support.records import read_released_headers
 from tests.support.restore.builders import make_move_back_plan
 from tests.support.restore.etcdctl_responses import make_decision_for_first_node
 
-RELEASED = [*read_released_headers("2787d0b"), *read_released_headers("52cd7cf4")]
+RELEASED = [*read_released_headers("0.1.0a"), *read_released_headers("0.1.0b")]
 RESTORES = [record for record in RELEASED if record["procedure"] in ("restore", "quorum-restore")]
 
 

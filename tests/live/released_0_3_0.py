@@ -1,4 +1,4 @@
-"""As ``released_52cd7cf4.py``, for the fourth released program."""
+"""As ``released_0_1_0b.py``, for release 0.3.0."""
 
 import json
 import sys

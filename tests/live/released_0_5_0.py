@@ -1,4 +1,4 @@
-"""As ``released_585636e2.py``, for release 0.5.0, which also restores the quorum and replaces a member."""
+"""As ``released_0_3_0.py``, for release 0.5.0, which also restores the quorum and replaces a member."""
 
 import signal
 import sys
@@ -11,7 +11,7 @@ from etcdtui.procedures.restore.undo import undo_plan
 if __name__ == "__main__":
     sys.modules["etcdtui.procedures.restore.undo_plan"] = undo_plan  # where the fourth program had it
 
-    import released_585636e2 as driver
+    import released_0_3_0 as driver
 
     make_earlier_request, choose_earlier_answer = driver.make_request, driver.choose_answer
 

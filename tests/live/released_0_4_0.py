@@ -1,4 +1,4 @@
-"""As ``released_585636e2.py``, for release 0.4.0."""
+"""As ``released_0_3_0.py``, for release 0.4.0."""
 
 import sys
 from pathlib import Path
@@ -8,6 +8,6 @@ from etcdtui.procedures.restore.undo import undo_plan
 if __name__ == "__main__":
     sys.modules["etcdtui.procedures.restore.undo_plan"] = undo_plan  # where the fourth program had it
 
-    from released_585636e2 import main
+    from released_0_3_0 import main
 
     main(Path(sys.argv[1]), Path(sys.argv[2]), *sys.argv[3:])

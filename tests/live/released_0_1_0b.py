@@ -1,4 +1,4 @@
-"""As ``released_2787d0b.py``, for the second released program, which also repairs members."""
+"""As ``released_0_1_0a.py``, for release 0.1.0b, which also repairs members."""
 
 import json
 import sys

@@ -1,4 +1,4 @@
-"""As ``released_52cd7cf4.py``, for the third released program, which gives up a redeployment sooner here."""
+"""As ``released_0_1_0b.py``, for release 0.2.0, which gives up a redeployment sooner here."""
 
 import sys
 from pathlib import Path
@@ -11,6 +11,6 @@ if __name__ == "__main__":
         setattr(procedure, name, getattr(events, name))
     etcd_only.GRACE = 10.0
 
-    from released_52cd7cf4 import main
+    from released_0_1_0b import main
 
     main(Path(sys.argv[1]), Path(sys.argv[2]), *sys.argv[3:])

@@ -1,0 +1,29 @@
+"""The names of the released programs, and their source from this repository's history."""
+
+import subprocess
+from pathlib import Path
+
+from etcdtui.errors import EtcdTuiError
+
+ROOT = Path(__file__).parents[2]
+COMMIT_BY_RELEASE = {
+    "0.1.0a": "2787d0b",  # both of these report the version 0.1.0
+    "0.1.0b": "52cd7cf4",
+    "0.2.0": "37de8766",
+    "0.3.0": "585636e2",
+    "0.4.0": "43969201",
+    "0.5.0": "97db1034",
+}
+
+
+def extract_release(release, parent, *other_paths):
+    """Return a directory that is named after the release, and holds its package."""
+    argv = ["git", "archive", COMMIT_BY_RELEASE[release], "etcdtui", *other_paths]
+    result = subprocess.run(argv, cwd=ROOT, capture_output=True, check=False)
+    if result.returncode:
+        raise EtcdTuiError(f"git cannot export release {release}.", "Use a clone with the full history.")
+    directory = parent / release
+    directory.mkdir(exist_ok=True)
+    # Debian 12's tarfile has no extraction filters, and later versions warn without one.
+    subprocess.run(["tar", "-x"], input=result.stdout, cwd=directory, check=True)
+    return directory
