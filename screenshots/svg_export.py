@@ -93,7 +93,7 @@ def remove_text(screenshot: Screenshot, pattern: str) -> Screenshot:
     return replace(screenshot, rows=rows)
 
 
-def render_svg(screenshot: Screenshot) -> str:
+def render_svg(screenshot: Screenshot, id_prefix: str = "u") -> str:
     """Return a complete SVG document that refers to no other file."""
     width, height = screenshot.size
     characters = {cell.text for row in screenshot.rows for cell in row if not cell.text.isascii()}
@@ -102,13 +102,13 @@ def render_svg(screenshot: Screenshot) -> str:
         f'<svg xmlns="http://www.w3.org/2000/svg" width="{width}" height="{height}" '
         f'viewBox="0 0 {width} {height}" {FONT} style="font-variant-ligatures:none">',
         "<defs>",
-        *(f'<g id="u{ord(text[0]):x}">{shape}</g>' for text, shape in shapes.items()),
+        *(f'<g id="{id_prefix}{ord(text[0]):x}">{shape}</g>' for text, shape in shapes.items()),
         "</defs>",
         f'<rect width="{width}" height="{height}" rx="8" fill="{screenshot.background}"/>',
     ]
-    for draw_row in (_draw_backgrounds, _draw_characters):
+    for draw_row, argument in ((_draw_backgrounds, screenshot.background), (_draw_characters, id_prefix)):
         for number, row in enumerate(screenshot.rows):
-            elements.append("".join(draw_row(row, MARGIN + number * CELL_HEIGHT, screenshot.background)))
+            elements.append("".join(draw_row(row, MARGIN + number * CELL_HEIGHT, argument)))
     return "\n".join([*filter(None, elements), "</svg>\n"])
 
 
@@ -124,7 +124,7 @@ def _draw_backgrounds(row: Sequence[Cell], y: int, default_background: str) -> I
         x += width
 
 
-def _draw_characters(row: Sequence[Cell], y: int, _default_background: str) -> Iterator[str]:
+def _draw_characters(row: Sequence[Cell], y: int, id_prefix: str) -> Iterator[str]:
     """Draw each word as one element. Other characters stand alone, as a fallback font may be wider."""
 
     def group_key(cell: Cell) -> tuple[str, str, str]:
@@ -144,7 +144,9 @@ def _draw_characters(row: Sequence[Cell], y: int, _default_background: str) -> I
         elif not kind.strip():
             continue
         elif draw_shape(kind) is not None:
-            uses = "".join(f'<use href="#u{ord(kind[0]):x}" x="{left}" y="{y}"/>' for left in positions)
+            uses = "".join(
+                f'<use href="#{id_prefix}{ord(kind[0]):x}" x="{left}" y="{y}"/>' for left in positions
+            )
             yield f'<g color="{colour}">{uses}</g>'
         else:
             for left in positions:
