@@ -14,25 +14,13 @@ PAGES_DIRECTORY = Path(__file__).parent
 
 TOPIC_GROUPS: Mapping[str, tuple[str, ...]] = {
     "Getting started": ("start", "install", "doctor", "drills"),
-    "Find what is wrong": (
-        "dashboard",
-        "health",
-        "alerts",
-        "diagnosis",
-        "api-down",
-        "certificates",
-        "slowness",
-        "logs",
-        "must-gather",
-        "gather",
-    ),
-    "Replace a failed member": ("replace", "bare-metal"),
-    "Back up before maintenance": ("backup", "stores", "schedule", "maintenance"),
-    "Restore and recover": ("quorum-lost", "restore", "recover"),
-    "Reference": (
+    "Jobs": ("diagnosis", "replace", "backup", "maintenance", "quorum-lost", "restore", "recover"),
+    "Reference: faults": ("alerts", "slowness", "api-down", "certificates", "cluster-faults", "bare-metal"),
+    "Reference: evidence": ("dashboard", "health", "logs", "must-gather", "gather"),
+    "Reference: setup": ("configuration", "stores", "schedule"),
+    "Reference: the program": (
         "keys",
         "commands",
-        "configuration",
         "safety",
         "openshift",
         "json",

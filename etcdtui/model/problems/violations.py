@@ -17,7 +17,7 @@ def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: Inv
         case Invariant.ONE_CLUSTER:
             return (
                 "Decide which cluster has the data to keep. Stop the other before clients write to both, "
-                f"and move its data aside. See {view.hints.format_help_command('health')}"
+                f"and move its data aside. See {view.hints.format_help_command('cluster-faults')}"
             )
         case Invariant.NO_ALARM if list_removed_alarm_members(health.members):
             return f"Compare the members ({hashes}). If they agree, disarm the alarm: {DISARM_COMMAND}"
@@ -34,7 +34,7 @@ def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: Inv
             )
         case Invariant.API_CURRENT:
             step = format_default_step(Cause.API_STALE, view.hints)
-            return f"{step}. See {view.hints.format_help_command('health')}"
+            return f"{step}. See {view.hints.format_help_command('cluster-faults')}"
         case Invariant.PEERS_REACHABLE:
             for problem in list_problems(view):
                 if problem.cause is Cause.WRONG_PEER_URL:
