@@ -23,6 +23,7 @@ from etcdtui.monitoring.state_directory import verification_records
 pytest_plugins = [
     "pytester",
     "tests.support.tiers",
+    "tests.support.quick_selection",
     "tests.support.logged_exceptions",
     "tests.support.lab_settings",
     "tests.support.second_run",
@@ -92,12 +93,13 @@ def pytest_xdist_make_scheduler(config, log):
 @pytest.hookimpl(wrapper=True)
 def pytest_collection() -> Iterator[None]:
     """Keep the garbage collector from looking through thousands of tests again and again."""
+    # From Python 3.14 on, Hypothesis cannot register its generator once the objects are frozen. It collects
+    # garbage to do so, which costs less before the tests are imported.
+    given(strategies.none())(lambda _: None)()
     gc.disable()
     try:
         return (yield)
     finally:
-        # From Python 3.14 on, Hypothesis cannot register its generator once the objects are frozen.
-        given(strategies.none())(lambda _: None)()
         gc.freeze()
         gc.enable()
 

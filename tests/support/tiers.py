@@ -2,7 +2,8 @@
 
 A test on real parts (``live`` or ``rig``) is in the last tier and any other test is in the first, unless it
 is marked with ``tier``. So a new real scenario costs CI no time until somebody decides that it should.
-A property test runs again in each later tier, with more examples.
+A property test runs again in each later tier, with more examples. ``quick_selection.py`` shortens the first
+tier when pytest is given no path.
 """
 
 from __future__ import annotations
@@ -33,7 +34,7 @@ def pytest_addoption(parser: pytest.Parser) -> None:
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    tier = _get_last_tier(config)
+    tier = get_last_tier(config)
     settings.register_profile(
         tier,
         max_examples=EXAMPLES_PER_TIER[tier],
@@ -67,7 +68,7 @@ def parametrize_by_tier(names: str | tuple[str, ...], cases: Iterable, quick: Co
 
 def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
     """Importing files only to deselect their tests would cost every worker of the quick tier seconds."""
-    if _get_last_tier(config) == "quick" and collection_path.match("test_*.py"):
+    if get_last_tier(config) == "quick" and collection_path.match("test_*.py"):
         return _lacks_quick_tests(collection_path) or None
     return None
 
@@ -79,7 +80,7 @@ def _lacks_quick_tests(path: Path) -> bool:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    last_tier = _get_last_tier(config)
+    last_tier = get_last_tier(config)
     tiers = TIERS[: TIERS.index(last_tier) + 1]
     only_last = config.getoption("only_tier") is not None
     selected, deselected = [], []
@@ -95,7 +96,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
     items[:] = selected
 
 
-def _get_last_tier(config: pytest.Config) -> str:
+def get_last_tier(config: pytest.Config) -> str:
     return config.getoption("only_tier") or config.getoption("tier")
 
 

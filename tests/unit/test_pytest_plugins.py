@@ -6,6 +6,8 @@ from pathlib import Path
 
 import pytest
 
+from tests.support.quick_selection import KEPT, LEFT_TO_CI
+
 PLUGINS = [f"-ptests.support.{name}" for name in ("tiers", "logged_exceptions", "lab_settings", "second_run")]
 
 
@@ -155,3 +157,37 @@ def test_second_run_omits_tests_that_passed_except_live_and_property_tests(pytes
         "test_skipped_at_first",
         "test_not_collected_at_first",
     }
+
+
+def test_each_entry_of_the_quick_selection_names_an_existing_file_or_test():
+    for entry in (*LEFT_TO_CI, *KEPT):
+        path, _, test = entry.partition("::")
+        files = list(Path(__file__).parents[1].glob(f"{path}*"))
+        assert files, entry
+        assert not test or f"def {test}" in files[0].read_text(encoding="utf-8"), entry
+
+
+KEPT_AND_VARIANTS = """
+import pytest
+
+def test_member_is_repaired_in_place(): pass
+def test_variant(): pass
+
+@pytest.mark.tier("all")
+def test_rare_variant(): pass
+"""
+
+
+@pytest.mark.tier("ci")
+def test_tests_outside_the_quick_selection_run_in_ci_or_when_their_path_is_named(pytester, run_pytest):
+    pytester.makeini("[pytest]\ntestpaths = tests")
+    files = {"test_repair": KEPT_AND_VARIANTS, "test_other": "def test_other(): pass"}
+    pytester.makepyfile(**{f"tests/scenarios/{name}": source for name, source in files.items()})
+
+    def list_passed(*options):
+        return run_pytest("-ptests.support.quick_selection", *options)[0]
+
+    kept, left = {"test_member_is_repaired_in_place"}, {"test_variant", "test_other"}
+    assert list_passed("--tier=quick", "--record-passed=passed.json") == kept
+    assert list_passed("--tier=ci", "--omit-passed=passed.json") == left
+    assert list_passed("--tier=quick", "tests/scenarios") == kept | left
