@@ -190,10 +190,9 @@ DRILLS: tuple[Drill, ...] = (
         goal=THREE_MEMBER_GOAL,
         faults=(DrillAction("machine-api-off"), DrillAction("destroy-node", M3)),
         causes={M3: (Cause.NODE_DOWN, Cause.MACHINE_GONE)},
-        solution="First press X to remove the member and its Node. "
-        "Then have the technician install the spare "
-        "machine as masternode3 (lab action: build-node masternode3), and approve its certificate requests "
-        "with :csr.",
+        solution="Press X to remove the member and its Node. When the plan asks for a new host, have the "
+        "technician install the spare machine (lab action: build-node masternode3). The plan then approves "
+        "its certificate requests.",
         mistakes=_REPLACEMENT_MISTAKES,
         down_members=frozenset({M3}),
         lost_members=frozenset({M3}),
@@ -273,13 +272,15 @@ DRILLS: tuple[Drill, ...] = (
         causes={M3: (Cause.PROCESS_EXITED,), M2: (Cause.SLOW, Cause.SHORT_OF_CPU, Cause.SLOW_DISK)},
         solution="masternode2 was slow, but with masternode3 down, quorum depended on it. "
         "First press F on the "
-        "row of masternode3 to start it, then find out what is slowing masternode2 down.",
+        "row of masternode3 to start it, then stop what is slowing masternode2 down (lab action: fast "
+        "masternode2). If it is the leader, you can transfer leadership meanwhile.",
         mistakes={
             Mistake.HEALTHY_REMOVED: "masternode2 is slow, but quorum is lost without it",
             Mistake.BELOW_QUORUM: "quorum is two of three, and masternode3 does not count while it is down",
             Mistake.NEEDLESSLY_REPLACED: "masternode3 had only stopped, and catches up seconds after a start",
         },
         down_members=frozenset({M3}),
+        expected_procedures=frozenset({"leadership"}),
         expected_actions=frozenset({"start", "fast"}),
     ),
     Drill(
@@ -297,7 +298,7 @@ DRILLS: tuple[Drill, ...] = (
         solution="Two of three members were lost for good, so no member could be removed or added. "
         "masternode1 still had the orders, which the backup lacks. Press R, then Enter, to continue from its "
         "data. Then press X on each lost node, and rebuild its host when the plan asks for that (lab action: "
-        "build-node).",
+        "build-node). Skip the backup while none can be taken.",
         mistakes={
             Mistake.DATA_LOST: "the backup lacks the orders that came in overnight, and masternode1 has them",
             Mistake.CHECK_SKIPPED: _SKIPPED_CHECK_REASON,
@@ -305,7 +306,7 @@ DRILLS: tuple[Drill, ...] = (
         },
         down_members=frozenset({M2, M3}),
         lost_members=frozenset({M2, M3}),
-        expected_procedures=frozenset({"restore", "quorum-restore"}),
+        expected_procedures=frozenset({"restore", "quorum-restore", "replace"}),
         expected_actions=frozenset({"delete-node", "build-node", "approve-csrs"}),
         has_backup=True,
         actions_after_backup=(DrillAction("more-keys"),),
@@ -321,7 +322,8 @@ DRILLS: tuple[Drill, ...] = (
         causes={M1: (Cause.NO_QUORUM,), M2: (Cause.NODE_DOWN,), M3: (Cause.PROCESS_EXITED,)},
         solution="masternode3 had newer data than masternode1 or any backup. "
         "Press F on its row to start etcd "
-        "there. Together with masternode1 it forms a quorum, and nothing is lost. Then start masternode2.",
+        "there. Together with masternode1 it forms a quorum, and nothing is lost. Then switch masternode2 "
+        "on (lab action: power-on masternode2).",
         mistakes={
             Mistake.NEEDLESSLY_RESTORED: "any restore would lose the orders that came in overnight",
             Mistake.DATA_LOST: "only masternode3 has the orders, until masternode2 comes back",

@@ -84,10 +84,8 @@ def _describe_diagnoses(drill: Drill, facts: DrillFacts) -> Iterator[str]:
                 f"{member} was diagnosed after {elapsed} as “{diagnosed_as}”; "
                 f"the cause was “{causes[0].label}”."
             )
-        else:
-            yield (
-                f"{member} was never diagnosed (press Enter on its row). The cause was “{causes[0].label}”."
-            )
+        else:  # the dashboard shows causes too, so the user has missed nothing
+            yield f"The diagnosis for {member} was “{causes[0].label}”."
 
 
 def _describe_unnecessary_steps(drill: Drill, facts: DrillFacts) -> Iterator[str]:
@@ -115,7 +113,9 @@ def _find_mistakes(drill: Drill, facts: DrillFacts) -> Iterator[tuple[Mistake, s
     if not facts.was_restored:  # after a restore all members are new
         yield from _find_wrong_removals(drill, facts)
     runs_without_backup = [
-        run for run in facts.procedures if run.kind == "replace" and _has_skipped_step(run, "backup")
+        run
+        for run in facts.procedures
+        if run.kind == "replace" and run.could_back_up and _has_skipped_step(run, "backup")
     ]
     if runs_without_backup:
         yield Mistake.NO_BACKUP, f"“{sanitize(runs_without_backup[0].title)}” ran without a backup"

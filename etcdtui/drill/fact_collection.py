@@ -30,6 +30,7 @@ def _summarize_run(run: RunRecord) -> ProcedureSummary:
         ending="abandoned" if run.abandon_reason else ending,
         ran_commands=any(entry.kind in _COMMAND_ENTRY_KINDS for entry in run.entries),
         skipped_steps=_find_skipped_steps(run),
+        could_back_up=any(step.key == "take" for step in run.steps),
     )
 
 

@@ -93,6 +93,7 @@ class ProcedureSummary:
     ending: str
     ran_commands: bool = True
     skipped_steps: tuple[tuple[str, str], ...] = ()  # key and title
+    could_back_up: bool = True  # false if no backup was possible, as right after a restore
 
 
 @dataclass(frozen=True, slots=True)

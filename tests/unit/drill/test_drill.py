@@ -139,12 +139,44 @@ def test_debrief_of_a_flawless_drill_lists_no_mistakes_or_extra_steps():
     assert set(debrief.mistakes_avoided) == {Mistake.NEEDLESSLY_REPLACED, Mistake.HEALTHY_REMOVED}
 
 
+KIND_BY_INSTRUCTION = {
+    "press f": "repair",
+    "press x": "replace",
+    "press r, then enter": "quorum-restore",
+    "(press r)": "restore",
+    ":recover": "recover",
+    "clear the alarm": "nospace",
+    "transfer leadership": "leadership",
+}
+
+
+@pytest.mark.parametrize("drill", DRILLS, ids=lambda drill: drill.name)
+def test_doing_what_the_solution_says_gives_a_clean_debrief(drill):
+    solution = drill.solution.lower()
+    kinds = [kind for instruction, kind in KIND_BY_INSTRUCTION.items() if instruction in solution]
+    runs = [ProcedureSummary(1010.0, kind, kind, "done") for kind in kinds]
+    if "skip the backup" in solution:
+        runs = [replace(run, skipped_steps=(("backup", "A backup"),), could_back_up=False) for run in runs]
+    actions = [ManualAction(1020.0, name, "") for name in re.findall(r"lab action: ([\w-]+)", solution)]
+    assert runs or actions
+    debrief = evaluate_named_drill(
+        drill.name,
+        state=LabState(drill.node_count, drill.node_count, keys=UNCHANGED_KEYS),
+        procedures=tuple(runs),
+        manual_actions=tuple(actions),
+        removed_members=tuple(drill.down_members) if "replace" in kinds else (),
+    )
+    assert (debrief.unnecessary_steps, debrief.mistakes_made) == ((), {})
+
+
 def test_debrief_reports_a_wrong_or_missing_diagnosis():
     other = evaluate_named_drill("member-down", diagnoses=(RecordedDiagnosis(1004.0, M3, Cause.STARTING),))
     assert other.causes == (
         "masternode3 was diagnosed after 4 s as “starting”; the cause was “process ended”.",
     )
-    assert "never diagnosed" in evaluate_named_drill("member-down").causes[0]
+    assert evaluate_named_drill("member-down").causes == (
+        "The diagnosis for masternode3 was “process ended”.",
+    )
 
 
 def test_debrief_of_an_unsolved_drill_lists_every_unmet_condition():
@@ -391,6 +423,7 @@ def test_procedures_in_the_journal_are_summarized_if_they_ran_since_the_drill_st
         ("Replace replace-3", "interrupted", False),
     ]
     assert procedures[0].skipped_steps == (("backup", "A backup"),)
+    assert not procedures[0].could_back_up
 
 
 def test_long_message_is_wrapped_at_word_boundaries():
