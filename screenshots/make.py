@@ -14,33 +14,27 @@ import re
 import threading
 import time
 from collections.abc import Awaitable, Callable, Collection, Mapping, Sequence
-from dataclasses import replace
 from pathlib import Path
-from unittest import mock
 
 from textual.pilot import Pilot
 
 from etcdtui.config import clusters
-from etcdtui.drill.demo import FAULT_TIMEOUT, INITIAL_BACKUP_COUNT, Demo
+from etcdtui.drill.demo import INITIAL_BACKUP_COUNT, Demo
 from etcdtui.drill.lab_findings import collect_demo_findings
-from etcdtui.etcd.logs.entry_text import EntryText, describe_entry
 from etcdtui.lab.demo import Lab
 from etcdtui.lab.faults.load import NAMESPACE
 from etcdtui.lab.hosts.manifests import DEFAULT_QUOTA_BYTES
 from etcdtui.lab.paths import DEMO_STORE_NAME
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.model.logs.entries import LogEntry
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.procedure import Gate
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.ui.app import EtcdTui
-from etcdtui.ui.logs import row_text
 from etcdtui.ui.logs.screen import LogScreen
 from etcdtui.ui.procedure.screen import ProcedureScreen
-from etcdtui.ui.rendering.styled_text import Paragraph
+from etcdtui.ui.rendering.host_roots import hide_host_roots
 from etcdtui.ui.restore.advice_page import RestoreAdviceScreen
 from etcdtui.ui.theme import DARK_THEME
-from etcdtui.ui.widgets.wrapped import WrappedView
 from screenshots.svg_export import Screenshot, capture_screen, remove_text, render_svg
 
 DASHBOARD_SIZE, PAGE_SIZE, SMALL_PAGE_SIZE = (130, 42), (130, 34), (110, 26)
@@ -80,7 +74,7 @@ class Camera:
         await asyncio.sleep(2)
 
     async def run_lab_action(self, action: str, target: str | None = None) -> None:
-        await asyncio.to_thread(self.lab.run_action, action, target, timeout=FAULT_TIMEOUT)
+        await asyncio.to_thread(self.lab.run_action, action, target)
 
     async def return_to_dashboard(self, size: tuple[int, int]) -> None:
         self.app.action_home()
@@ -105,30 +99,6 @@ class Camera:
 def make_host_root_pattern(lab: Lab) -> str:
     """Return a pattern for the directory of a lab host. Without it, paths look as they do on a real host."""
     return rf"{re.escape(str(lab.directory))}/nodes/[\w-]+"
-
-
-def hide_in_paragraphs(pattern: str) -> contextlib.AbstractContextManager[object]:
-    """Remove a text before it is wrapped, because removing it afterwards would leave ragged lines."""
-    set_paragraphs = WrappedView.set_paragraphs
-
-    def set_shortened_paragraphs(view: WrappedView, paragraphs: Sequence[Paragraph]) -> None:
-        shortened = [
-            replace(paragraph, line=tuple((re.sub(pattern, "", text), role) for text, role in paragraph.line))
-            for paragraph in paragraphs
-        ]
-        set_paragraphs(view, shortened)
-
-    return mock.patch.object(WrappedView, "set_paragraphs", set_shortened_paragraphs)
-
-
-def hide_in_log_rows(pattern: str) -> contextlib.AbstractContextManager[object]:
-    """Remove a text before a row is cut to the width of the screen."""
-
-    def describe_shortened_entry(entry: LogEntry, names_by_id: Mapping[str, str]) -> EntryText:
-        text = describe_entry(entry, names_by_id)
-        return replace(text, details=re.sub(pattern, "", text.details))
-
-    return mock.patch.object(row_text, "describe_entry", describe_shortened_entry)
 
 
 def find_open_gate(app: EtcdTui) -> Gate | None:
@@ -295,8 +265,7 @@ async def run_app_and_capture(
 ) -> bool:
     """Run the program against the lab, and take the screenshots."""
     state, configured = lab.directory / "state", clusters.load_config(lab.config).get_cluster(None)
-    host_root = make_host_root_pattern(lab)
-    with Demo(lab, configured, state) as demo, hide_in_paragraphs(host_root), hide_in_log_rows(host_root):
+    with Demo(lab, configured, state) as demo, hide_host_roots(lab.nodes_directory):
         cluster = Cluster(configured, state)
         cluster.start_diagnosing()
         app = EtcdTui(cluster, demo.create_operations(cluster), collect_demo_findings)

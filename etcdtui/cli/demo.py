@@ -83,31 +83,30 @@ def _run_demo_command(options: argparse.Namespace) -> int:
 
 
 def _run_demo(options: argparse.Namespace) -> int:
-    """Start a lab, take a first backup of it, and open the dashboard with the fault menu."""
-    from dataclasses import replace
-
-    from etcdtui.config.user import get_state_directory
-    from etcdtui.drill.demo import Demo
-    from etcdtui.drill.lab_findings import collect_demo_findings
-    from etcdtui.ui.demo import DemoTui
-
+    """Start a lab, and open the dashboard with the fault menu."""
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise ConfigError(
             "The demo's dashboard needs a terminal.", "To start only the cluster, run: etcdtui lab up DIR"
         )
     node_count = DEFAULT_NODE_COUNT if options.nodes is None else options.nodes
     with start_lab(options, node_count) as (lab, cluster):
+        from dataclasses import replace
+
+        from etcdtui.config.user import get_state_directory
+        from etcdtui.drill.demo import Demo
+        from etcdtui.ui.demo import DemoTui
+
         if vars(options).get("read_only"):
             cluster = replace(cluster, read_only=True)
         usage_notes = format_second_terminal_notes(lab.config)
-        print(*usage_notes, "taking a backup; more follow in the background, to fill the list", sep="\n")
+        print(*usage_notes, sep="\n")
         with Demo(lab, cluster, get_state_directory()) as demo:
 
             def make_app(monitored_cluster: Cluster) -> DemoTui:
                 return DemoTui(
                     monitored_cluster,
                     demo.create_operations(monitored_cluster),
-                    collect_demo_findings,
+                    demo.collect_findings,
                     demo.list_faults,
                     demo.apply_fault,
                     usage_notes,
@@ -124,6 +123,12 @@ def format_second_terminal_notes(config: Path) -> tuple[str, str]:
     )
 
 
+def _import_dashboard() -> None:
+    import etcdtui.drill.demo
+    import etcdtui.remote.ssh.ssh_runner
+    import etcdtui.ui.demo  # noqa: F401
+
+
 @contextmanager
 def start_lab(options: argparse.Namespace, nodes: int) -> Iterator[tuple[Lab, ClusterConfig]]:
     """Start a lab and yield it with its cluster's configuration.
@@ -134,16 +139,23 @@ def start_lab(options: argparse.Namespace, nodes: int) -> Iterator[tuple[Lab, Cl
     from etcdtui.config.theme_choice import THEME_FILE_VARIABLE, get_theme_path
     from etcdtui.lab.demo import Lab
     from etcdtui.lab.paths import DEMO_STORE_NAME
+    from etcdtui.lab.timing import DEMO_PACE
+    from etcdtui.ui.rendering.host_roots import hide_host_roots
 
     etcd_dir, ssh_server = options.etcd_dir, options.ssh_server
-    with Lab(
-        nodes=nodes,
-        etcd_dir=etcd_dir,
-        ssh=ssh_server,
-        release=options.era,
-        store_name=DEMO_STORE_NAME,
-        on_progress=print,
-    ) as lab:
+    with (
+        Lab(
+            nodes=nodes,
+            etcd_dir=etcd_dir,
+            ssh=ssh_server,
+            release=options.era,
+            store_name=DEMO_STORE_NAME,
+            pace=DEMO_PACE,
+            on_progress=print,
+            while_starting=_import_dashboard,
+        ) as lab,
+        hide_host_roots(lab.nodes_directory),
+    ):
         os.environ[THEME_FILE_VARIABLE] = str(get_theme_path())  # the theme is kept after the demo
         os.environ["XDG_STATE_HOME"] = str(lab.directory / "state")
         yield lab, clusters.load_config(lab.config).get_cluster(None)

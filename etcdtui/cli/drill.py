@@ -13,6 +13,7 @@ from etcdtui.config.user import get_state_directory
 from etcdtui.drill import drill_text
 from etcdtui.drill.catalogue import DRILLS, find_drill
 from etcdtui.drill.debrief import evaluate_drill
+from etcdtui.drill.pace import DEMO_INTERVALS
 from etcdtui.drill.run import DrillSession
 from etcdtui.errors import ConfigError, EtcdTuiError
 
@@ -61,7 +62,7 @@ def _run_session(session: DrillSession, config: ClusterConfig, *, mouse: bool) -
     from etcdtui.ui.app import EtcdTui
 
     def make_app(cluster: Cluster) -> EtcdTui:
-        operations = Operations(cluster, get_state_directory())
+        operations = Operations(cluster, get_state_directory(), DEMO_INTERVALS)
         return EtcdTui(ObservedCluster(cluster, session.record_diagnosis), operations, collect_lab_findings)
 
     _read_input("Press Enter to open etcdtui. ")

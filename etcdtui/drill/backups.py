@@ -9,6 +9,7 @@ from functools import partial
 from pathlib import Path
 
 from etcdtui.config.clusters import ClusterConfig
+from etcdtui.drill.pace import DEMO_INTERVALS
 from etcdtui.errors import CommandFailed
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
@@ -48,7 +49,9 @@ def _take_backup(cluster: Cluster, state_dir: Path) -> None:
             choice = UserChoice.PROCEED if UserChoice.PROCEED in event.choices else UserChoice.STOP
             engine.answer(UserAnswer(choice, step=event.step))
 
-    engine = Engine(procedure, cluster, Journal(state_dir / "journal"), confirm_prompt)
+    engine = Engine(
+        procedure, cluster, Journal(state_dir / "journal"), confirm_prompt, intervals=DEMO_INTERVALS
+    )
     result = engine.run()
     if result.ending is not Ending.DONE:
         raise CommandFailed(f"The lab's backup could not be taken: {result.message}")

@@ -12,24 +12,30 @@ from typing import Self
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.drill.backups import LOCATION_POLL_TIMEOUT, open_backup_session
 from etcdtui.drill.fault_menu import DemoFault, plan_faults
+from etcdtui.drill.lab_findings import collect_demo_findings
+from etcdtui.drill.pace import DEMO_INTERVALS
 from etcdtui.errors import EtcdTuiError
 from etcdtui.lab.demo import Lab
+from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.finding import Finding
 from etcdtui.monitoring import Cluster
+from etcdtui.monitoring.readiness import is_view_complete
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.planning import PlanRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.ui.ports import MenuEntry
 
 INITIAL_BACKUP_COUNT = 3
-FAULT_TIMEOUT = 300.0  # seconds; changing the quota restarts every member
+MAX_BACKUP_ATTEMPTS = 5
+FIRST_VIEW_TIMEOUT = 5.0  # seconds for which the dashboard has the machine to itself
 
 
 class Demo:
     """A context manager that takes the demo's initial backups.
 
-    The first backup finishes before the dashboard opens. The others follow in the background until the user
-    does something.
+    They start once the dashboard has its data, and end when the user does something. Any plan or fault
+    waits for the first one, so that there is always a backup to restore.
     """
 
     def __init__(
@@ -39,31 +45,34 @@ class Demo:
         self._config = config
         self._state_dir = state_dir
         self._report = report
-        self._first_backup_done = threading.Event()
-        self._stop_requested = threading.Event()
-        self._backup_thread = threading.Thread(target=self._take_backups, name="demo-backups", daemon=True)
-        self._refresh_dashboard: Callable[[], None] = lambda: None
+        self._wanted_count = INITIAL_BACKUP_COUNT
+        self._backup_thread: threading.Thread | None = None
         self._offered_faults: dict[str, DemoFault] = {}
 
     def __enter__(self) -> Self:
-        self._backup_thread.start()
-        try:
-            self._first_backup_done.wait()
-        except KeyboardInterrupt:
-            # Otherwise the backup would write into the lab's directory while it is being removed.
-            self.__exit__()
-            raise
         return self
 
     def __exit__(self, *_: object) -> None:
-        if self._backup_thread.is_alive():
+        # A running backup would write into the lab's directory while that is being removed.
+        self._wanted_count = 0
+        if self._is_backing_up:
             self._report("waiting for the backup to finish")
         self.stop_backups()
 
+    @property
+    def _is_backing_up(self) -> bool:
+        return self._backup_thread is not None and self._backup_thread.is_alive()
+
     def create_operations(self, cluster: Cluster) -> Operations:
-        """Return the operations for the dashboard's cluster, and refresh that cluster after each backup."""
-        self._refresh_dashboard = cluster.refresh
+        """Return the operations for the dashboard's cluster, and start the backups."""
+        self._backup_thread = threading.Thread(
+            target=self._take_backups, args=(cluster,), name="demo-backups", daemon=True
+        )
+        self._backup_thread.start()
         return _DemoOperations(cluster, self._state_dir, self.stop_backups)
+
+    def collect_findings(self, assessment: Assessment) -> tuple[Finding, ...]:
+        return collect_demo_findings(assessment, is_backing_up=self._is_backing_up)
 
     def list_faults(self) -> tuple[MenuEntry, ...]:
         """Return the fault menu for the lab's current state. Blocks, and raises EtcdTuiError."""
@@ -78,34 +87,35 @@ class Demo:
         """
         self.stop_backups()
         fault = self._offered_faults[name]
-        output = self._lab.run_action(fault.action, fault.node, timeout=FAULT_TIMEOUT)
+        output = self._lab.run_action(fault.action, fault.node)
         return f"{output}\n{fault.next_step}" if fault.next_step else output
 
     def stop_backups(self) -> None:
-        """Start no more backups, and wait for the one that is running."""
-        self._stop_requested.set()
-        self._backup_thread.join()
+        """Start no more backups after the first, and wait for the one that is running."""
+        self._wanted_count = min(self._wanted_count, 1)
+        if self._backup_thread is not None:
+            self._backup_thread.join()
 
-    def _take_backups(self) -> None:
-        """Take the initial backups one after another, until all are done or a stop is requested."""
-        try:
-            # A failed backup shows up in the journal and the findings. The demo is still useful without it.
-            with suppress(EtcdTuiError), open_backup_session(self._config, self._state_dir) as take_backup:
-                for _ in range(INITIAL_BACKUP_COUNT):
-                    if self._stop_requested.is_set():
-                        break
+    def _take_backups(self, dashboard: Cluster) -> None:
+        dashboard.wait(lambda view: not self._wanted_count or is_view_complete(view), FIRST_VIEW_TIMEOUT)
+        if not self._wanted_count:
+            return
+        taken_count = 0
+        with open_backup_session(self._config, self._state_dir) as take_backup:
+            for _ in range(MAX_BACKUP_ATTEMPTS):
+                if taken_count >= self._wanted_count:
+                    break
+                with suppress(EtcdTuiError):  # the journal and the findings show it
                     take_backup()
-                    self._first_backup_done.set()
-                    self._refresh_dashboard()
-        finally:
-            self._first_backup_done.set()  # __enter__ must not keep waiting if the first backup failed
+                    taken_count += 1
+                dashboard.refresh()
 
 
 class _DemoOperations(Operations):
     """Operations that stop the demo's backups first, so that those never overlap with a procedure."""
 
     def __init__(self, cluster: Cluster, state_dir: Path, stop_backups: Callable[[], None]) -> None:
-        super().__init__(cluster, state_dir)
+        super().__init__(cluster, state_dir, DEMO_INTERVALS)
         self._stop_backups = stop_backups
         self._is_first_plan = True
 

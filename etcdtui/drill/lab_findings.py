@@ -7,6 +7,13 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.sources.evidence_rows import make_rows
 
+_FIRST_BACKUP_CODES = {
+    FindingCode.BACKUP_MISSING,
+    FindingCode.BACKUP_INCOMPLETE,
+    FindingCode.BACKUP_NOT_OFF_CLUSTER,
+    FindingCode.BACKUP_UNVERIFIED,
+}
+
 
 def collect_lab_findings(assessment: Assessment) -> tuple[Finding, ...]:
     """Return the usual findings, without the advice to upgrade the lab's etcd."""
@@ -17,7 +24,7 @@ def collect_lab_findings(assessment: Assessment) -> tuple[Finding, ...]:
     )
 
 
-def collect_demo_findings(assessment: Assessment) -> tuple[Finding, ...]:
+def collect_demo_findings(assessment: Assessment, *, is_backing_up: bool = False) -> tuple[Finding, ...]:
     """Return the lab's findings, without advice about the speed of this machine.
 
     Warnings are kept, such as the one caused by the slow disk in the fault menu.
@@ -29,6 +36,9 @@ def collect_demo_findings(assessment: Assessment) -> tuple[Finding, ...]:
         for finding in collect_lab_findings(assessment)
         if (finding.code, finding.severity) != upload_in_progress
     )
+    if is_backing_up and any(finding.code in _FIRST_BACKUP_CODES for finding in findings):
+        notice = Finding(FindingCode.BACKUP_GOOD, "backup", Severity.GOOD, "The demo is taking a backup.")
+        findings = (*(finding for finding in findings if finding.code not in _FIRST_BACKUP_CODES), notice)
     return _collapse_advice(findings, latency_codes, "This machine is slower than a real control plane.")
 
 

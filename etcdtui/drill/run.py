@@ -6,8 +6,9 @@ import json
 import threading
 import time
 from collections.abc import Callable
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, TypeVar
 
 from etcdtui.drill import fact_collection
 from etcdtui.drill.backups import open_backup_session
@@ -15,6 +16,7 @@ from etcdtui.drill.definitions import MANUAL_ACTIONS, Drill, DrillAction
 from etcdtui.drill.facts import DrillFacts, LabState, RecordedDiagnosis
 from etcdtui.errors import CommandFailed, EtcdTuiError, NotAllowed
 from etcdtui.lab.hosts.slow_process import require_strace
+from etcdtui.lab.timing import SETUP_TIMEOUT
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.journal.writer import Journal
 
@@ -24,8 +26,9 @@ if TYPE_CHECKING:
 
 GOAL_CHECK_INTERVAL = 2.0  # seconds between two checks of the lab
 SETTLE_TIMEOUT = 15.0  # seconds for the lab to complete what etcdtui reported as done
-HEALTHY_TIMEOUT = 60.0  # seconds for the cluster to become healthy before the damage
 MONITOR_STOP_TIMEOUT = 10  # seconds
+RETRY_INTERVAL = 0.5
+T = TypeVar("T")
 ProgressCallback = Callable[[str], None]
 
 
@@ -51,17 +54,13 @@ class DrillSession:
         """
         if any(action.action == "slow-disk" for action in self.drill.faults):
             require_strace()  # fail now, because retrying would not help
-        status = self._wait_for_status(lambda status: len(fact_collection.map_member_names(status)) > 0)
-        self._original_members = fact_collection.map_member_names(status)
+        self._original_members = _retry_setup(self._read_member_names)
         if self.drill.has_backup:
             on_progress("taking last night's backup")
             with open_backup_session(self._config, self._state_dir) as take_backup:
-                take_backup()
-        for action in self.drill.actions_after_backup:
-            self._run_with_retries(action)
-        self._run_with_retries(DrillAction("remember-keys"))
-        for action in self.drill.faults:
-            self._run_with_retries(action)
+                _retry_setup(take_backup)
+        for action in (*self.drill.actions_after_backup, DrillAction("remember-keys"), *self.drill.faults):
+            _retry_setup(partial(self._lab.run_action, action.action, action.node or None))
         self._damaged_at = time.time()
 
     def start(self) -> None:
@@ -152,27 +151,24 @@ class DrillSession:
             return None
 
     def _find_locked_hosts(self) -> tuple[str, ...]:
-        """Return the names of the hosts that have a lock. Each host's files are under nodes/NAME."""
-        nodes_dir = self._lab.directory / "nodes"
+        """Return the names of the hosts that have a lock."""
+        nodes_dir = self._lab.nodes_directory
         lock_paths = nodes_dir.glob(f"*{Layout().jobs}/lock") if nodes_dir.is_dir() else ()
         return tuple(sorted(path.relative_to(nodes_dir).parts[0] for path in lock_paths))
 
-    def _wait_for_status(self, condition: Callable[[dict[str, Any]], bool]) -> dict[str, Any]:
-        deadline = time.monotonic() + HEALTHY_TIMEOUT
-        while not condition(status := self._read_status()):
-            if time.monotonic() > deadline:
-                raise CommandFailed("The lab's members did not become healthy.")
-            time.sleep(0.3)
-        return status
+    def _read_member_names(self) -> dict[str, str]:
+        if names := fact_collection.map_member_names(self._read_status()):
+            return names
+        raise CommandFailed("The lab's members did not become healthy.")
 
-    def _run_with_retries(self, action: DrillAction) -> None:
-        """Run a lab action, and retry while it fails. It may need healthy members, as during an election."""
-        deadline = time.monotonic() + HEALTHY_TIMEOUT
-        while True:
-            try:
-                self._lab.run_action(action.action, action.node or None)
-                return
-            except EtcdTuiError:
-                if time.monotonic() > deadline:
-                    raise
-                time.sleep(0.5)
+
+def _retry_setup(work: Callable[[], T]) -> T:
+    """Repeat the work while it fails, as it does during an election or on an overloaded machine."""
+    deadline = time.monotonic() + SETUP_TIMEOUT
+    while True:
+        try:
+            return work()
+        except EtcdTuiError:
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(RETRY_INTERVAL)

@@ -11,9 +11,10 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
-from etcdtui.errors import CommandFailed, ConfigError, EtcdTuiError, NotAllowed, Unreachable
+from etcdtui.errors import CommandFailed, ConfigError, EtcdTuiError, NotAllowed, TimedOut, Unreachable
 from etcdtui.lab import paths
 from etcdtui.lab.hosts.certificates import write_private_file
+from etcdtui.lab.timing import SETUP_TIMEOUT
 
 ActionRunner = Callable[[str, str | None], str]
 
@@ -39,7 +40,9 @@ class ControlServer:
         self._server.server_close()
 
 
-def send_action(directory: Path, action: str, node: str | None = None, *, timeout: float = 60) -> str:
+def send_action(
+    directory: Path, action: str, node: str | None = None, *, timeout: float = SETUP_TIMEOUT
+) -> str:
     """Run an action in the lab in ``directory`` and return its output. Raises EtcdTuiError."""
     connection_info = read_lab_file(directory)
     request = {"token": connection_info["token"], "action": action, "node": node}
@@ -48,6 +51,11 @@ def send_action(directory: Path, action: str, node: str | None = None, *, timeou
             connection.sendall(json.dumps(request).encode() + b"\n")
             line = connection.makefile("rb").readline()
             response = json.loads(line)
+    except TimeoutError as exc:
+        raise TimedOut(
+            f"The lab in {directory} did not finish “{action}” within {timeout:g} s.",
+            "This machine may be overloaded. Stop other work, then try again.",
+        ) from exc
     except (OSError, ValueError) as exc:
         raise Unreachable(
             f"The lab in {directory} is not responding: {exc}.", "Is `etcdtui lab up` still running there?"

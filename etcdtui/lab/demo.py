@@ -16,13 +16,14 @@ from etcdtui.errors import CommandFailed, ConfigError
 from etcdtui.lab import control
 from etcdtui.lab.paths import DEFAULT_STORE_NAME
 from etcdtui.lab.releases import DEFAULT_RELEASE, LAB_RELEASES
+from etcdtui.lab.timing import SETUP_TIMEOUT
 
 
 class Lab:
     """A context manager that runs a control plane. Raises ConfigError for an unknown release.
 
     The child process reads from a pipe. When that pipe closes, no matter how the parent exited, the child
-    removes everything.
+    removes everything. ``while_starting`` is work for the parent to do while the child starts.
     """
 
     def __init__(
@@ -39,6 +40,7 @@ class Lab:
         store_name: str = DEFAULT_STORE_NAME,
         directory: Path | None = None,
         on_progress: Callable[[str], None] | None = None,
+        while_starting: Callable[[], object] = lambda: None,
     ) -> None:
         if release not in LAB_RELEASES:
             raise ConfigError(
@@ -55,6 +57,7 @@ class Lab:
         if etcd_dir is not None:
             self._args += ["--etcd-dir", str(etcd_dir)]
         self._on_progress = on_progress or (lambda line: None)
+        self._while_starting = while_starting
         self._process: subprocess.Popen[str] | None = None
         self._drain_thread: threading.Thread | None = None
         self.directory = Path()
@@ -72,6 +75,11 @@ class Lab:
         """The ID of the supervising process, or 0 if the lab has not been started."""
         return self._process.pid if self._process else 0
 
+    @property
+    def nodes_directory(self) -> Path:
+        """The directory that holds the root directory of each host."""
+        return self.directory / "nodes"
+
     def start(self) -> None:
         """Start the lab and wait until it is usable. Raises CommandFailed with the lab's last message."""
         # Keep the path short: socket paths and command lines have length limits, and users read them.
@@ -88,6 +96,7 @@ class Lab:
             # Ctrl-C only reaches the parent; the child ends after it.
             start_new_session=True,
         )
+        self._while_starting()
         assert self._process.stdout is not None
         config_path = str(self.directory / "clusters.toml")
         last_line = ""
@@ -104,7 +113,7 @@ class Lab:
         self.close()
         raise CommandFailed("The lab did not come up.", last_line)
 
-    def run_action(self, action: str, node: str | None = None, *, timeout: float = 60) -> str:
+    def run_action(self, action: str, node: str | None = None, *, timeout: float = SETUP_TIMEOUT) -> str:
         """Run an action in the lab. Raises EtcdTuiError."""
         return control.send_action(self.directory, action, node, timeout=timeout)
 

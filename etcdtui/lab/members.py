@@ -189,12 +189,14 @@ class LabMemberMonitor:
                     return False
                 self._changed.wait(deadline - now)
 
-    def post(self, name: str, path: str, body: dict[str, Any]) -> dict[str, Any]:
+    def post(
+        self, name: str, path: str, body: dict[str, Any], timeout: float = _REQUEST_TIMEOUT
+    ) -> dict[str, Any]:
         """Send a one-off request to the member on that host. Raises OSError with etcd's message."""
         node = self._nodes.get(name)
         if node is None:
             raise OSError(f"there is no member named {name}")
-        gateway = MemberGateway(node, _REQUEST_TIMEOUT)
+        gateway = MemberGateway(node, timeout)
         try:
             return gateway.post(path, body)
         finally:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import json
 import random
+import time
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from functools import cache
@@ -28,6 +29,7 @@ from etcdtui.lab.sample_objects import (
     make_uid,
     make_workload,
 )
+from etcdtui.lab.timing import SETUP_TIMEOUT
 
 _PUTS_PER_TRANSACTION = 100  # etcd allows 128 operations in a transaction
 _WRITER_THREADS = 4
@@ -184,7 +186,7 @@ def write_sample_keys(node: LabNode, entries: Iterable[tuple[str, bytes]], clust
         gateway = MemberGateway(node, 20)
         try:
             for batch in own_batches:
-                gateway.post("/v3/kv/txn", {"success": batch})
+                _put_with_retries(gateway, batch)
         finally:
             gateway.close()
 
@@ -193,3 +195,16 @@ def write_sample_keys(node: LabNode, entries: Iterable[tuple[str, bytes]], clust
         futures = [pool.submit(send, batches[offset::_WRITER_THREADS]) for offset in range(_WRITER_THREADS)]
         for future in futures:
             future.result()
+
+
+def _put_with_retries(gateway: MemberGateway, puts: list[Document]) -> None:
+    """On an overloaded machine, etcd times out or changes its leader. Repeating a put does no harm."""
+    deadline = time.monotonic() + SETUP_TIMEOUT
+    while True:
+        try:
+            gateway.post("/v3/kv/txn", {"success": puts})
+            return
+        except OSError:
+            if time.monotonic() > deadline:
+                raise
+            time.sleep(0.5)

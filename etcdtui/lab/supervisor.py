@@ -34,11 +34,12 @@ from etcdtui.lab.operators.secrets import CertificateSecrets
 from etcdtui.lab.paths import LabLayout, LabNode
 from etcdtui.lab.releases import DEFAULT_RELEASE, LabRelease
 from etcdtui.lab.runaway import RunawayController
-from etcdtui.lab.timing import LabDelays
+from etcdtui.lab.timing import SETUP_TIMEOUT, LabDelays
 
 ProgressReporter = Callable[[str], None]
 
-QUORUM_TIMEOUT = 30.0
+ACTION_REQUEST_TIMEOUT = 30.0  # seconds; an action may read megabytes at once
+MAX_RESTARTS_AT_START = 3  # after that, etcd is broken and not just slow
 
 
 class LabSupervisor:
@@ -166,7 +167,7 @@ class LabSupervisor:
         """Send a request to a healthy member. Raises OSError, or NotAllowed if no member is healthy."""
         for node in self.operator.get_layout().nodes:
             if self.monitor.is_healthy(node.name):
-                return self.monitor.post(node.name, path, body)
+                return self.monitor.post(node.name, path, body, ACTION_REQUEST_TIMEOUT)
         raise NotAllowed("No member of this lab is serving reads and writes right now.")
 
     def _start_thread(self, target: Callable[..., None], *arguments: object) -> threading.Thread:
@@ -234,9 +235,9 @@ class LabSupervisor:
             )
 
     def _wait_for_members(self) -> None:
-        """Wait until all members are healthy. Raises CommandFailed on timeout."""
-        deadline = time.monotonic() + QUORUM_TIMEOUT
-        while time.monotonic() < deadline:
+        """Wait until all members are healthy. Raises CommandFailed if one crashes or hangs."""
+        deadline = time.monotonic() + SETUP_TIMEOUT
+        while time.monotonic() < deadline and not self._is_etcd_crashing():
             if all(self.monitor.is_healthy(node.name) for node in self.layout.nodes):
                 return
             time.sleep(0.05)
@@ -247,6 +248,10 @@ class LabSupervisor:
                     f"{self.monitor.get_last_result(node.name).error}.",
                     _describe_last_log_line(self.fleet.get_host(node.name).kubelet),
                 )
+
+    def _is_etcd_crashing(self) -> bool:
+        containers = (state for host in self.fleet.hosts for state in host.kubelet.list_containers("etcd"))
+        return any(state.restarts > MAX_RESTARTS_AT_START for state in containers)
 
     def _sync_api_loop(self, stopping: threading.Event) -> None:
         """Keep the API up while any host runs a kube-apiserver pod, as behind a load balancer.

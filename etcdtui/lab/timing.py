@@ -5,6 +5,10 @@ from __future__ import annotations
 from dataclasses import dataclass, fields
 from typing import Self
 
+DEMO_PACE = 0.2  # the factor for all delays in the demo and the drills
+# Seconds for work that usually takes a few. It only ends a hang, and leaves room for an overloaded machine.
+SETUP_TIMEOUT = 300.0
+
 
 @dataclass(frozen=True, slots=True)
 class LabDelays:

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import json
 import sys
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
 from etcdtui.config import clusters
 from etcdtui.drill.demo import Demo
+from etcdtui.monitoring import Cluster
 from etcdtui.procedures.journal.writer import Journal
 from tests.bench.launch import make_environment
 from tests.bench.terminal import TerminalProgram
@@ -46,7 +48,7 @@ def test_drill_runs_in_a_terminal_from_briefing_to_debrief_and_cleans_up(tmp_pat
     assert not leftovers, "the lab's directory was not removed"
 
 
-def test_demo_starts_with_a_backup_and_its_menu_injects_and_heals_faults(tmp_path: Path) -> None:
+def test_demo_takes_a_backup_and_its_menu_injects_and_heals_faults(tmp_path: Path) -> None:
     with Lab(keys=100) as lab:
         config = clusters.load_config(lab.config).get_cluster(None)
 
@@ -54,9 +56,11 @@ def test_demo_starts_with_a_backup_and_its_menu_injects_and_heals_faults(tmp_pat
             nodes = json.loads(lab.run_action("status"))["nodes"]
             return [name for name, node in nodes.items() if node["etcd"] != "healthy"]
 
-        with Demo(lab, config, tmp_path) as demo:
-            assert list((lab.directory / "outside").rglob("snapshot_*"))
+        with Demo(lab, config, tmp_path) as demo, closing(Cluster(config, tmp_path)) as cluster:
+            cluster.start()
+            demo.create_operations(cluster)
             demo.stop_backups()
+            assert list((lab.directory / "outside").rglob("snapshot_*"))
             assert not any(run.is_unfinished for run in Journal(tmp_path / "journal").list_runs(config.name))
             poll_until(lambda: not list_unhealthy())
             assert "Damage the data of masternode3" in [entry.name for entry in demo.list_faults()]

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
 from etcdtui.drill.fault_menu import plan_faults
@@ -9,6 +11,9 @@ from etcdtui.drill.lab_findings import collect_demo_findings
 from etcdtui.errors import CommandFailed
 from etcdtui.ui.demo import DemoTui
 from etcdtui.ui.ports import MenuEntry
+from etcdtui.ui.procedure.commands import render_own_command
+from etcdtui.ui.rendering.host_roots import hide_host_roots
+from etcdtui.ui.rendering.styled_text import to_plain_text
 from tests.support.ui.driver import drive
 from tests.support.ui.fakes import FakeCluster, FakeProcedures, make_healthy_view
 
@@ -54,3 +59,12 @@ async def test_menu_opens_again_after_the_lab_did_not_answer() -> None:
         await driver.wait_for_text("The lab does not answer.")
         await driver.press("escape", "!")
         await driver.wait_for_text("Heal everything")
+
+
+def test_command_in_the_demo_shows_the_paths_of_a_real_host():
+    root = "/tmp/etcdtui-1234abcd/nodes/masternode3"
+    command = f"mv {root}/var/lib/etcd {root}/var/old"
+    with hide_host_roots(Path(root).parent):
+        (line,) = render_own_command(command, "masternode3", 80)
+    assert to_plain_text(line).startswith("  $ mv /var/lib/etcd /var/old ")
+    assert root in to_plain_text(render_own_command(command, "masternode3", 80)[0])

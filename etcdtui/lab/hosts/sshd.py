@@ -22,11 +22,11 @@ from etcdtui.errors import ConfigError
 from etcdtui.lab import paths
 from etcdtui.lab.hosts.certificates import generate_ssh_key, write_private_file
 from etcdtui.lab.paths import LabLayout, LabNode
+from etcdtui.lab.timing import SETUP_TIMEOUT
 
 SSH_KINDS = ("auto", "openssh", "builtin")
 NO_SSH = "none"
 """A host without SSH."""
-_START_TIMEOUT = 15  # seconds
 
 
 def find_openssh() -> str | None:
@@ -169,7 +169,7 @@ class LabSshServer:
 
     def _wait_for_banner(self, process: subprocess.Popen[bytes]) -> None:
         """Wait until the server sends its SSH banner. Raises ConfigError if it exits or takes too long."""
-        deadline = time.monotonic() + _START_TIMEOUT
+        deadline = time.monotonic() + SETUP_TIMEOUT
         while time.monotonic() < deadline and process.poll() is None:
             with (
                 contextlib.suppress(OSError),

@@ -20,6 +20,7 @@ from etcdtui.model.logs.formatting import (
 from etcdtui.model.logs.rows import LogRow
 from etcdtui.monitoring.logs.session import LogSnapshot
 from etcdtui.text import sanitize, sanitize_lines
+from etcdtui.ui.rendering.host_roots import strip_host_roots
 from etcdtui.ui.rendering.styled_text import (
     LINE_ROLES,
     Line,
@@ -141,7 +142,7 @@ def _render_content(row: LogRow, layout: RowLayout) -> list[Span]:
     if entry.took is not None:
         spans.append((f" {format_took(entry.took)}", _choose_duration_role(entry)))
     if text.details:
-        spans += _highlight(f" {text.details}", Role.MUTED, layout.search_words)
+        spans += _highlight(f" {strip_host_roots(text.details)}", Role.MUTED, layout.search_words)
     return spans
 
 

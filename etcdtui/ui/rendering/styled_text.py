@@ -20,6 +20,8 @@ from textual.color import Color, ColorParseError
 from textual.strip import Strip
 from textual.widget import Widget
 
+from etcdtui.ui.rendering.host_roots import are_host_roots_hidden, strip_host_roots
+
 
 class Role(StrEnum):
     """The meaning of a text, not its appearance."""
@@ -183,6 +185,7 @@ def fit_to_width(text: str, width: int, *, align_right: bool = False) -> str:
 
 def align_left_and_right(left: Line, right: Line, width: int, *, gap: int = 2) -> list[Line]:
     """Put the two parts at opposite ends of one line, or on two lines if they do not fit."""
+    left = _shorten_paths(left)
     free = width - measure_width(left) - measure_width(right)
     if free >= gap:
         return [(*left, (" " * free, Role.PLAIN), *right)]
@@ -205,13 +208,14 @@ def to_strip(line: Line, width: int, styles: Palette, base: Style) -> Strip:
     # Textual handles each segment several times, so neighbours of the same role share one.
     segments = [
         Segment("".join(map(itemgetter(0), spans)), base + styles[role])
-        for role, spans in groupby(line, itemgetter(1))
+        for role, spans in groupby(_shorten_paths(line), itemgetter(1))
     ]
     return Strip(segments).adjust_cell_length(width, base)
 
 
 def wrap_line(line: Line, width: int, indent: int = 0) -> list[Line]:
     """Wrap at spaces to at most ``width`` cells; continuation lines are indented by ``indent``."""
+    line = _shorten_paths(line)
     if measure_width(line) <= width:
         return [line]
     return list(_wrap_long_line(line, width, indent))
@@ -249,6 +253,12 @@ def truncate_lines(lines: Sequence[Line], max_lines: int, width: int) -> list[Li
         last_line.append((visible_text, role))
         available_width = max(0, available_width - cell_len(text))
     return [*lines[: max_lines - 1], (*last_line, (" …", Role.MUTED))]
+
+
+def _shorten_paths(line: Line) -> Line:
+    if not are_host_roots_hidden():
+        return line
+    return tuple((strip_host_roots(text), role) for text, role in line)
 
 
 def _split_words(line: Line) -> Iterable[Span]:
