@@ -12,6 +12,7 @@ from etcdtui.lab.demo import Lab
 from tests.bench import (
     api_transport,
     dashboard_keys,
+    demo,
     explorer,
     extract,
     fallback_overhead,
@@ -59,6 +60,7 @@ PARTS = (
     "logs",
     "must-gather",
     "outage",
+    *demo.PARTS,
 )
 
 
@@ -128,6 +130,8 @@ def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterat
             yield from extract.run_benchmark(options.keep or directory / "snapshots", quick)
         if "outage" in parts:
             yield from outage.run_benchmark(directory, quick)
+        if set(parts) & set(demo.PARTS):
+            yield from demo.run_benchmark(parts, directory, quick)
         if "growth" in parts:
             yield from growth.run_benchmark(directory, quick)
 
