@@ -8,7 +8,7 @@ from __future__ import annotations
 import argparse
 import gc
 from collections.abc import Callable, Iterator, Sequence
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -106,9 +106,17 @@ def _run_app(cluster: Cluster, make_app: MakeApp, *, mouse: bool) -> EtcdTui:
         app.run(mouse=mouse)
     finally:
         cluster.close()
+    _report_unfinished_run(app)
     if app.failure:
         raise app.failure
     return app
+
+
+def _report_unfinished_run(app: EtcdTui) -> None:
+    run = app.controller.run
+    if run is not None and run.is_running:
+        with suppress(OSError):  # the terminal may be gone
+            print(run.describe_interruption(), flush=True)
 
 
 def _get_exit_code(app: EtcdTui) -> int:

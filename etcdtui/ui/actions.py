@@ -95,6 +95,13 @@ class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, C
         if not self.controller.reopen_screen():
             self.controller.plan(requests.make_backup_request)
 
+    def action_view_run(self) -> None:
+        run = self.controller.run
+        if run is not None and run.has_started:
+            self.controller.show_screen()
+        else:
+            self.notify("No procedure is running here. Use :resume for an interrupted one.", markup=False)
+
     def action_upload(self) -> None:
         self.controller.plan(requests.make_upload_request)
 

@@ -22,6 +22,7 @@ from etcdtui.model.findings.finding import NO_HOSTS_FINDING_KEY
 from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
 from etcdtui.ui.actions import AppActions, CommandProvider
 from etcdtui.ui.background import CallFinished, close_with_timeout
+from etcdtui.ui.base import BaseScreen
 from etcdtui.ui.dashboard.header import is_connecting
 from etcdtui.ui.dashboard.screen import DashboardScreen
 from etcdtui.ui.dialogs.host_key_prompt import HostKeyPrompts, add_host_key_steps, find_host_key
@@ -83,7 +84,7 @@ class EtcdTui(AppActions, TerminalApp):
         self.contexts = contexts
         self.palette = self.make_palette(cluster.colour)
         self.dashboard = DashboardScreen(cluster.colour)
-        self.controller = ProcedureController(self, self.dashboard)
+        self.controller = ProcedureController(self)
         self.host_key_prompts = HostKeyPrompts(self)
         self.marks = MarkedMembers()
         self.guard_prompts = QuorumGuardPrompts(self, self.controller)
@@ -175,6 +176,7 @@ class EtcdTui(AppActions, TerminalApp):
             self.extend_timeline(current_state)
         if self._timeline is not None:
             current_state = replace(current_state, finding_events=self._timeline.events)
+        self.live_state = current_state
         if self._paused_since is None or self.state is None:
             self.state = current_state
         else:  # paused: keep the old state, and only count the time
@@ -217,8 +219,9 @@ class EtcdTui(AppActions, TerminalApp):
 
     def _update_visible_screens(self) -> None:
         """Update the top screen, and those visible behind a dialog."""
-        self.dashboard.show_run_progress(self.controller.render_status_lines)
         for screen in reversed(self.screen_stack):
+            if isinstance(screen, BaseScreen):
+                screen.show_status()
             if isinstance(screen, ShowsState) and self.state is not None:
                 screen.show_state(self.state)
             if not isinstance(screen, ModalScreen):

@@ -7,15 +7,16 @@ of the app.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any, Protocol
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol
 
 from textual import events, getters
-from textual.binding import Binding
+from textual.binding import Binding, BindingType
 from textual.command import CommandPalette
 from textual.screen import ModalScreen, Screen
 from textual.widgets import Input
 
 from etcdtui.errors import EtcdTuiError
+from etcdtui.ui import keys
 from etcdtui.ui.read_only import Restriction
 from etcdtui.ui.textual_private import QuietApp, count_toast_rows
 
@@ -23,8 +24,10 @@ if TYPE_CHECKING:
     from etcdtui.procedures.engine.events import UserAnswer
     from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.planning import PlanRequest
+    from etcdtui.ui.commands import AppCommand
     from etcdtui.ui.ports import ClusterPort, ProcedurePort
     from etcdtui.ui.procedure.run_state import DisplayedRun
+    from etcdtui.ui.rendering.styled_text import Line
     from etcdtui.ui.screen_state import ScreenState
 
 
@@ -43,6 +46,9 @@ class RunController(Protocol):
     def plan(
         self, make_request: Callable[[], PlanRequest], adjust_plan: Callable[[Procedure], Procedure] = ...
     ) -> None: ...
+    def render_status_lines(self, width: int) -> list[Line]: ...
+    def was_started(self, procedure: Procedure) -> bool: ...
+    def close_screen(self) -> None: ...
     def start(self, run: DisplayedRun) -> None: ...
     def answer(self, answer: UserAnswer) -> None: ...
     def cancel(self, run: DisplayedRun, step_key: str) -> None: ...
@@ -58,9 +64,18 @@ class BaseApp(QuietApp):
     controller: RunController
     clock: Callable[[], float]
     state: ScreenState | None = None
+    live_state: ScreenState | None = None  # the same, but never paused
+
+    def discard_earlier_input(self) -> None:
+        """Drop the keys that were typed or pasted before now, because a plan or a question is appearing."""
+        raise NotImplementedError
 
     def read_current_state(self) -> ScreenState:
         """Return the current state of the cluster, even while the screen is paused."""
+        raise NotImplementedError
+
+    def run_command(self, command: AppCommand, argument: str = "") -> None:
+        """Run a command as if it had been typed."""
         raise NotImplementedError
 
     def update_state(self) -> None:
@@ -108,11 +123,16 @@ class BaseApp(QuietApp):
 class BaseScreen(Screen[None]):
     """A screen that fills the terminal. Notices take ``notice_rows`` of it, above the footer."""
 
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.GLOBAL]
     app = getters.app(BaseApp)
     notice_rows = 0
 
     def on_mount(self) -> None:  # Textual also calls the subclass's own on_mount
         self.screen_layout_refresh_signal.subscribe(self, lambda _: self._measure_notices())
+
+    def show_status(self) -> None:
+        """Update what every screen shows: the verdict and the running procedure."""
+        raise NotImplementedError
 
     def _measure_notices(self) -> None:
         rows = count_toast_rows(self)
@@ -136,11 +156,7 @@ class BaseScreen(Screen[None]):
         return []
 
     def explain_disabled_key(self, event: events.Key) -> None:
-        """Show a notification if read-only mode disables this key.
-
-        The app calls this method, because only the app knows whether the key was typed ahead for an input
-        field.
-        """
+        """Show a notification if read-only mode disables this key."""
         for binding in self.list_explained_bindings():
             if self.app.is_action_disabled(binding.action) and event.key in binding.key.split(","):
                 event.prevent_default()

@@ -107,6 +107,7 @@ COMMANDS = (
         "undo", "undo_restore", "Undo a restore; shows the plan first", aliases=("putback",),
         changes_cluster=True,
     ),
+    AppCommand("run", "view_run", "Show the running procedure, or its result", "V"),
     AppCommand("resume", "resume", "Resume, take over or abandon a run", changes_cluster=True),
     AppCommand("guard", "quorum_guard", "Turn the quorum guard back on if it is off", aliases=("debts", "g")),
     AppCommand("members", "go_to(1)", "Show the members of the cluster", "1", aliases=("m",)),

@@ -51,7 +51,7 @@ _DASHBOARD_STEPS = {
 
 class DoctorScreen(ReadingPage, TextPage):
     CSS_PATH = "styles/backup.tcss"
-    BINDINGS: ClassVar[list[BindingType]] = [keys.RECHECK, keys.STOP, *keys.PAGE, *keys.NEXT_STEP_KEYS]
+    BINDINGS: ClassVar[list[BindingType]] = [keys.RECHECK, keys.STOP, keys.COPY, *keys.NEXT_STEP_KEYS]
 
     def __init__(self, run_checks: CheckRunner) -> None:
         super().__init__()

@@ -29,6 +29,7 @@ KEY_NAMES = {
     "colon": ":",
     "at": "@",
     "escape": "esc",
+    "ctrl+c": "^c",
     "left": "←",
     "right": "→",
     "less_than_sign": "<",
@@ -54,16 +55,31 @@ def _make_command_binding(command: AppCommand) -> Binding:
 _UNLISTED_KEYS = {"H"}  # they work, but the help lists only their commands
 DASHBOARD_UNLISTED = [_make_command_binding(command) for command in COMMANDS if command.key in _UNLISTED_KEYS]
 
+HELP = _make_binding("question_mark", "app.help", "Help", "Show all keys", show=True, key_display="?")
+COMMAND = _make_binding(
+    "colon",
+    "app.command_line",
+    "Command",
+    "Type a command: :backups, :health, :q",
+    show=True,
+    key_display=":",
+)
+VIEW_RUN = next(_make_command_binding(command) for command in COMMANDS if command.name == "run")
+GLOBAL = [HELP, COMMAND, VIEW_RUN]
+# The app binds it, so that it also works in dialogs and fields.
+QUIT = Binding(
+    "ctrl+c", "copy_or_quit", show=False, priority=True, tooltip="Quit; asks first if a procedure is running"
+)
+
 DASHBOARD = [
     *(
         _make_command_binding(command)
         for command in COMMANDS
-        if command.key and not command.acts_on_member and command.key not in _UNLISTED_KEYS
+        if command.key
+        and not command.acts_on_member
+        and command.key not in {*_UNLISTED_KEYS, HELP.key, VIEW_RUN.key}
     ),
     _make_binding("slash", "filter", "Filter", "Show only the rows that contain a word", key_display="/"),
-    _make_binding(
-        "colon", "app.command_line", "Command", "Type a command: :backups, :health, :q", key_display=":"
-    ),
     _make_binding("f", "toggle_maximised", "Maximise", "Maximise this pane, or show all panes again"),
     _make_binding("y", "copy", "Copy", "Copy the selected row or finding"),
     _make_binding("escape", "back", "Back", "Clear the filter, or show all panes again"),
@@ -180,12 +196,13 @@ PROCEDURE = [
     Binding("r", "choose('retry')", "Retry", show=True, tooltip="Run the step again"),
     Binding("w", "choose('keep waiting')", "Wait", show=True, tooltip="Keep waiting for the step"),
     Binding("x", "choose('skip')", "Skip…", show=True, tooltip="Skip the step; asks for a reason"),
-    Binding("x,n", "choose('no')", "Skip", show=True, key_display="x", tooltip="Skip an optional step"),
+    Binding("x", "choose('no')", "Skip", show=True, tooltip="Skip an optional step"),
+    Binding("n", "choose('no')", show=False),  # the key of earlier releases
     Binding(
         "b", "choose('break the lock')", "Break…", show=True, tooltip="Break another run's lock; asks why"
     ),
-    Binding("s", "choose('stop here')", "Stop…", show=True, tooltip="Stop at this step; asks first"),
-    Binding("c", "cancel", "Stop…", show=True, tooltip="Stop the run; shows the consequences first"),
+    Binding("c", "stop_run", "Stop…", show=True, tooltip="Stop the run; shows the consequences first"),
+    Binding("s", "choose('stop here')", show=False),  # the key of earlier releases
     Binding("d", "details", "Details", show=True, tooltip="Show a step's reason, command and output"),
     Binding("y", "copy", "Copy", show=True, tooltip="Copy the command"),
     Binding("escape,q", "leave", "Back", show=True, key_display="esc", tooltip="Go back; the run continues"),
@@ -299,18 +316,10 @@ SHOW_ALL_COMMANDS = _make_binding("a", "all", "All", "Also show read-only comman
 RELOAD = _make_binding("r", "reload", "Refresh", "Read it again", show=True)
 EXPORT = _make_binding("E", "app.export", "Export", "Export an incident report as Markdown", show=True)
 GATHER = _make_binding("a", "app.gather", "Archive", "Save an archive for a support case", show=True)
-
-HELP = _make_binding("question_mark", "app.help", "Help", "Show all keys", show=True, key_display="?")
-COMMAND = _make_binding("colon", "app.command_line", "Command", "Type a command", key_display=":")
-
 MANUAL = _make_binding("m", "app.manual", "Manual", "List the pages of the manual", show=True)
 
-PAGE = [COPY, BACK, HELP, COMMAND]  # on every page of a restore
 
-
-def format_keys(binding: Binding) -> str:
-    """Return the keys of a binding as people write them, such as "?" for "question_mark"."""
-    return " ".join(KEY_NAMES.get(key, key) for key in binding.key.split(","))
-
-
-HELP_HIDDEN = _make_binding("question_mark", "app.help", "Help", "Show all keys", key_display="?")
+def format_key(binding: Binding) -> str:
+    """Return the first key of a binding as people write it, such as "?" for "question_mark"."""
+    key = binding.key.partition(",")[0]
+    return KEY_NAMES.get(key, key)

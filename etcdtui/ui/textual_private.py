@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Any, TextIO
 
 from rich.style import Style
-from textual import events
 from textual.app import App
 from textual.geometry import Region
 from textual.screen import Screen
@@ -108,16 +107,6 @@ class CachedWidget(Widget):
         if rows:
             left, top, width = -self.gutter.left, self.scroll_offset.y, self.outer_size.width
             self.refresh(*(Region(left, row - top, width, 1) for row in rows))
-
-
-def copy_as_forwarded(key: events.Key) -> events.Key:
-    """Return a copy of a key event to post to a widget.
-
-    The copy is marked as forwarded, or the app would treat it as new input when it bubbles up.
-    """
-    forwarded = events.Key(key.key, key.character)
-    forwarded._set_forwarded()
-    return forwarded
 
 
 def refresh_scrollbars(view: ScrollView) -> None:

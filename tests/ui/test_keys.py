@@ -18,7 +18,7 @@ from etcdtui.procedures.backup.upload_plan import UploadRequest
 from etcdtui.procedures.member.maintenance import MaintenanceRequest
 from etcdtui.procedures.node_csrs.csr_plan import CsrRequest
 from etcdtui.ui.commands import describe_unknown_command, find_command_by_name
-from etcdtui.ui.keys import DASHBOARD, format_keys
+from etcdtui.ui.keys import DASHBOARD, format_key
 from etcdtui.ui.widgets.footer import KeyFooter
 from tests.support.ui import fake_backups, fakes
 from tests.support.ui.driver import AppDriver, drive_app, in_tier, send_key_burst
@@ -262,7 +262,7 @@ async def test_host_key_is_trusted_only_after_typing_trust() -> None:
 
 
 def test_dashboard_keys_are_unique_and_have_tooltips() -> None:
-    keys = [format_keys(binding) for binding in DASHBOARD]
+    keys = [format_key(binding) for binding in DASHBOARD]
     assert len(keys) == len(set(keys))
     assert all(binding.tooltip for binding in DASHBOARD)
     assert sum(1 for binding in DASHBOARD if binding.show) <= 6

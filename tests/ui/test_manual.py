@@ -123,7 +123,7 @@ def test_keys_and_commands_named_in_the_manual_exist(topic: str) -> None:
     text = find_page(topic).text
     commands = {command.name for command in COMMANDS}
     assert set(re.findall(r"`:([a-z]+)", text)) <= commands
-    known = {word for binding in _list_bindings() for word in keys.format_keys(binding).split()}
+    known = {word for binding in _list_bindings() for word in keys.format_key(binding).split()}
     known |= {word for keys, _ in keys.LISTS for word in keys.split()} | {"ctrl+p"}
     for table in re.findall(r"^\| key .*?(?=^$|\Z)", text, re.DOTALL | re.MULTILINE):
         for cell in re.findall(r"^\| *(`[^|]+) *\|", table, re.MULTILINE):

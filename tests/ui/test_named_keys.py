@@ -35,7 +35,7 @@ def iter_model_texts() -> Iterator[str]:
 @pytest.mark.tier("ci")
 def test_keys_and_commands_in_findings_and_advice_exist() -> None:
     all_bindings = [*bindings.DASHBOARD, *bindings.MEMBERS, *bindings.MEMBER, *bindings.BACKUPS]
-    keys = {key for binding in all_bindings for key in bindings.format_keys(binding).split()} | {"enter"}
+    keys = {bindings.format_key(binding) for binding in (*bindings.GLOBAL, *all_bindings)} | {"enter"}
     texts = [*iter_model_texts(), *(f"({key.key})" for key in ReadKey)]
     named = {key.replace("Enter", "enter") for text in texts for key in KEY_PATTERN.findall(text)}
     typed = {command for text in texts for command in COMMAND_PATTERN.findall(text)}

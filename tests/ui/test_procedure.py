@@ -298,7 +298,7 @@ async def test_read_only_dashboard_shows_which_key_reopens_a_running_maintenance
         await driver.press("enter")
         await driver.emit(fakes.make_events_until_gate())
         await driver.press("escape")
-        assert "(m to view)" in driver.text
+        assert "(V to view)" in driver.text
         await driver.show_view(fakes.make_member_down_view())  # the node that was taken down
         await driver.press("G", "m")
         assert driver.screen_name == "ProcedureScreen"
@@ -370,7 +370,7 @@ async def test_dashboard_shows_the_checks_of_a_confirmed_step_and_keeps_the_key_
         assert "checking" in driver.text and "waiting for you" not in driver.text
         await driver.emit([Finished(Ending.DONE, "A result that is longer than the line. " * 5)])
         (line,) = [line for line in driver.text.splitlines() if "A result that" in line]
-        assert line.endswith("…  (b to view)") and "b View run" in driver.footer
+        assert line.endswith("…  (V to view)") and "V View run" in driver.footer
 
 
 @pytest.mark.tier("quick")

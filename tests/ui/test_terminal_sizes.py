@@ -45,7 +45,7 @@ async def test_long_step_title_is_complete_in_the_list_at_every_width_and_on_the
         await driver.emit([StepChanged("check", StepState.DONE), StepChanged("take", StepState.RUNNING)])
         await driver.press("escape")
         assert driver.screen_name == "DashboardScreen"
-        assert LONG_TITLE.replace(" ", "") in "".join(driver.text.split()) and "(b to view)" in driver.text
+        assert LONG_TITLE.replace(" ", "") in "".join(driver.text.split()) and "(V to view)" in driver.text
 
 
 @pytest.mark.parametrize("size", [(80, 24), in_tier("ci", (120, 36))])

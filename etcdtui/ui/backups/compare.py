@@ -138,8 +138,6 @@ class CompareScreen(RecoveryPage):
         keys.STOP,
         keys.STEP_BACK,
         keys.COPY,
-        keys.HELP,
-        keys.COMMAND,
     ]
 
     def __init__(

@@ -37,15 +37,7 @@ class ObjectScreen(RecoveryPage, TextPage):
     can be several megabytes large.
     """
 
-    BINDINGS: ClassVar[list[BindingType]] = [
-        *keys.OBJECT,
-        *keys.RECOVER,
-        keys.STOP,
-        keys.BACK,
-        keys.COPY,
-        keys.HELP,
-        keys.COMMAND,
-    ]
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.OBJECT, *keys.RECOVER, keys.STOP, keys.COPY]
 
     def __init__(self, key: str, before: Backup, after: Backup | None) -> None:
         super().__init__()

@@ -42,14 +42,7 @@ MIN_SIDE_BY_SIDE_COLUMNS = 150  # from this width on, the contents are beside th
 class BackupScreen(ReadingPage, TextPage):
     """Shows a backup and keeps it up to date. If the backup disappears, its last state stays with a note."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [
-        *keys.BACKUP,
-        keys.STOP,
-        keys.BACK,
-        keys.COPY,
-        keys.HELP,
-        keys.COMMAND,
-    ]
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.BACKUP, keys.STOP, keys.COPY]
 
     def __init__(self, backup: Backup, state: ScreenState) -> None:
         super().__init__()

@@ -84,8 +84,6 @@ class SearchScreen(RecoveryPage):
         keys.STOP,
         keys.BACK_ESC_ONLY,
         keys.COPY,
-        keys.HELP,
-        keys.COMMAND,
     ]
 
     def __init__(self, backups: Sequence[Backup], query: str) -> None:

@@ -28,7 +28,8 @@ from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.footer import KeyHint
 
 _BINDINGS = {
-    binding.key.partition(",")[0]: binding for binding in (*keys.DASHBOARD, *keys.MEMBERS, *keys.BACKUPS)
+    binding.key.partition(",")[0]: binding
+    for binding in (*keys.GLOBAL, *keys.DASHBOARD, *keys.MEMBERS, *keys.BACKUPS)
 }
 _KEYS_BY_STEP = {NextStepKind.REPAIR: "F", NextStepKind.REPLACE: "X", NextStepKind.RESTORE: "R"}
 _CODES_SOLVED_BY_BACKUP = frozenset(
@@ -58,10 +59,10 @@ def list_footer_keys(
 ) -> list[KeyHint]:
     """Return the keys for the selected row, followed by those for the whole cluster.
 
-    While the dashboard ``shows_run``, the key for a backup opens that run instead.
+    While the dashboard ``shows_run``, the key that opens it takes the place of the backup's.
     """
     recommended_key = choose_recommended_key(state, selection) if state is not None else ""
-    backup_hint = _make_hint("b", "View run" if shows_run else "Backup", 1)
+    backup_hint = _make_hint("V", "View run", 1) if shows_run else _make_hint("b", "Backup", 1)
     hints = [*_list_row_keys(state, selection, recommended_key), backup_hint]
     if upload_pending or recommended_key == "u":
         hints.append(_make_hint("u", "Upload", 1))

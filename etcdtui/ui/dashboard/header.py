@@ -107,7 +107,7 @@ def render_health(state: ScreenState) -> Line:
     if missing_checks := describe_missing_checks(health):
         spans += [(" · ", Role.MUTED), (missing_checks, Role.WARN)]
     spans.append((" · ", Role.MUTED))
-    spans.append(_format_data_age(state))
+    spans.append(format_data_age(state))
     return (*spans, *render_operator_count(state))
 
 
@@ -129,7 +129,7 @@ def render_operator_count(state: ScreenState) -> Line:
     return (" · ", Role.MUTED), (f"▲ {text}", Role.WARN)
 
 
-def _format_data_age(state: ScreenState) -> Span:
+def format_data_age(state: ScreenState) -> Span:
     if state.view.origin is not None:
         return f"as of {format_collection_time(state.view)}", Role.STRONG
     seconds = state.health.age

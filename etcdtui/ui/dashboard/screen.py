@@ -60,7 +60,7 @@ from etcdtui.ui.rendering.styled_text import Line, to_plain_text, wrap_line
 from etcdtui.ui.rendering.symbols import describe_query_host
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.textual_private import CachedWidget
-from etcdtui.ui.widgets.bar import Bar, LineBuilder
+from etcdtui.ui.widgets.bar import Bar
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.cursor_view import CursorView
 from etcdtui.ui.widgets.footer import KeyFooter, KeyHint
@@ -173,10 +173,10 @@ class DashboardScreen(BaseScreen, CachedWidget):
             self._graphs_drawn_at = state.view.now
             self.graphs.show_graphs(state)
 
-    def show_run_progress(self, build: LineBuilder) -> None:
+    def show_status(self) -> None:
         """Show the progress of the running procedure. The bar is hidden if there is none."""
         previous_height = len(self.run_bar.lines)
-        self.run_bar.set_builder(build)
+        self.run_bar.set_builder(self.app.controller.render_status_lines)
         if len(self.run_bar.lines) != previous_height:
             self._rearrange_panes()
 

@@ -45,7 +45,6 @@ class CommandLineScreen(DialogScreen[tuple[AppCommand, str] | None]):
         super().__init__()
         self._commands, self._node_names = commands, node_names
         suggester = SuggestFromList([command.name for command in commands], case_sensitive=False)
-        # Created here, so that keys typed before the screen appears have a target.
         self.field = Input(compact=True, suggester=suggester, placeholder="members, health, backups, q …")
 
     def compose(self) -> ComposeResult:

@@ -28,10 +28,11 @@ class AnswerOption:
     key: str
     label: str
     dangerous: bool = False
+    former_key: str = ""  # that of earlier releases, which works but is not shown
 
 
 class QuestionScreen(DebouncedDialog[str | None]):
-    """Returns the name of the chosen option, or None on Esc."""
+    """Returns the name of the chosen option, or None on Esc, which is the key of the option that declines."""
 
     AUTO_FOCUS = "Button"
     HORIZONTAL_BREAKPOINTS = [(0, "-narrow"), (SIDE_BY_SIDE_MIN_COLUMNS, "-normal")]  # noqa: RUF012
@@ -84,7 +85,7 @@ class QuestionScreen(DebouncedDialog[str | None]):
 
     def on_key(self, event: events.Key) -> None:
         for option in self.options:
-            if event.character == option.key:
+            if event.character in (option.key, option.former_key):
                 event.stop()
                 self.dismiss(option.name)
 

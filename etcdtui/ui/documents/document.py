@@ -29,13 +29,7 @@ class DocumentScreen(TextPage):
     If its subject disappears, the last version stays on the screen with a note in the title.
     """
 
-    BINDINGS: ClassVar[list[BindingType]] = [
-        keys.BACK,
-        keys.COPY,
-        keys.HELP,
-        keys.COMMAND,
-        *keys.NEXT_STEP_KEYS,
-    ]
+    BINDINGS: ClassVar[list[BindingType]] = [keys.COPY, *keys.NEXT_STEP_KEYS]
 
     def __init__(self, build_document: Callable[[ScreenState], Document | None]) -> None:
         super().__init__()

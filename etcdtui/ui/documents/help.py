@@ -29,7 +29,7 @@ HelpRows = Sequence[tuple[str, str]]
 class HelpScreen(TextPage):
     """Shows the help. ``page_keys`` are the keys of the page it was opened from, with their descriptions."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [keys.MANUAL, keys.BACK, keys.COMMAND]
+    BINDINGS: ClassVar[list[BindingType]] = [keys.MANUAL]
 
     def __init__(self, page_keys: HelpRows = ()) -> None:
         super().__init__()
@@ -43,17 +43,19 @@ class HelpScreen(TextPage):
 
 
 def list_active_keys(screen: Screen[Any]) -> HelpRows:
-    """Return the keys that currently work on this screen, except those that all lists share."""
-    keys_by_tooltip: dict[str, list[str]] = {}
+    """Return one key for each action of this screen, except those that all pages or lists share."""
+    keys_by_tooltip: dict[str, str] = {}
     for key, active in screen.active_bindings.items():
-        if active.tooltip and active.node is not screen.app:
-            keys_by_tooltip.setdefault(active.tooltip, []).append(keys.KEY_NAMES.get(key, key))
-    return [(" ".join(key_names), description) for description, key_names in keys_by_tooltip.items()]
+        is_global = any(key == binding.key for binding in keys.GLOBAL)
+        if active.tooltip and active.node is not screen.app and not is_global:
+            keys_by_tooltip.setdefault(
+                active.tooltip, active.binding.key_display or keys.KEY_NAMES.get(key, key)
+            )
+    return [(key, description) for description, key in keys_by_tooltip.items()]
 
 
 def render_key_section(title: str, rows: HelpRows) -> list[Paragraph]:
     paragraphs = [Paragraph(((title, Role.STRONG),))]
-    rows = [(key.replace("1 2 3 4 5 6 7 8 9", "1 to 9"), description) for key, description in rows]
     key_width = max([MIN_KEY_CELLS, *(len(key) for key, _ in rows)]) + 2
     for key, description in rows:
         line = (("  ", Role.PLAIN), (fit_to_width(key, key_width), Role.KEY), (description, Role.PLAIN))
@@ -70,14 +72,15 @@ def render_help(page_keys: HelpRows = (), restriction: Restriction = Restriction
 
     def describe_bindings(bindings: Sequence[Binding]) -> HelpRows:
         allowed = [binding for binding in bindings if not restriction.disables(binding.action)]
-        return [(keys.format_keys(binding), binding.tooltip or binding.description) for binding in allowed]
+        return [(keys.format_key(binding), binding.tooltip) for binding in allowed if binding.tooltip]
 
     def add_section(title: str, rows: HelpRows) -> None:
         paragraphs.extend(render_key_section(title, rows))
 
     if page_keys:
         add_section("On this page", page_keys)
-    add_section("Everywhere on the dashboard", describe_bindings(keys.DASHBOARD))
+    add_section("Everywhere", describe_bindings([*keys.GLOBAL, keys.QUIT]))
+    add_section("On the dashboard", describe_bindings(keys.DASHBOARD))
     add_section("In every list", keys.LISTS)
     add_section("In the list of members", describe_bindings(keys.MEMBERS))
     add_section("In the list of backups and on a backup's page", describe_bindings(keys.BACKUP))

@@ -20,13 +20,7 @@ T = TypeVar("T")
 class QueryScreen(TextPage, Generic[T]):
     """A page that shows the result of a blocking query. Subclasses provide the query, title and text."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [
-        Binding("r", "reload", "Refresh", show=True),
-        keys.BACK,
-        keys.COPY,
-        keys.HELP,
-        keys.COMMAND,
-    ]
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("r", "reload", "Refresh", show=True), keys.COPY]
 
     def __init__(self) -> None:
         super().__init__()

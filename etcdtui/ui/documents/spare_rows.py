@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-from etcdtui.ui.page import TextPage
+from etcdtui.ui.page import BOTTOM_ROWS, TextPage
 from etcdtui.ui.widgets.member_status import TABLE_FRAME_ROWS, MemberStatusBar
 
 MIN_SCREEN_ROWS = 30
-PAGE_FRAME_ROWS = 4  # the title, the padding, a blank line and the footer
+PAGE_FRAME_ROWS = 3 + BOTTOM_ROWS  # the title, the padding and a blank line
 
 
 def show_members_in_spare_rows(page: TextPage) -> None:

@@ -60,13 +60,7 @@ class CommandLogScreen(BasePage):
     """Follows the command log. If the selected command failed, the reason is shown below the table."""
 
     AUTO_FOCUS = "#log"
-    BINDINGS: ClassVar[list[BindingType]] = [
-        keys.SHOW_ALL_COMMANDS,
-        keys.BACK,
-        keys.COPY,
-        keys.HELP,
-        keys.COMMAND,
-    ]
+    BINDINGS: ClassVar[list[BindingType]] = [keys.SHOW_ALL_COMMANDS, keys.COPY]
 
     def __init__(self) -> None:
         super().__init__()

@@ -25,7 +25,7 @@ from etcdtui.ui.rendering.styled_text import Role
 
 
 class RecordedRunScreen(TextPage):
-    BINDINGS: ClassVar[list[BindingType]] = [keys.RAW_RECORDS, keys.UNDO_RESTORE, *keys.PAGE]
+    BINDINGS: ClassVar[list[BindingType]] = [keys.RAW_RECORDS, keys.UNDO_RESTORE, keys.COPY]
 
     def __init__(self, row: JournalRow, *, is_raw: bool = False) -> None:
         super().__init__()

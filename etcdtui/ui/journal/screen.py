@@ -25,7 +25,7 @@ from etcdtui.ui.journal.run_text import (
     render_run_overview,
 )
 from etcdtui.ui.messages import UndoRequested
-from etcdtui.ui.page import BasePage
+from etcdtui.ui.page import BOTTOM_ROWS, BasePage
 from etcdtui.ui.rendering.styled_text import Role, Span
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.table import Column, SortableTable
@@ -85,10 +85,7 @@ class JournalScreen(BasePage):
         keys.UNDO_RESTORE,
         keys.RELOAD,
         keys.EXPORT,
-        keys.BACK,
         keys.COPY,
-        keys.HELP,
-        keys.COMMAND,
     ]
 
     def __init__(self) -> None:
@@ -180,7 +177,7 @@ class JournalScreen(BasePage):
         self.preview.display = row is not None
         if row is None or not self.is_running:
             return
-        rows = self.app.size.height - 2  # the title and the footer
+        rows = self.app.size.height - BOTTOM_ROWS - 1  # and the title
         max_table_rows = max(MIN_TABLE_ROWS, min(rows - MIN_PREVIEW_ROWS, rows // 2))
         table_rows = min(self.table.row_counts[1] + 1, max_table_rows)
         self.table.styles.height = table_rows

@@ -33,7 +33,7 @@ def find_log_name(view: ClusterView, member: Member) -> str:
 class ClusterLogScreen(LogScreen):
     """Follows the logs of all hosts, and shows that of ``host`` or, if it is empty, all of them."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [*keys.MEMBER_IN_LOGS, keys.COMMAND, *keys.NEXT_STEP_KEYS]
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.MEMBER_IN_LOGS, *keys.NEXT_STEP_KEYS]
 
     def __init__(self, app: BaseApp, host: str = "", signatures: tuple[LogSignature, ...] = ()) -> None:
         def list_marks() -> list[LogEntry]:

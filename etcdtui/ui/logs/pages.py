@@ -28,7 +28,7 @@ _EXPLANATION_LINES = 4
 class LogTextScreen(TextPage):
     """Shows a fixed text. ``copied_text`` is what the copy key copies instead of the whole page."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [keys.COPY, keys.BACK]
+    BINDINGS: ClassVar[list[BindingType]] = [keys.COPY]
 
     def __init__(self, title: Line, paragraphs: Sequence[Paragraph], copied_text: str = "") -> None:
         super().__init__()
@@ -57,7 +57,7 @@ class LogSummaryScreen(BasePage):
 
     CSS_PATH = "../styles/logs.tcss"
     AUTO_FOCUS = "SummaryTable"
-    BINDINGS: ClassVar[list[BindingType]] = [keys.COPY, keys.CLOSE_LOG_SUMMARY, keys.HELP]
+    BINDINGS: ClassVar[list[BindingType]] = [keys.COPY, keys.CLOSE_LOG_SUMMARY]
 
     def __init__(
         self,

@@ -38,7 +38,7 @@ class LogScreen(BasePage, CachedWidget):
 
     CSS_PATH = "../styles/logs.tcss"
     AUTO_FOCUS = "LogRowList"
-    BINDINGS: ClassVar[list[BindingType]] = [*keys.LOGS, keys.HELP]
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.LOGS]
 
     class SnapshotChanged(Message):
         """The session has a new snapshot."""

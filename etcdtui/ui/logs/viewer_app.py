@@ -35,7 +35,7 @@ class LogViewerApp(TerminalApp):
         self.push_screen(self._make_screen())
 
     def is_action_disabled(self, action: str) -> bool:
-        return False
+        return action in ("command_line", "view_run")  # they need a cluster
 
     async def action_back(self) -> None:
         if isinstance(self.screen, LogScreen):

@@ -16,10 +16,10 @@ from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
 
 
-class NodeScreen(DocumentScreen, inherit_bindings=False):
+class NodeScreen(DocumentScreen):
     """Shows the node's diagnosis, or another document about it, and offers its replacement."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [keys.REPLACE, *DocumentScreen.BINDINGS]
+    BINDINGS: ClassVar[list[BindingType]] = [keys.REPLACE]
 
     def __init__(
         self, node_name: str, build_document: Callable[[ScreenState], Document | None] | None = None

@@ -51,17 +51,10 @@ class MemberTab(Enum):
     ACCOUNTS = "accounts"
 
 
-class MemberScreen(DocumentScreen, inherit_bindings=False):
+class MemberScreen(DocumentScreen):
     """Diagnoses the member when the screen opens, when r is pressed, and at intervals."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [
-        *keys.MEMBER,  # the keys that repair come first in the footer
-        keys.COPY,
-        keys.BACK,
-        keys.HELP,
-        keys.COMMAND,
-        *keys.NEXT_STEP_KEYS,
-    ]
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.MEMBER]
 
     def __init__(self, member_id: int, state: ScreenState, tab: MemberTab = MemberTab.DIAGNOSIS) -> None:
         super().__init__(self._make_document)

@@ -24,7 +24,6 @@ from etcdtui.procedures.replace.bare_metal.server import (
     read_manifest,
 )
 from etcdtui.text import sanitize
-from etcdtui.ui import keys
 from etcdtui.ui.page import BasePage
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, muted_line, plain_line, wrap_line
 from etcdtui.ui.widgets.bar import Bar
@@ -91,8 +90,6 @@ class ServerScreen(BasePage):
         Binding("tab", "move_focus(1)", priority=True),
         Binding("shift+tab", "move_focus(-1)", priority=True),
         Binding("escape", "leave", tooltip="Leave the fields, or go back"),
-        keys.HELP,
-        keys.COMMAND,
     ]
 
     def __init__(

@@ -15,8 +15,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.measurements import history
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.ui.background import run_in_background
-from etcdtui.ui.base import BaseApp
-from etcdtui.ui.dashboard.screen import DashboardScreen
+from etcdtui.ui.base import BaseApp, BaseScreen
 from etcdtui.ui.messages import ProcedureUpdated, UndoRequested
 from etcdtui.ui.ports import EngineHandle, InterruptedRun
 from etcdtui.ui.rendering.styled_text import Line, Role
@@ -31,22 +30,22 @@ if TYPE_CHECKING:
     from etcdtui.ui.procedure.screen import ProcedureScreen
 
 
-PLANNING_NOTICE_DELAY_SECONDS = 0.3  # after this time, a key press needs visible feedback
 UNCLEAR_RUN_NOTICE_SECONDS = 30.0  # long enough to copy its command
+QUIT_TITLE = "Quit?"
 BELL_AFTER_SECONDS = 10.0  # since the last answer; by then the user may have looked away
 
 
 class ProcedureController:
     """Controls the active run. The app owns it, because a run continues when its screen is closed."""
 
-    def __init__(self, app: BaseApp, dashboard: DashboardScreen) -> None:
-        self.app, self.procedures, self.dashboard = app, app.procedures, dashboard
+    def __init__(self, app: BaseApp) -> None:
+        self.app, self.procedures = app, app.procedures
         self.run: DisplayedRun | None = None
         self._events: deque[tuple[DisplayedRun, Event]] = deque()  # filled from any thread
         self.start_events: deque[history.TimelineEvent] = deque(maxlen=history.MAX_EVENTS)  # for the graphs
         self._answered_at = 0.0
         self._planning = False
-        self._planning_notice_shown = False
+        self._started: list[Procedure] = []
         self._result_unseen = False  # the run finished while its screen was closed
         self._pending_interrupted: Sequence[InterruptedRun] = ()  # runs still to prompt about
         self._reading_interrupted = False
@@ -73,13 +72,15 @@ class ProcedureController:
         return self.is_running or self._result_unseen
 
     def render_status_lines(self, width: int) -> list[Line]:
-        """Render the dashboard's line for a run that is being planned, is running, or has finished unseen."""
+        """Render the status line of a run that is being planned, is running, or has finished unseen."""
         if self._planning:
             return [(("● ", Role.ADVICE), ("Planning…", Role.STRONG))]
         if self.run is None or not (self.run.is_running or self._result_unseen):
             return []
-        # Read-only mode disables b, and maintenance (m) is the only procedure that it can run.
-        return self.run.render_status_lines(width, "m" if self.app.cluster.read_only else "b")
+        return self.run.render_status_lines(width)
+
+    def was_started(self, procedure: Procedure) -> bool:
+        return any(procedure is started for started in self._started)
 
     def is_own_lock_finding(self, finding: Finding) -> bool:
         """Return whether the finding is about the lock of our own run, which already has its own line."""
@@ -124,8 +125,6 @@ class ProcedureController:
         elif not self._planning:
             self._planning = True
             self._update_screens()
-            if self.app.screen is not self.dashboard:
-                self.app.set_timer(PLANNING_NOTICE_DELAY_SECONDS, self._show_planning_notice)
             show_plan = partial(self._show_plan, completed_steps=completed_steps)
             plan_again = partial(
                 self._start_planning,
@@ -139,18 +138,6 @@ class ProcedureController:
             )
             run_in_background(self.app, make_plan, show_plan, show_error, name=name)
 
-    def _show_planning_notice(self) -> None:
-        """Show a "Planning…" notification, for screens that hide the dashboard's status line."""
-        if self._planning:
-            self._planning_notice_shown = True
-            self.app.notify("Planning…", timeout=60, markup=False)
-
-    def _finish_planning(self) -> None:
-        self._planning = False
-        if self._planning_notice_shown:
-            self._planning_notice_shown = False
-            self.app.clear_notifications()
-
     def show_screen(self) -> None:
         from etcdtui.ui.procedure.screen import ProcedureScreen
 
@@ -163,13 +150,22 @@ class ProcedureController:
             screen.switch_to_run(self.run)
         else:
             self.app.push_screen(ProcedureScreen(self.run))
-        self.dashboard.show_run_progress(self.render_status_lines)
+        self._show_status()
+
+    def close_screen(self) -> None:
+        """Leave the run's page. A declined plan returns to the result that led to it."""
+        if self.run is not None and not self.run.has_started and self.run.previous_result is not None:
+            self.run = self.run.previous_result
+            self.show_screen()
+        else:
+            self.app.pop_screen()
 
     def start(self, run: DisplayedRun) -> None:
         """Start the run, if it is the one that was shown and has not started yet."""
         if run is not self.run or run.has_started:
             return
         run.start()
+        self._started.append(run.procedure)
         self._answered_at = self.app.clock()
         now = self.app.cluster.view().now
         self.start_events.append(history.TimelineEvent(now, is_election=False, subject=run.procedure.title))
@@ -259,7 +255,8 @@ class ProcedureController:
     def confirm_quit(self, quit_app: Callable[[], None]) -> None:
         from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 
-        if self.run is None or isinstance(self.app.screen, QuestionScreen):
+        screen = self.app.screen
+        if self.run is None or (isinstance(screen, QuestionScreen) and screen.heading == QUIT_TITLE):
             return
         self.run.withdraw_plan_confirmation()
         self.app.push_screen(
@@ -267,10 +264,10 @@ class ProcedureController:
                 f"{self.run.procedure.title} is still running.",
                 ("Commands on the hosts keep running. You can resume the next time you start etcdtui.",),
                 (
-                    AnswerOption("stay", "s", "Stay"),
-                    AnswerOption("leave", "l", "Quit anyway", dangerous=True),
+                    AnswerOption("stay", "esc", "Stay", former_key="s"),
+                    AnswerOption("leave", "q", "Quit anyway", dangerous=True, former_key="l"),
                 ),
-                title="Quit?",
+                title=QUIT_TITLE,
             ),
             lambda choice: quit_app() if choice == "leave" else None,
         )
@@ -321,9 +318,11 @@ class ProcedureController:
     ) -> None:
         from etcdtui.ui.procedure.run_state import DisplayedRun
 
-        self._finish_planning()
+        self._planning = False
         if not self.is_running:
+            result = self.run if self.run and self.run.finished and self._find_procedure_screen() else None
             self.run = DisplayedRun(procedure, self.app.clock, resumed=completed_steps is not None)
+            self.run.previous_result = result
             for event in completed_steps or ():
                 self.run.apply_event(event)
         self.show_screen()
@@ -337,7 +336,7 @@ class ProcedureController:
         """Show why there is no plan. If waiting is all that it takes, offer to plan again."""
         from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 
-        self._finish_planning()
+        self._planning = False
         self._update_screens()
         if handle_error is not None and handle_error(error):
             return
@@ -347,7 +346,7 @@ class ProcedureController:
         question = QuestionScreen(
             error.message,
             (f"{error.hint} Press X to try again.".lstrip(),),
-            (AnswerOption("close", "c", "Close"), AnswerOption("again", "X", "Try again")),
+            (AnswerOption("close", "esc", "Close", former_key="c"), AnswerOption("again", "X", "Try again")),
             title="Not possible yet",
         )
         self.app.push_screen(question, lambda choice: plan_again() if choice == "again" else None)
@@ -362,7 +361,12 @@ class ProcedureController:
         screen = self._find_procedure_screen()
         if screen is not None:
             screen.show_run()
-        self.dashboard.show_run_progress(self.render_status_lines)
+        self._show_status()
+
+    def _show_status(self) -> None:
+        for screen in self.app.screen_stack:
+            if isinstance(screen, BaseScreen) and screen.is_current:
+                screen.show_status()
 
     def _find_procedure_screen(self) -> ProcedureScreen | None:
         from etcdtui.ui.procedure.screen import ProcedureScreen
@@ -418,7 +422,7 @@ class ProcedureController:
         if remaining:
             messages.append(f"{len(remaining)} more after this one.")
         read_only = self.app.cluster.read_only
-        options = [AnswerOption("leave", "l", "Decide later")]
+        options = [AnswerOption("leave", "esc", "Decide later", former_key="l")]
         if not (read_only and run.holds_lock):  # releasing its lock would change the hosts
             options.append(AnswerOption("abandon", "a", "Abandon…"))
         if read_only:

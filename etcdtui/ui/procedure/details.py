@@ -206,7 +206,7 @@ def _make_labelled_row(label: str, text: str, role: Role = Role.PLAIN) -> Paragr
 class StepDetailsScreen(TextPage):
     """Shows the details of one phase, and updates them while it runs."""
 
-    BINDINGS: ClassVar[list[BindingType]] = [keys.COPY, keys.BACK, keys.HELP_HIDDEN]
+    BINDINGS: ClassVar[list[BindingType]] = [keys.COPY]
 
     def __init__(self, run: DisplayedRun, phase: PlanPhase) -> None:
         super().__init__()

@@ -44,7 +44,7 @@ CHOICE_KEYS = {
     UserChoice.WAIT: ("w", "Keep waiting"),
     UserChoice.SKIP: ("x", "Skip the step (asks for a reason)"),
     UserChoice.BREAK_LOCK: ("b", "Break the lock (asks for a reason)"),
-    UserChoice.STOP: ("s", "Stop here and keep the changes made so far (asks first)"),
+    UserChoice.STOP: ("c", "Stop here and keep the changes made so far (asks first)"),
 }
 
 CHECKS_RUNNING_MESSAGE = "The checks are still running: nothing has been confirmed."

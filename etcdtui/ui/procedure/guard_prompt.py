@@ -98,7 +98,7 @@ class QuorumGuardPrompts:
             messages.insert(0, "All members are voting now.")
         elif warning := describe_missing_members(reminder, view):
             messages = [f"Members are still missing. {warning}"]
-        options = [AnswerOption("later", "l", "Later")]
+        options = [AnswerOption("later", "esc", "Later", former_key="l")]
         if self.app.cluster.read_only:
             messages = [
                 f"{self.app.cluster.name} is open read-only, so the quorum guard cannot be turned on here."

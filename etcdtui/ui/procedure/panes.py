@@ -24,7 +24,6 @@ OUTPUT_GUTTER_WIDTH = 5  # cells: border, padding and scrollbar
 MIN_STEP_ROWS = 2
 MIN_OUTPUT_ROWS = 3  # its border and two lines
 PREFERRED_OUTPUT_ROWS = 10  # when stacked, only rows beyond these go to the table of members or to the list
-MAX_SUMMARY_ROWS = 2  # of the members, when there is no room for their table
 OUTPUT_TITLE = "Output"
 
 
@@ -46,18 +45,10 @@ def _count_minimum_rows(run: DisplayedRun, width: int) -> int:
 
 
 def count_spare_member_rows(run: DisplayedRun, width: int, rows: int) -> int:
-    """Return how many of ``rows`` the members may take.
-
-    During a run they get a line even if the list then has to scroll. Before it, the whole plan matters more.
-    """
+    """Return how many of ``rows`` the table of members may take."""
     if width >= MIN_BESIDE_WIDTH:
-        spare_rows = rows - max(len(run.phases) + BORDER_SIZE, PREFERRED_OUTPUT_ROWS)
-    else:
-        spare_rows = rows - len(run.phases) - PREFERRED_OUTPUT_ROWS
-    kept_rows = _count_minimum_rows(run, width)
-    if not run.has_started:
-        kept_rows += len(run.phases) - MIN_STEP_ROWS
-    return max(spare_rows, min(MAX_SUMMARY_ROWS, rows - kept_rows))
+        return rows - max(len(run.phases) + BORDER_SIZE, PREFERRED_OUTPUT_ROWS)
+    return rows - len(run.phases) - PREFERRED_OUTPUT_ROWS
 
 
 def _choose_steps_width(run: DisplayedRun, width: int) -> int:

@@ -8,11 +8,13 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.phases import PlanPhase, group_into_phases
 from etcdtui.procedures.engine.procedure import Gate, Procedure, Step
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.text import format_duration, format_size, sanitize, sanitize_lines
+from etcdtui.ui import keys
 from etcdtui.ui.ports import EngineHandle
 from etcdtui.ui.rendering.styled_text import (
     Line,
@@ -96,6 +98,7 @@ class DisplayedRun:
         self.phases = group_into_phases(procedure.steps)
         self.earlier: EarlierDurations | None = None  # None until the journal is read
         self.confirmed_with_plan: Step | None = None  # the step whose command the user saw before starting
+        self.previous_result: DisplayedRun | None = None  # the result from which this plan was opened
         self._last_event_at = 0.0
 
     @property
@@ -307,12 +310,20 @@ class DisplayedRun:
         record.last_line_incomplete = not ends_with_newline
         del record.output[:-MAX_OUTPUT_LINES]
 
-    def render_status_lines(self, width: int, key: str = "b") -> list[Line]:
-        """Render the run in ``width`` cells: on one line, unless the title of its step needs more.
+    def describe_interruption(self) -> str:
+        """Say where the run was when the app exited, and how to continue it."""
+        position = "before its first step"
+        if step := self.current_step:
+            position = f"at step {self.get_phase_number(step)} of {len(self.phases)}: {sanitize(step.title)}"
+        return (
+            f"“{sanitize(self.procedure.title)}” was interrupted {position}.\n"
+            "Its changes and any lock stay. To resume it, open the dashboard again, or run:\n"
+            f"  {format_cli_command('resume', self.procedure.id)}"
+        )
 
-        ``key`` is the key that opens the run's screen.
-        """
-        hint = f"  ({key} to view)"
+    def render_status_lines(self, width: int) -> list[Line]:
+        """Render the run in ``width`` cells: on one line, unless the title of its step needs more."""
+        hint = f"  ({keys.VIEW_RUN.key} to view)"
         step = self.current_step
         step_title = ""
         if self.finished is not None:

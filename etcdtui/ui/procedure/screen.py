@@ -20,7 +20,7 @@ from etcdtui.text import sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
-from etcdtui.ui.page import BasePage
+from etcdtui.ui.page import BOTTOM_ROWS, BasePage
 from etcdtui.ui.procedure.banner import (
     choose_banner_kind,
     render_run_banner,
@@ -35,6 +35,7 @@ from etcdtui.ui.procedure.facts import (
     render_plan_command,
     shorten_to_height,
 )
+from etcdtui.ui.procedure.next_plan import find_next_plan, render_next_step
 from etcdtui.ui.procedure.panes import RunPanes, count_reserved_rows, count_spare_member_rows
 from etcdtui.ui.procedure.run_state import DisplayedRun
 from etcdtui.ui.procedure.step_list import StepList
@@ -54,7 +55,6 @@ STOP_HERE_CONSEQUENCE = "The remaining steps do not run. The changes made so far
 CHOICES_WITH_REASON = (UserChoice.SKIP, UserChoice.BREAK_LOCK)
 MAX_BAR_ROWS = 200  # in effect unlimited: the height of the terminal decides
 MIN_BANNER_ROWS = 6  # kept for a long message, however long the facts are
-FOOTER_ROWS = 1
 INPUT_ROWS = 2
 
 
@@ -63,13 +63,14 @@ class ProcedureScreen(BasePage):
 
     CSS_PATH = "../styles/procedure.tcss"
     AUTO_FOCUS = "#steps"
-    BINDINGS: ClassVar[list[BindingType]] = [*keys.PROCEDURE, keys.HELP_HIDDEN, *keys.NEXT_STEP_KEYS]
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.PROCEDURE, *keys.NEXT_STEP_KEYS]
 
     def __init__(self, run: DisplayedRun) -> None:
         super().__init__()
         self.run = run
         self.banner = Bar(id="banner", max_lines=MAX_BAR_ROWS)
         self.facts = Bar(id="facts", max_lines=MAX_BAR_ROWS)
+        self.next_step = Bar(id="next-step")
         self.answer_input = Input(id="typed", compact=True)
         self.position = Bar(id="position", max_lines=1)
         self.steps = StepList(lambda: bool(self.check_action("proceed", ())), self.action_proceed)
@@ -86,10 +87,19 @@ class ProcedureScreen(BasePage):
         self._pause_started_at = float("-inf")  # time of the last key that must not answer a question
 
     def compose_content(self) -> ComposeResult:
-        return self.position, self.banner, self.facts, self.answer_input, self.panes, self.members
+        return (
+            self.position,
+            self.banner,
+            self.next_step,
+            self.facts,
+            self.answer_input,
+            self.panes,
+            self.members,
+        )
 
     def on_mount(self) -> None:
         self.answer_input.display = False
+        self.app.discard_earlier_input()
         self._shown_at = self.run.clock()
         self._read_earlier_durations()
         self.show_run()
@@ -113,8 +123,13 @@ class ProcedureScreen(BasePage):
             )
 
     def show_state(self, state: ScreenState) -> None:
-        if self.is_running:
+        if self.run.finished is not None:
+            self.show_run()  # the next step follows the cluster
+        elif self.is_running:
             self._show_panes()
+
+    def render_run_status(self, width: int) -> list[Line]:
+        return [] if self.run.is_running else super().render_run_status(width)  # the title has it
 
     def on_resize(self) -> None:
         """Render again, because the width of the step titles depends on the terminal's."""
@@ -133,6 +148,7 @@ class ProcedureScreen(BasePage):
         """Switch to another run."""
         if run is not self.run:
             self.run = run
+            self.app.discard_earlier_input()
             self._shown_at = run.clock()
             self._followed_step_key = None
             self._reason_for = None
@@ -159,6 +175,7 @@ class ProcedureScreen(BasePage):
             self._error_message = ""
             self.panes.follow_step(run, current)
         self._show_input()
+        self.next_step.set_builder(lambda width: render_next_step(run, self.app.live_state, width))
         self.position.set_builder(self._render_position)
         self.banner.set_builder(self._render_banner)
         self.facts.set_builder(self._render_facts)
@@ -169,9 +186,9 @@ class ProcedureScreen(BasePage):
 
     def _count_shared_rows(self) -> int:
         """Return the number of rows that the banner, the facts, the panes and the members share."""
-        used_rows = FOOTER_ROWS + max(1, len(self.title_bar.lines)) + len(self.position.lines)
+        used_rows = BOTTOM_ROWS + max(1, len(self.title_bar.lines)) + len(self.position.lines)
         used_rows += INPUT_ROWS if self.answer_input.display else 0
-        return self.app.size.height - used_rows - self.notice_rows
+        return self.app.size.height - used_rows - len(self.next_step.lines) - self.notice_rows
 
     def _count_free_rows(self) -> int:
         """Return the number of rows that the banner and the facts may take."""
@@ -195,14 +212,17 @@ class ProcedureScreen(BasePage):
         if self.run.finished is not None and not fact_lines[-1]:
             fact_lines.pop()  # the blank line below a result is dropped if the row is needed
         return shorten_to_height(
-            render_run_banner(self.run, width), max(MIN_BANNER_ROWS, free_rows - len(fact_lines))
+            render_run_banner(self.run, width), max(MIN_BANNER_ROWS, free_rows - len(fact_lines[1:]))
         )
 
     def _render_facts(self, width: int) -> list[Line]:
-        height = self._count_free_rows() - len(self._render_banner(width))
-        return render_facts(
-            self.run, width, height, reason_for=self._reason_for, error_message=self._error_message
-        )
+        """Render the facts. The blank line above them is dropped if they or the plan's steps need its row."""
+        run, banner_rows = self.run, len(self._render_banner(width))
+        height = self._count_free_rows() - banner_rows
+        lines = render_facts(run, width, height + 1, reason_for=self._reason_for, error_message=self._error_message)
+        if not run.has_started:
+            height = min(height, self._count_shared_rows() - banner_rows - len(run.phases))
+        return lines[1:] if len(lines) > height else lines
 
     def _show_panes(self) -> None:
         """Give the rows that the banner and the facts leave to the members, the steps and the output."""
@@ -223,6 +243,7 @@ class ProcedureScreen(BasePage):
             run.list_choices(),
             run.upcoming_gate,
             run.gate,
+            find_next_plan(run, self.app.live_state),
             self._find_fully_shown_step(),
         )
         if bindings_state != self._bindings_state:
@@ -285,6 +306,8 @@ class ProcedureScreen(BasePage):
                 labels["enter"] = step.gate.action
             else:
                 labels["enter"] = run.procedure.action
+        elif run.finished is not None:
+            labels["enter"] = "Next step…"
         elif self._reason_for is not None:
             labels["enter"] = "Submit reason"
         elif run.gate.kind is not GateKind.NONE:
@@ -307,15 +330,15 @@ class ProcedureScreen(BasePage):
         if action == "proceed":
             return (
                 not run.has_started
+                or find_next_plan(run, self.app.live_state) is not None
                 or UserChoice.PROCEED in run.list_choices()
                 or run.upcoming_gate.kind is GateKind.CONFIRM
             )
         if action == "choose":
             choice = UserChoice(str(parameters[0]))
             return choice in run.list_choices() or (choice is UserChoice.NO and run.upcoming_gate.optional)
-        # Not offered if the step can be answered with a stop, because one key for stopping is enough
-        if action == "cancel":
-            return run.is_running and not run.cancelling and UserChoice.STOP not in run.list_choices()
+        if action == "stop_run":
+            return UserChoice.STOP in run.list_choices() or (run.is_running and not run.cancelling)
         return True
 
     def on_key(self) -> None:
@@ -335,6 +358,11 @@ class ProcedureScreen(BasePage):
                 self.app.controller.start(self.run)
             else:
                 self._explain_ignored_key(NEW_PLAN_MESSAGE)
+        elif plan := find_next_plan(self.run, self.app.live_state):
+            if self._is_prompt_too_new():  # the key was meant for the last question
+                self._pause_started_at = self.run.clock()
+            else:
+                self.app.run_command(plan.command, plan.argument)
         elif self.run.upcoming_gate.kind is not GateKind.NONE:
             self._explain_ignored_key(CHECKS_RUNNING_MESSAGE)
         elif not self._get_required_phrase():
@@ -372,9 +400,12 @@ class ProcedureScreen(BasePage):
 
         self._confirm_stop(STOP_HERE_CONSEQUENCE, stop_here)
 
-    def action_cancel(self) -> None:
+    def action_stop_run(self) -> None:
         """Ask whether to stop the run, with the consequences for the current step."""
         run = self.run
+        if UserChoice.STOP in run.list_choices():
+            self._ask_to_stop_here()
+            return
         step = run.current_step
         run.withdraw_plan_confirmation()
         consequence = "The changes made so far are kept."
@@ -394,7 +425,7 @@ class ProcedureScreen(BasePage):
                 f"Stop the {noun}?",
                 (consequence,),
                 (
-                    AnswerOption("on", "k", "Keep running"),
+                    AnswerOption("on", "esc", "Keep running", former_key="k"),
                     AnswerOption("cancel", "c", f"Stop the {noun}", dangerous=True),
                 ),
                 title="Stop",
@@ -418,7 +449,7 @@ class ProcedureScreen(BasePage):
             self._reason_for = None
             self.show_run()
         else:
-            self.app.pop_screen()
+            self.app.controller.close_screen()
 
     @on(ItemList.Moved)
     def _show_selected_step(self) -> None:

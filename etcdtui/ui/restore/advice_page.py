@@ -42,7 +42,7 @@ class RestoreAdviceScreen(RestorePage):
 
     STAGE, QUESTION = RestoreStage.ADVICE, "Do you need it?"
     AUTO_FOCUS = "#text"
-    BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE, *keys.PAGE]
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE, keys.COPY]
 
     def __init__(self) -> None:
         super().__init__()

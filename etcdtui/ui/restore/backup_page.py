@@ -77,7 +77,7 @@ class RestoreBackupScreen(RestorePage):
 
     STAGE, QUESTION = RestoreStage.BACKUP, "Which backup?"
     AUTO_FOCUS = "#offers"
-    BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE_BACKUP, *keys.PAGE]
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE_BACKUP, keys.COPY]
 
     def __init__(self, result: FinishedSurvey) -> None:
         super().__init__(result)

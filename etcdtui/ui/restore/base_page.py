@@ -78,7 +78,7 @@ class RestorePage(BasePage):
 
     def _show_members(self) -> None:
         """Show the members' live state, because a host that comes back can make the restore unnecessary."""
-        self.members.show_members(self.app.state, max(1, self.app.size.height - MIN_PAGE_ROWS))
+        self.members.show_members(self.app.state, self.app.size.height - MIN_PAGE_ROWS)
 
     @property
     def survey_age(self) -> float | None:
@@ -90,13 +90,7 @@ class RestorePage(BasePage):
 
     def on_screen_resume(self) -> None:
         """Close the pages once their plan has been started."""
-        run = self.app.controller.run
-        if (
-            self.last_plan is not None
-            and run is not None
-            and run.procedure is self.last_plan
-            and run.has_started
-        ):
+        if self.last_plan is not None and self.app.controller.was_started(self.last_plan):
             self.call_later(self.app.action_home)
 
     def plan_from_survey(self, make_request: Callable[[Survey], PlanRequest]) -> None:

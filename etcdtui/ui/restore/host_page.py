@@ -45,7 +45,7 @@ class RestoreHostScreen(RestorePage):
 
     STAGE, QUESTION = RestoreStage.HOST, "On which host?"
     AUTO_FOCUS = "#hosts"
-    BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE_HOST, *keys.PAGE]
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE_HOST, keys.COPY]
 
     def __init__(self, survey_result: FinishedSurvey, backup_offer: BackupOption) -> None:
         super().__init__(survey_result)

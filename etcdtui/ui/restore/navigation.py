@@ -90,7 +90,7 @@ class RestoreActions(BaseApp):
                 "The cluster stays locked for others. Use :undo to see the plan again.",
             ),
             (
-                AnswerOption("leave", "l", "Leave it"),
+                AnswerOption("leave", "esc", "Leave it", former_key="l"),
                 AnswerOption("put-back", "p", "Abandon it and plan the undo", dangerous=True),
             ),
             details=tuple(changes),

@@ -17,7 +17,7 @@ MAX_TABLE_ROWS = 10
 
 
 class SpaceReportScreen(TextPage):
-    BINDINGS: ClassVar[list[BindingType]] = list(keys.PAGE)
+    BINDINGS: ClassVar[list[BindingType]] = [keys.COPY]
 
     def __init__(self, report: SpaceReport) -> None:
         super().__init__()

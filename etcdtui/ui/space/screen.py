@@ -58,7 +58,7 @@ class ExplorerScreen(ReadingPage):
     """
 
     AUTO_FOCUS = "NodeRows"
-    BINDINGS: ClassVar[list[BindingType]] = [*keys.SPACE, keys.STOP, keys.RELOAD, keys.HELP, keys.COMMAND]
+    BINDINGS: ClassVar[list[BindingType]] = [*keys.SPACE, keys.STOP, keys.RELOAD]
 
     def __init__(self, backup: Backup | None = None) -> None:
         super().__init__()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.ui.keys import COPY
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar, Protocol, runtime_checkable
@@ -17,6 +18,7 @@ from etcdtui.ui.textual_private import CachedWidget
 
 # never dropped: help, back, and the page's main action
 ESSENTIAL_KEYS = ("question_mark", "escape", "enter")
+TRAILING_KEYS = ("escape", "question_mark", "colon")  # they end the footer of every page
 KEY_PADDING_WIDTH = 3  # the spaces around a key; for the palette key, its border and spaces
 
 
@@ -119,7 +121,9 @@ class KeyFooter(CachedWidget, can_focus=False):
         for active_binding in active.values():
             if active_binding.binding.show and (not chosen_keys or active_binding.node is self.app):
                 by_action.setdefault(active_binding.binding.action, active_binding)
-        footer_bindings = list(by_action.values())
+        footer_bindings = sorted(
+            by_action.values(), key=_rank_in_footer
+        )
         if palette_key in active:
             footer_bindings.append(active[palette_key])
         bound_keys = [
@@ -176,6 +180,12 @@ class KeyFooter(CachedWidget, can_focus=False):
         key = self.find_key_at(event.x)
         if key is not None:
             self.app.simulate_key(key.key)
+
+
+def _rank_in_footer(active: ActiveBinding) -> int:
+    """Put a page's own keys before the inherited ones. Textual lists them the other way round."""
+    key = active.binding.key
+    return 2 + TRAILING_KEYS.index(key) if key in TRAILING_KEYS else int(active.binding == COPY)
 
 
 def select_fitting_keys(keys: Sequence[KeyHint], width: int) -> tuple[KeyHint, ...]:

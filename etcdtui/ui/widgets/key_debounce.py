@@ -21,6 +21,7 @@ class DebouncedDialog(DialogScreen[Answer]):
     _last_key_at = float("inf")  # the pause cannot start before the dialog appears
 
     def on_mount(self) -> None:
+        self.app.discard_earlier_input()
         self._last_key_at = self.app.clock()
         self.screen_layout_refresh_signal.subscribe(self, lambda _: self._update_size_warning())
 

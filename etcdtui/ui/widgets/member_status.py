@@ -30,15 +30,14 @@ NO_VALUE: Span = ("–", Role.MUTED)
 
 
 class MemberStatusBar(Bar):
-    """Shows the members as a table if it is given enough rows, and otherwise on as few lines as possible."""
+    """Shows the members as a table if it is given enough rows."""
 
     DEFAULT_CSS = """
     MemberStatusBar {
         padding: 0 1;
         box-sizing: content-box;
-        background: $surface;
-
-        &.-table { background: $background; border: round $border; border-title-color: $foreground; }
+        border: round $border;
+        border-title-color: $foreground;
     }
     """
 
@@ -47,14 +46,10 @@ class MemberStatusBar(Bar):
 
     def show_members(self, state: ScreenState | None, max_rows: int) -> int:
         """Show the members in at most ``max_rows`` rows, and return the number of rows used."""
-        if state is None or not state.health.members or max_rows < 1:
+        table_rows = len(state.health.members) + TABLE_FRAME_ROWS if state else 0
+        if state is None or not state.health.members or table_rows > max_rows:
             self.set_builder(lambda _: [])
             return 0
-        table_rows = len(state.health.members) + TABLE_FRAME_ROWS
-        self.set_class(table_rows <= max_rows, "-table")
-        if table_rows > max_rows:
-            self.set_builder(lambda width: render_member_summary(state, width)[:max_rows])
-            return len(self.lines)
         label, level = state.assessment.headline
         title = f"Members · {LEVEL_SYMBOLS[level][0]} {label}"
         # A run can slow a member down without a warning, but its row still says so.
@@ -70,21 +65,6 @@ class MemberStatusBar(Bar):
         return table_rows
 
 
-def render_member_summary(state: ScreenState, width: int) -> list[Line]:
-    """Render each member's name and state, with as many on a line as fit."""
-    lines: list[Line] = [(*state.paused_badge, (" ", Role.PLAIN)) if state.paused_badge else ()]
-    for row, name in zip(state.health.members, _list_short_names(state), strict=True):
-        symbol, role = MEMBER_STATE_SYMBOLS[row.state]
-        entry: Line = ((f"{symbol} ", role), (f"{name} ", Role.PLAIN), (row.state.value, role))
-        if not lines[-1]:
-            lines[-1] = entry
-        elif measure_width((*lines[-1], *entry)) + len(COLUMN_GAP) <= width:
-            lines[-1] = (*lines[-1], (COLUMN_GAP, Role.PLAIN), *entry)
-        else:
-            lines.append(entry)
-    return lines
-
-
 def render_member_table(state: ScreenState, width: int) -> list[Line]:
     """Render the column titles and one row for each member. Columns that do not fit are dropped."""
     members = state.health.members
@@ -92,7 +72,7 @@ def render_member_table(state: ScreenState, width: int) -> list[Line]:
         [(title, Role.MUTED) for title in COLUMN_TITLES],
         *(
             _list_cells(row, name, state.view.now)
-            for row, name in zip(members, _list_short_names(state), strict=True)
+            for row, name in zip(members, list_short_names(state), strict=True)
         ),
     ]
     widths = [
@@ -112,7 +92,7 @@ def render_member_table(state: ScreenState, width: int) -> list[Line]:
     return [header, *lines]
 
 
-def _list_short_names(state: ScreenState) -> list[str]:
+def list_short_names(state: ScreenState) -> list[str]:
     names = [sanitize(row.member.label, 200) for row in state.health.members]
     short_names = shorten_host_names(names)
     return [short_names[name] for name in names]

@@ -1,0 +1,74 @@
+"""What follows a finished run: the cluster's first next step, and the command that opens its plan."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.procedures.states import Ending
+from etcdtui.text import sanitize
+from etcdtui.ui.commands import COMMANDS, AppCommand
+from etcdtui.ui.procedure.run_state import DisplayedRun
+from etcdtui.ui.rendering.styled_text import Line, Role, truncate_lines, wrap_line
+from etcdtui.ui.screen_state import ScreenState
+
+MAX_STEP_LINES = 3
+_COMMANDS_AND_LABELS = {
+    NextStepKind.DIAGNOSE: ("diagnose", "Diagnose"),
+    NextStepKind.REPAIR: ("fix", "Repair"),
+    NextStepKind.REPLACE: ("replace", "Replace"),
+    NextStepKind.EXCHANGE: ("exchange", "Exchange"),
+    NextStepKind.RESTORE: ("restore", "Restore"),
+    NextStepKind.APPROVE: ("csr", "Approve the certificate requests"),
+    NextStepKind.GUARD: ("guard", "Turn on the quorum guard"),
+    NextStepKind.RESUME: ("resume", "Resume the interrupted run"),
+    NextStepKind.UNDO: ("undo", "Undo the restore"),
+    NextStepKind.BACKUP: ("backup", "Take a backup"),
+    NextStepKind.LEFTOVERS: ("leftovers", "Move the old data"),
+}
+
+
+@dataclass(frozen=True, slots=True)
+class NextPlan:
+    """A command that only shows a plan or a page, and changes nothing yet."""
+
+    command: AppCommand
+    argument: str
+    label: str
+
+
+def _find_next_step(run: DisplayedRun, state: ScreenState | None) -> NextStep | None:
+    """A run that did not succeed has its own advice. A lock may be this run's, until it is read again."""
+    if state is None or state.read_only or run.finished is None or run.finished.ending is not Ending.DONE:
+        return None
+    step = next(iter(state.assessment.next_steps), None)
+    return None if step is None or step.problem == FindingCode.LOCK_HELD else step
+
+
+def find_next_plan(run: DisplayedRun, state: ScreenState | None) -> NextPlan | None:
+    """Return what Enter opens on the result. It never skips a wait or a manual step."""
+    step = _find_next_step(run, state)
+    if step is None or step.kind not in _COMMANDS_AND_LABELS:
+        return None
+    name, label = _COMMANDS_AND_LABELS[step.kind]
+    command = next(command for command in COMMANDS if command.name == name)
+    if not command.example_argument:
+        return NextPlan(command, "", label)
+    argument = step.node if step.member_id is None else f"{step.member_id:x}"
+    return NextPlan(command, argument, f"{label} {sanitize(step.node, 100)}".rstrip())
+
+
+def render_next_step(run: DisplayedRun, state: ScreenState | None, width: int) -> list[Line]:
+    """Render what Enter opens, or else the step that the cluster needs first, unless the result has it."""
+    step, plan = _find_next_step(run, state), find_next_plan(run, state)
+    line: Line
+    if plan is not None:
+        note = "  shows the plan first" if plan.command.changes_cluster else ""
+        line = (("⏎ ", Role.KEY), (plan.label, Role.STRONG), (note, Role.MUTED))
+    elif step is not None and run.finished is not None and step.message not in run.finished.next_steps:
+        subject = f"{step.node}: " if step.node not in step.message else ""
+        line = (("→ ", Role.KEY), (sanitize(subject + step.message, 1000), Role.PLAIN))
+    else:
+        return []
+    return truncate_lines(wrap_line(line, width, 2), MAX_STEP_LINES, width)

@@ -1,0 +1,71 @@
+"""Delivers keys and pasted text in order, even if they arrive in one burst, as over a slow connection.
+
+Textual sends a key to the widget that has the focus on arrival, although the keys before it may still open
+a screen or move the focus. So each key waits here until the previous one has taken effect.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections import deque
+from collections.abc import Awaitable, Callable
+
+from textual import events
+from textual.app import App
+from textual.message import Message
+from textual.message_pump import MessagePump
+
+UserInput = events.Key | events.Paste
+SETTLED_ROUNDS = 2  # one for the key, and one for the message that its action posts
+HANDLER_TIMEOUT = 5.0  # seconds; a widget that hangs must not take the keyboard with it
+
+
+class InputQueue:
+    """Calls ``deliver`` for one event at a time, in the app's own task."""
+
+    def __init__(self, app: App[None], deliver: Callable[[UserInput], Awaitable[None]]) -> None:
+        self._app, self._deliver = app, deliver
+        self._waiting: deque[UserInput] = deque()
+        self._settling: asyncio.Task[None] | None = None
+        self._discarded_before = float("-inf")
+
+    async def add(self, event: UserInput) -> None:
+        if event.time >= self._discarded_before:
+            self._waiting.append(event)
+            if self._settling is None:
+                await self._deliver_next()
+
+    def put_first(self, event: UserInput) -> None:
+        self._waiting.appendleft(event)
+
+    def discard_earlier(self) -> None:
+        """Drop all input up to now, including what is still among the app's messages."""
+        self._waiting.clear()
+        self._discarded_before = Message().time
+
+    async def _deliver_next(self) -> None:
+        self._settling = None
+        if self._waiting:
+            await self._deliver(self._waiting.popleft())
+            self._settling = asyncio.create_task(self._wait_for_effect())
+
+    async def _wait_for_effect(self) -> None:
+        """Follow the event from the focused widget up to the app, until the focus stays where it is."""
+        app, rounds = self._app, 0
+        while rounds < SETTLED_ROUNDS and (path := self._list_path()):
+            for node in path:
+                await _wait_for_messages(node)
+            rounds = rounds + 1 if path == self._list_path() else 0
+        app.call_later(self._deliver_next)
+
+    def _list_path(self) -> list[MessagePump]:
+        app = self._app
+        return [*(app.focused or app.screen).ancestors_with_self] if app.screen_stack else []
+
+
+async def _wait_for_messages(node: MessagePump) -> None:
+    """Wait until the node has handled the messages that it has now, or has been removed."""
+    handled: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+    if node.call_later(handled.set_result, None):
+        endings = [handled] if isinstance(node, App) else [handled, node.task]
+        await asyncio.wait(endings, timeout=HANDLER_TIMEOUT, return_when=asyncio.FIRST_COMPLETED)
