@@ -147,6 +147,7 @@ class Cause(StrEnum):
 CAUSES: dict[Cause, CauseInfo] = {Cause[name]: info for name, info in INFO_BY_CAUSE_NAME.items()}
 _TRAITS_BY_CAUSE: dict[str | None, Trait] = {cause: info.traits for cause, info in CAUSES.items()}
 
+CHECK_HOST_LOAD_STEP = "Check its log, and the load on its host. Do not remove the member"
 DIAGNOSE_AGAIN_STEP = "Diagnose it again while it is slow. Do not remove the member"
 STOP_BEFORE_REPLACING_ADVICE = (
     "Before you replace it, stop its etcd by moving etcd-pod.yaml out of /etc/kubernetes/manifests."

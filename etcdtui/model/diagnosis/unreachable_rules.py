@@ -60,7 +60,11 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
         )
     if evidence.client_attempts and not evidence.all_attempts_failed:
         return None
-    if evidence.is_accessed_via_api:
+    link_problem = evidence.row.host.link.problem if evidence.row.host else None
+    if evidence.is_accessed_via_api and link_problem is not None and link_problem.fault is not Fault.KUBELET:
+        # The API may have failed by itself. The message starts with the error of SSH, if that was tried.
+        access_reason = EvidenceRow("Host", link_problem.message)
+    elif evidence.is_accessed_via_api:
         access_reason = EvidenceRow("Host", f"{evidence.host_name} is not reachable through the API")
     else:
         access_reason = EvidenceRow("Host", f"SSH to {evidence.host_name} fails")

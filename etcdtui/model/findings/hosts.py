@@ -15,8 +15,14 @@ from etcdtui.model.cluster.certificate_expiry import (
     find_overdue_certificates,
     is_due_for_renewal,
 )
-from etcdtui.model.cluster.health import ClusterHealth, is_host_outside_cluster, is_local_clock_wrong
+from etcdtui.model.cluster.health import (
+    ClusterHealth,
+    HealthLevel,
+    is_host_outside_cluster,
+    is_local_clock_wrong,
+)
 from etcdtui.model.cluster.measurements.growth_rate import GrowthRate
+from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS, DiskSpace, HostFacts
 from etcdtui.model.cluster.storage.disk_forecast import DiskForecast
 from etcdtui.model.cluster.view import ClusterView, HostView
@@ -164,13 +170,19 @@ def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: Ho
     if host.link.failing_since is not None:
         evidence += make_rows("Ongoing for", text.format_duration(view.now - host.link.failing_since))
     if is_host_outside_cluster(view, health, host):
+        step = "If it is in your configuration, remove it from there."
+        if (
+            health.quorum.voters < (view.required_voters or USUAL_NODE_COUNT)
+            and health.level is not HealthLevel.HEALTHY
+        ):
+            step = "Keep it in your configuration until the missing members are replaced."
         return Finding(
             FindingCode.HOST_NOT_IN_CLUSTER,
             f"left-{host.name}",
             Severity.ADVICE,
             f"{host.name} is not in the cluster.",
             (EvidenceRow("Name", "No member or node has it."), *evidence),
-            make_manual_step("If it is in your configuration, remove it from there."),
+            make_manual_step(step),
             host.name,
         )
     host_members = [

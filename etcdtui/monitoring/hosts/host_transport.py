@@ -286,7 +286,7 @@ class HostTransport:
         ):
             # Without quorum the API hangs indefinitely, so SSH is what needs to be repaired.
             return RequestTimedOut(
-                f"The API timed out starting a command on {self.host}. {ssh_error.message}", ssh_error.hint
+                f"{ssh_error.message} The API timed out starting a command on {self.host}.", ssh_error.hint
             )
         if not prefer_ssh and isinstance(ssh_error, TimedOut) and type(api_error) is Unreachable:
             # The API server failed by itself, so only SSH says anything about the host.

@@ -228,7 +228,7 @@ class PodExecStream:
         detail = f" ({sanitize(str(closed), 120)})" if str(closed) else ""
         return ConnectionDropped(
             f"The API's connection to {host} broke while a command was running{detail}.",
-            "It is unknown whether the command finished.",
+            "Check the connection. It is unknown whether the command finished.",
         )
 
 

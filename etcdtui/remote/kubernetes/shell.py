@@ -67,7 +67,7 @@ class PersistentShell:
                     detail = f": {error_text}"
                 raise ConnectionDropped(
                     f"The shell on {self._stream.container.host} has exited{detail}.",
-                    "It is unknown whether the command ran.",
+                    "Check the connection. It is unknown whether the command ran.",
                 )
             last_stderr = err
             capture.add(stdout_parser.feed(out), stderr_parser.feed(err))

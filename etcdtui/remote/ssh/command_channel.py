@@ -158,13 +158,13 @@ class SshCommand:
         if self.link.close_reason:
             return Unreachable(
                 f"A command on {self.name} was interrupted: {self.link.close_reason}.",
-                "It is unknown whether the command finished.",
+                "Check the connection. It is unknown whether the command finished.",
             )
         cause = self.link.transport.get_exception()
         detail = f" ({cause})" if cause and str(cause) else ""
         return Unreachable(
             f"The SSH connection to {self.name} broke while a command was running{detail}.",
-            "It is unknown whether the command finished.",
+            "Check the connection. It is unknown whether the command finished.",
         )
 
     def close(self) -> None:

@@ -30,6 +30,7 @@ from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit_to_width
 
 MAX_AUDIT_ROWS = 20
 MAIN_REASON_COUNT, MAX_NARROW_REASONS = 2, 5  # the checks and the events need the rest of the detail pane
+MAX_MAIN_MEASUREMENTS = 3
 LAYER_COLUMN_WIDTH = 12  # width of a layer's symbol and name, in cells
 _TOPIC_COLUMN_WIDTH = 16  # of the evidence from the host
 _OUTCOME_SYMBOLS = {
@@ -69,10 +70,12 @@ def render_diagnosis(
     diagnosis: DiagnosisReport, next_step: NextStep | None, *, read_only: bool = False
 ) -> list[Paragraph]:
     """Render the complete diagnosis. ``next_step`` is None while the diagnosis is preliminary."""
+    further = _list_further_measurements(diagnosis)
     return [
         *render_conclusion(diagnosis, next_step, read_only),
         Paragraph(()),
         *render_layers(diagnosis.layers),
+        *([*make_heading("More measurements"), *render_evidence(further)] if further else ()),
         *_render_layer_details(diagnosis),
         *_render_host_observations(diagnosis),
     ]
@@ -144,8 +147,16 @@ def render_conclusion(
         condition = f"    {diagnosis.conditional_replacement}: {verb} "
         paragraphs.append(Paragraph(((condition, Role.PLAIN), (key, Role.KEY)), 4))
     confidence = _CONFIDENCE_LABELS[diagnosis.confidence] if diagnosis.is_complete else "still checking"
-    rows = _select_main_reasons(diagnosis.reasons) if is_narrow else diagnosis.evidence
+    further = _list_further_measurements(diagnosis)
+    rows = tuple(row for row in diagnosis.evidence if row not in further)
+    if is_narrow:
+        rows = _select_main_reasons(diagnosis.reasons)
     return [*paragraphs, *render_evidence((*rows, EvidenceRow("Diagnosis", confidence)))]
+
+
+def _list_further_measurements(diagnosis: DiagnosisReport) -> EvidenceRows:
+    """Return the measurements after the deciding ones, which would push the checks off the page."""
+    return tuple(row for row in diagnosis.evidence if row.limit)[MAX_MAIN_MEASUREMENTS:]
 
 
 def _select_main_reasons(reasons: EvidenceRows) -> EvidenceRows:

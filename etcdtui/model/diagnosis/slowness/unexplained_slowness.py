@@ -25,6 +25,7 @@ from etcdtui.model.cluster.measurements.slowness import (
 from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
 from etcdtui.model.cluster.probes.probe import LogSignature
 from etcdtui.model.diagnosis.causes import (
+    CHECK_HOST_LOAD_STEP,
     DIAGNOSE_AGAIN_STEP,
     Cause,
     Confidence,
@@ -77,7 +78,7 @@ def diagnose_from_history(member: ProfiledMember) -> Diagnosis:
         f"{member.name} {state}, cause unknown{measurement}",
         reasons,
         Confidence.UNSURE,
-        DIAGNOSE_AGAIN_STEP,
+        CHECK_HOST_LOAD_STEP if harm.is_ongoing else DIAGNOSE_AGAIN_STEP,
         alternative_causes=(
             *disk,
             Cause.SHORT_OF_CPU,

@@ -21,7 +21,7 @@ USUAL_START_SECONDS = 240.0  # for etcd, and then for the API
 
 @dataclass(frozen=True, slots=True)
 class UndoOutlook:
-    """What to expect of an undo. ``warning`` is shown before anything else."""
+    """What to expect of an undo. ``warning`` opens the plan, and follows the question."""
 
     lost: str
     down: str
@@ -83,7 +83,7 @@ def make_undo_gate(targets: RestoreTargets, outlook: UndoOutlook) -> Gate:
         f"Stop {targets.cluster_label} on {format_affected_hosts(targets)}, "
         "and return to the data from before the restore?"
     )
-    prompt = f"{outlook.warning} {question}".strip()
+    prompt = f"{question} {outlook.warning}".strip()
     return Gate(
         GateKind.PHRASE,
         f"put {targets.cluster_label} back",
