@@ -106,13 +106,13 @@ def _run_app(cluster: Cluster, make_app: MakeApp, *, mouse: bool) -> EtcdTui:
         app.run(mouse=mouse)
     finally:
         cluster.close()
-    _report_unfinished_run(app)
+    report_unfinished_run(app)
     if app.failure:
         raise app.failure
     return app
 
 
-def _report_unfinished_run(app: EtcdTui) -> None:
+def report_unfinished_run(app: EtcdTui) -> None:
     run = app.controller.run
     if run is not None and run.is_running:
         with suppress(OSError):  # the terminal may be gone

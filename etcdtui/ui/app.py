@@ -187,7 +187,7 @@ class EtcdTui(AppActions, TerminalApp):
         self.diagnose_marked_members()
         self._update_visible_screens()
         self.host_key_prompts.prompt_if_due()
-        self.controller.prompt_for_next_interrupted()
+        self.controller.interrupted.offer_if_due()
         if self._is_journal_checked:  # an interrupted run is more urgent than the quorum guard
             self.guard_prompts.prompt_if_due()
         elif not self._awaits_first_verdict:

@@ -55,7 +55,7 @@ def _make_command_binding(command: AppCommand) -> Binding:
 _UNLISTED_KEYS = {"H"}  # they work, but the help lists only their commands
 DASHBOARD_UNLISTED = [_make_command_binding(command) for command in COMMANDS if command.key in _UNLISTED_KEYS]
 
-HELP = _make_binding("question_mark", "app.help", "Help", "Show all keys", show=True, key_display="?")
+HELP = next(_make_command_binding(command) for command in COMMANDS if command.name == "help")
 COMMAND = _make_binding(
     "colon",
     "app.command_line",
@@ -203,6 +203,9 @@ PROCEDURE = [
     ),
     Binding("c", "stop_run", "Stop…", show=True, tooltip="Stop the run; shows the consequences first"),
     Binding("s", "choose('stop here')", show=False),  # the key of earlier releases
+    Binding("a", "abandon", "Abandon…", show=True, tooltip="Abandon an interrupted run; asks why"),
+    Binding("B,p", "undo", "Undo…", show=True, tooltip="Undo an interrupted restore; asks first"),
+    Binding("l", "decide_later", show=False),  # the key of earlier releases
     Binding("d", "details", "Details", show=True, tooltip="Show a step's reason, command and output"),
     Binding("y", "copy", "Copy", show=True, tooltip="Copy the command"),
     Binding("escape,q", "leave", "Back", show=True, key_display="esc", tooltip="Go back; the run continues"),

@@ -58,7 +58,9 @@ def _list_member_summaries(state: ScreenState) -> list[Line]:
     faulty: Line = ()
     for row, name in zip(health.members, list_short_names(state), strict=True):
         symbol, role = MEMBER_STATE_SYMBOLS[row.state]
-        entry = (GAP, (f"{symbol} ", role), (f"{name} ", Role.PLAIN), (row.state.value, role))
+        entry: Line = (GAP, (f"{symbol} ", role), (f"{name} ", Role.PLAIN), (row.state.value, role))
+        if row.state is MemberState.UNSTARTED and not row.member.name:
+            entry = entry[:-1]  # its label says so
         everyone += entry
         if row.state is not MemberState.HEALTHY:
             faulty += entry

@@ -2,28 +2,15 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 import pytest
 
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from tests.support.clusters.api_facts import (
-    change_facts,
-)
 from tests.support.ui import fakes
+from tests.support.ui.dashboard_views import make_view_without_member
 from tests.support.ui.driver import drive_app
 from tests.support.ui.frames import assert_frame
 
 pytestmark = pytest.mark.tier("ci")
-
-
-def make_view_without_member(name="masternode3"):
-    """Return a view in which a dead node has no member. Without a name, its Node is gone too."""
-    view = fakes.make_healthy_view(["masternode1", "masternode2"])
-    facts = view.api.value
-    dead_nodes = [replace(facts.nodes[0], name=name, address="10.0.0.3", ready=False)] if name else []
-    facts = change_facts(facts, nodes=(*facts.nodes, *dead_nodes), replicas=3)
-    return replace(view, api=replace(view.api, value=facts))
 
 
 @pytest.mark.parametrize("name", [pytest.param("masternode3", marks=pytest.mark.tier("quick")), ""])

@@ -18,6 +18,7 @@ from etcdtui.ui.rendering.styled_text import to_plain_text
 from etcdtui.ui.widgets.item_list import ItemList
 from tests.support.ui import fakes
 from tests.support.ui.driver import AppDriver, drive_app, in_tier
+from tests.support.ui.frames import assert_frame
 from tests.support.waiting import poll_until
 
 pytestmark = pytest.mark.tier("ci")
@@ -404,7 +405,7 @@ async def test_screen_of_a_failed_procedure_stays_open() -> None:
 
 
 @pytest.mark.tier("quick")
-async def test_startup_offers_to_resume_and_shows_the_plan_with_its_completed_steps_first() -> None:
+async def test_startup_opens_an_interrupted_run_with_its_completed_steps_and_waits_for_enter() -> None:
     done = [
         StepChanged("check", StepState.DONE, "All members are healthy."),
         StepChanged("take", StepState.DONE, "Taken."),
@@ -414,14 +415,14 @@ async def test_startup_offers_to_resume_and_shows_the_plan_with_its_completed_st
         plan, interrupted_runs=[fakes.FakeInterruptedRun()], completed_steps=done
     )
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_for_screen("QuestionScreen")
-        assert "interrupted 14 min ago at step 2 of 3" in driver.text and "Current state:" in driver.text
-        await driver.press("r")
         await driver.wait_for_screen("ProcedureScreen")
+        assert "interrupted 14 min ago at step 2 of 3" in driver.text and "Current state:" in driver.text
+        assert_frame(driver.app, "procedure-interrupted-80x24")
+        await driver.press("r")  # earlier releases asked for it first
         assert "✓  1" in driver.text and "✓  2" in driver.text and "✓  3" not in driver.text
         assert not procedures.started, "and it still waits for enter"
         assert "You type" not in driver.text
-        assert "othing has" not in driver.text and "Completed steps are kept" in driver.text
+        assert "othing has" not in driver.text and "Completed steps are kept" in driver.words
 
 
 async def test_last_known_state_of_an_interrupted_procedure_is_not_presented_as_current() -> None:
@@ -429,7 +430,7 @@ async def test_last_known_state_of_an_interrupted_procedure_is_not_presented_as_
         current_state="The last thing known: etcd has no quorum.", state_from_record=True
     )
     async with drive_app(procedures=fakes.FakeProcedures(interrupted_runs=[interrupted])) as driver:
-        await driver.wait_for_screen("QuestionScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert (
             "The last thing known: etcd has no quorum." in driver.text and "Current state" not in driver.text
         )
@@ -448,18 +449,18 @@ async def test_run_of_another_machine_is_taken_over_on_request_after_a_phrase(mo
         await driver.press(*"pro", "enter")
         assert driver.screen_name == "PhraseScreen" and "does not match" in driver.text
         await driver.press("d", "enter")
-        await driver.wait_for_screen("QuestionScreen")
+        await driver.wait_for_screen("ProcedureScreen")
 
 
 async def test_abandoning_an_interrupted_procedure_requires_a_reason() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_for_screen("QuestionScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         await driver.press("a")
         await driver.press("enter")
         assert driver.screen_name == "ReasonScreen" and "A reason is required" in driver.text
         await driver.press("escape")
-        assert driver.screen_name == "QuestionScreen", "the question returns"
+        assert driver.screen_name == "ProcedureScreen", "the run's page returns"
         await driver.press("a", *"done by hand", "enter")
         await driver.wait_until(lambda: procedures.abandoned)
         assert procedures.abandoned[0][1] == "done by hand"
@@ -587,7 +588,7 @@ RESULT = Finished(Ending.DONE, OPERATOR_REPORT, "1 node is missing", (OPERATOR_R
         *(
             (
                 [StepChanged("take", state, LONG_QUESTION, ALL_CHOICES)],
-                [LONG_QUESTION, "s Stop here and keep"],
+                [LONG_QUESTION, "c Stop here and keep"],
             )
             for state in (StepState.WAITING, StepState.FAILED)
         ),

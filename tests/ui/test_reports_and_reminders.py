@@ -4,7 +4,6 @@ runs.
 
 from __future__ import annotations
 
-import json
 import stat
 import threading
 from dataclasses import replace
@@ -18,7 +17,7 @@ from etcdtui.model.cluster.storage.key_hashes import HashResponse, compare_key_h
 from etcdtui.procedures import registry
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.interruptions import UnclearRun
-from etcdtui.procedures.journal.reader import RunRecord, read_record
+from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.journal.writer import JournalError
 from etcdtui.procedures.replace.guard_reminder import GuardReminder, GuardRequest
 from etcdtui.procedures.states import Ending
@@ -29,31 +28,7 @@ from tests.support.tiers import parametrize_by_tier
 from tests.support.ui import fakes
 from tests.support.ui.driver import drive_app, in_tier
 from tests.support.ui.frames import assert_frame
-
-
-def write_run_record(
-    directory: Path, number: int, title: str, *lines: dict[str, object], ago: float = 600
-) -> RunRecord:
-    timestamp = fakes.NOW - ago
-    header = {
-        "at": timestamp,
-        "kind": "header",
-        "procedure": "backup",
-        "cluster": "prod",
-        "title": title,
-        "parameters": {},
-        "steps": [{"key": "take", "title": "Take the backup", "host": "masternode2", "argv": ["true"]}],
-        "user": "alice",
-        "host": "bastion",
-        "pid": 1,
-        "started": "",
-        "version": "0.4",
-    }
-    path = directory / f"backup-{number}.jsonl"
-    path.write_text("".join(json.dumps({"at": timestamp, **line}) + "\n" for line in (header, *lines)))
-    record = read_record(path)
-    assert record is not None
-    return record
+from tests.support.ui.run_records import write_run_record
 
 
 @pytest.fixture
@@ -324,7 +299,7 @@ async def test_quorum_guard_reminder_comes_after_the_prompt_about_an_interrupted
         guard_reminders=[GUARD_REMINDER], interrupted_runs=[fakes.FakeInterruptedRun()]
     )
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_for_screen("QuestionScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert "was interrupted" in driver.text
         await driver.press("l")
         await driver.show_view(fakes.make_healthy_view())
@@ -378,9 +353,9 @@ async def test_quorum_guard_reminder_appears_after_leaving_the_screen_of_a_finis
 async def test_resume_command_reopens_the_prompt_about_an_interrupted_procedure() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_for_screen("QuestionScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         await driver.press("l", "colon", *"resume", "enter")
-        await driver.wait_for_screen("QuestionScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert "was interrupted" in driver.text
         await driver.press("l")
         driver.procedures.interrupted_runs = []

@@ -535,7 +535,7 @@ async def test_interrupted_restore_can_be_undone_from_its_prompt(tmp_path: Path)
         interrupted_runs=[interrupted], restore_to_undo=make_restore_record(tmp_path, ending="stopped")
     )
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_for_screen("QuestionScreen")
+        await driver.wait_for_screen("ProcedureScreen")
         assert "Undo…" in driver.text
         driver.time[0] += 2
         await driver.press("p")

@@ -6,6 +6,7 @@ from etcdtui.procedures.engine.procedure import ManualTask
 from etcdtui.procedures.reports.durations import format_elapsed
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.text import sanitize
+from etcdtui.ui.ports import InterruptedRun
 from etcdtui.ui.procedure.commands import render_user_command
 from etcdtui.ui.procedure.restore_stages import RestoreStage, list_stages, render_stages
 from etcdtui.ui.procedure.run_state import DisplayedRun
@@ -110,9 +111,12 @@ def render_run_banner(run: DisplayedRun, width: int) -> list[Line]:
 def _render_plan_banner(run: DisplayedRun, width: int) -> list[Line]:
     """Render the banner of a run that has not started: that it is resumed, or why it is not recommended."""
     procedure = run.procedure
-    if run.resumed:
-        text = "This run was interrupted. Completed steps are kept and will not be repeated."
-        return _wrap_message((WAITING_SYMBOL, (text, Role.STRONG)), width)
+    if run.interruption is not None:
+        state = f"{describe_interrupted_state(run.interruption)} Completed steps are kept.".lstrip()
+        return [
+            *_wrap_message((WAITING_SYMBOL, (sanitize(run.interruption.message), Role.STRONG)), width),
+            *_wrap_message(((f"  {sanitize(state, 1000)}", Role.PLAIN),), width),
+        ]
     if not procedure.warning:
         return []
     lines = _wrap_message(
@@ -121,6 +125,12 @@ def _render_plan_banner(run: DisplayedRun, width: int) -> list[Line]:
     if procedure.alternative_command:
         lines += render_user_command(procedure.alternative_command, width, "y to copy")
     return lines
+
+
+def describe_interrupted_state(run: InterruptedRun) -> str:
+    """A state from the journal may be outdated, so it is not called current."""
+    is_current = run.current_state and not run.state_from_record
+    return f"Current state: {run.current_state}" if is_current else run.current_state
 
 
 def _wrap_message(line: Line, width: int) -> list[Line]:

@@ -16,21 +16,20 @@ from etcdtui.model.cluster.measurements import history
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp, BaseScreen
-from etcdtui.ui.messages import ProcedureUpdated, UndoRequested
+from etcdtui.ui.messages import ProcedureUpdated
 from etcdtui.ui.ports import EngineHandle, InterruptedRun
+from etcdtui.ui.procedure.interrupted import InterruptedRuns
 from etcdtui.ui.rendering.styled_text import Line, Role
 
 if TYPE_CHECKING:
     from etcdtui.model.findings.finding import Finding
-    from etcdtui.procedures.engine.events import Event, StepChanged, UserAnswer
+    from etcdtui.procedures.engine.events import Event, UserAnswer
     from etcdtui.procedures.engine.procedure import Procedure
-    from etcdtui.procedures.interruptions import UnclearRun
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.ui.procedure.run_state import DisplayedRun
     from etcdtui.ui.procedure.screen import ProcedureScreen
 
 
-UNCLEAR_RUN_NOTICE_SECONDS = 30.0  # long enough to copy its command
 QUIT_TITLE = "Quit?"
 BELL_AFTER_SECONDS = 10.0  # since the last answer; by then the user may have looked away
 
@@ -47,24 +46,20 @@ class ProcedureController:
         self._planning = False
         self._started: list[Procedure] = []
         self._result_unseen = False  # the run finished while its screen was closed
-        self._pending_interrupted: Sequence[InterruptedRun] = ()  # runs still to prompt about
-        self._reading_interrupted = False
-        self._user_requested = False  # if so, also report that nothing was interrupted
+        self.interrupted = InterruptedRuns(app, self)
 
     @property
     def is_running(self) -> bool:
         return self.run is not None and self.run.is_running
 
     @property
+    def is_busy(self) -> bool:
+        """Whether a procedure is running, being planned or on screen."""
+        return self.is_running or self._planning or self._find_procedure_screen() is not None
+
+    @property
     def is_idle(self) -> bool:
-        """Whether no procedure is running, being planned or on screen, and no resume prompt is pending."""
-        return not (
-            self.is_running
-            or self._planning
-            or self._pending_interrupted
-            or self._reading_interrupted
-            or self._find_procedure_screen()
-        )
+        return not (self.is_busy or self.interrupted.is_pending)
 
     @property
     def has_run_to_view(self) -> bool:
@@ -104,39 +99,19 @@ class ProcedureController:
         ``make_request`` and ``adjust_plan`` are called in another thread. ``handle_error`` returns True if
         it has shown why there is no plan.
         """
-        self._start_planning(
-            lambda: adjust_plan(self.procedures.plan(make_request())), "plan", handle_error=handle_error
-        )
-
-    def _start_planning(
-        self,
-        make_plan: Callable[[], Procedure],
-        name: str,
-        *,
-        completed_steps: Sequence[StepChanged] | None = None,
-        handle_error: Callable[[EtcdTuiError], bool] | None = None,
-    ) -> None:
-        """Start planning in a thread, unless planning is in progress. If a procedure is running, show it.
-
-        ``completed_steps`` is given for a resumed run, and ``make_plan`` fills it.
-        """
         if self.is_running:
             self.show_screen()
         elif not self._planning:
             self._planning = True
             self._update_screens()
-            show_plan = partial(self._show_plan, completed_steps=completed_steps)
-            plan_again = partial(
-                self._start_planning,
-                make_plan,
-                name,
-                completed_steps=completed_steps,
-                handle_error=handle_error,
+            plan_again = partial(self.plan, make_request, adjust_plan, handle_error)
+            run_in_background(
+                self.app,
+                lambda: adjust_plan(self.procedures.plan(make_request())),
+                self._show_new_plan,
+                partial(self._handle_planning_error, plan_again=plan_again, handle_error=handle_error),
+                name="plan",
             )
-            show_error = partial(
-                self._handle_planning_error, plan_again=plan_again, handle_error=handle_error
-            )
-            run_in_background(self.app, make_plan, show_plan, show_error, name=name)
 
     def show_screen(self) -> None:
         from etcdtui.ui.procedure.screen import ProcedureScreen
@@ -157,7 +132,8 @@ class ProcedureController:
         if self.run is not None and not self.run.has_started and self.run.previous_result is not None:
             self.run = self.run.previous_result
             self.show_screen()
-        else:
+        elif screen := self._find_procedure_screen():
+            self.app.return_to_screen(screen)
             self.app.pop_screen()
 
     def start(self, run: DisplayedRun) -> None:
@@ -165,6 +141,8 @@ class ProcedureController:
         if run is not self.run or run.has_started:
             return
         run.start()
+        if run.resumed:
+            self.interrupted.drop_offers()
         self._started.append(run.procedure)
         self._answered_at = self.app.clock()
         now = self.app.cluster.view().now
@@ -230,27 +208,14 @@ class ProcedureController:
         """Look for interrupted runs in the background and prompt about them, at startup or on request."""
         if self.is_running:
             self.show_screen()
-        elif not self._reading_interrupted:
-            self._user_requested = user_requested
-            self._reading_interrupted = True
-            run_in_background(
-                self.app,
-                lambda: (self._list_interrupted_runs(), self.procedures.list_unattributed_runs()),
-                lambda runs: self._handle_interrupted_runs(*runs),
-                self._handle_journal_error,
-                name="interrupted",
-            )
+        else:
+            self.interrupted.check(user_requested=user_requested)
 
-    def _list_interrupted_runs(self) -> Sequence[InterruptedRun]:
-        """Somebody else's run is offered only on request."""
-        runs = self.procedures.list_interrupted_runs()
-        try:
-            foreign = self.procedures.find_foreign_run() if self._user_requested else None
-        except NotAllowed:
-            if runs:
-                return runs
-            raise
-        return (foreign, *runs) if foreign else runs
+    def abandon(self, run: InterruptedRun) -> None:
+        self.interrupted.ask_to_abandon(run)
+
+    def undo(self, run: InterruptedRun) -> None:
+        self.interrupted.undo(run)
 
     def confirm_quit(self, quit_app: Callable[[], None]) -> None:
         from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
@@ -313,18 +278,18 @@ class ProcedureController:
         if asks_to_stop and run.cancel_confirmed_for == event.step:
             self.answer(UserAnswer(UserChoice.STOP, "", event.step))
 
-    def _show_plan(
-        self, procedure: Procedure, *, completed_steps: Sequence[StepChanged] | None = None
-    ) -> None:
+    def _show_new_plan(self, procedure: Procedure) -> None:
         from etcdtui.ui.procedure.run_state import DisplayedRun
 
         self._planning = False
+        self.show_plan(DisplayedRun(procedure, self.app.clock))
+
+    def show_plan(self, run: DisplayedRun) -> None:
+        """Show a run that has not started, unless another one is running."""
         if not self.is_running:
-            result = self.run if self.run and self.run.finished and self._find_procedure_screen() else None
-            self.run = DisplayedRun(procedure, self.app.clock, resumed=completed_steps is not None)
-            self.run.previous_result = result
-            for event in completed_steps or ():
-                self.run.apply_event(event)
+            if self.run is not None and self.run.finished is not None and self._find_procedure_screen():
+                run.previous_result = self.run
+            self.run = run
         self.show_screen()
 
     def _handle_planning_error(
@@ -372,132 +337,3 @@ class ProcedureController:
         from etcdtui.ui.procedure.screen import ProcedureScreen
 
         return next((screen for screen in self.app.screen_stack if isinstance(screen, ProcedureScreen)), None)
-
-    def _handle_journal_error(self, error: EtcdTuiError) -> None:
-        self._reading_interrupted = False
-        self.app.show_error(error)
-
-    def _handle_interrupted_runs(
-        self, runs: Sequence[InterruptedRun], unattributed_runs: Sequence[UnclearRun]
-    ) -> None:
-        for run in unattributed_runs:
-            self.app.notify(run.message, severity="warning", timeout=UNCLEAR_RUN_NOTICE_SECONDS, markup=False)
-        if unattributed_runs:
-            self._user_requested = False  # so that "No interrupted procedure" does not follow
-        self._queue_interrupted_prompts(runs)
-
-    def _queue_interrupted_prompts(self, runs: Sequence[InterruptedRun]) -> None:
-        self._pending_interrupted = runs
-        self._reading_interrupted = False
-        if self._user_requested and not runs:
-            self.app.notify("No interrupted procedure.", timeout=4, markup=False)
-        self._user_requested = False
-        self.app.update_state()  # opens the next prompt that is due
-
-    def prompt_for_next_interrupted(self) -> None:
-        """Prompt about the first interrupted run once nothing else is active.
-
-        Prompts for the other runs follow, unless the user resumes this one.
-        """
-        if (
-            not self._pending_interrupted
-            or self.is_running
-            or self._planning
-            or self._find_procedure_screen()
-            or self.app.is_user_busy
-        ):
-            return
-        from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
-
-        run, *remaining = self._pending_interrupted
-        self._pending_interrupted = ()
-        if run.takeover_phrase:
-            self._prompt_to_take_over(run, remaining)
-            return
-        messages: list[str] = []
-        if run.current_state:
-            # A state from the journal may be outdated, so it is not called current.
-            label = "" if run.state_from_record else "Current state: "
-            messages.append(f"{label}{run.current_state}")
-        if remaining:
-            messages.append(f"{len(remaining)} more after this one.")
-        read_only = self.app.cluster.read_only
-        options = [AnswerOption("leave", "esc", "Decide later", former_key="l")]
-        if not (read_only and run.holds_lock):  # releasing its lock would change the hosts
-            options.append(AnswerOption("abandon", "a", "Abandon…"))
-        if read_only:
-            messages.append("To resume it, start etcdtui without --read-only.")
-        else:
-            if run.can_undo:
-                options.append(AnswerOption("put-back", "p", "Undo…"))
-                messages.append("The files that it moved can be moved back.")
-            options.append(AnswerOption("resume", "r", "Resume"))
-
-        def handle_choice(choice: str | None) -> None:
-            if choice == "resume":
-                self._plan_resume(run)
-            elif choice == "abandon":
-                self._prompt_to_abandon(run, remaining)
-            elif choice == "put-back":
-                self.app.post_message(UndoRequested(run.id))
-            else:
-                self._queue_interrupted_prompts(remaining)
-
-        question = QuestionScreen(
-            run.message, messages, options, details=tuple(run.details), title="Interrupted"
-        )
-        self.app.push_screen(question, handle_choice)
-
-    def _prompt_to_take_over(self, run: InterruptedRun, remaining: Sequence[InterruptedRun]) -> None:
-        from etcdtui.ui.dialogs.phrase import PhraseScreen
-
-        def offer_own_run(own_run: InterruptedRun) -> None:
-            self.app.clear_notifications()
-            self.app.cluster.refresh()
-            self._queue_interrupted_prompts([own_run, *remaining])
-
-        def handle_phrase(phrase: str | None) -> None:
-            if phrase is None:
-                self._queue_interrupted_prompts(remaining)
-                return
-            self._reading_interrupted = True
-            self.app.notify("Taking the run over…", timeout=10, markup=False)
-            take_over = partial(self.procedures.take_over, run, phrase)
-            run_in_background(self.app, take_over, offer_own_run, self._handle_journal_error, name="takeover")
-
-        screen = PhraseScreen("Take this run over?", (run.message, run.current_state), run.takeover_phrase)
-        self.app.push_screen(screen, handle_phrase)
-
-    def _plan_resume(self, run: InterruptedRun) -> None:
-        completed_steps: list[StepChanged] = []
-
-        def make_plan() -> Procedure:
-            procedure = self.procedures.resume(run)
-            completed_steps.extend(self.procedures.list_completed_steps(run))
-            return procedure
-
-        self._start_planning(make_plan, "resume", completed_steps=completed_steps)
-
-    def _prompt_to_abandon(self, run: InterruptedRun, remaining: Sequence[InterruptedRun]) -> None:
-        """Ask for a reason and abandon the run. If the user goes back, prompt about the run again."""
-        from etcdtui.ui.dialogs.reason import ReasonScreen
-
-        def handle_reason(reason: str | None) -> None:
-            if reason:
-                run_in_background(
-                    self.app,
-                    lambda: self.procedures.abandon(run, reason),
-                    lambda _: self._handle_abandoned(run, remaining),
-                    self.app.show_error,
-                    name="abandon",
-                )
-            else:
-                self._queue_interrupted_prompts([run, *remaining])
-
-        self.app.push_screen(ReasonScreen("Why abandon it?", run.message), handle_reason)
-
-    def _handle_abandoned(self, run: InterruptedRun, remaining: Sequence[InterruptedRun]) -> None:
-        if run.can_undo:
-            message = "The files that it moved stay where they are. Use :undo to move them back."
-            self.app.notify(message, timeout=12, markup=False)
-        self._queue_interrupted_prompts(remaining)

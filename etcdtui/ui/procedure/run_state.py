@@ -8,14 +8,13 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
-from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.phases import PlanPhase, group_into_phases
 from etcdtui.procedures.engine.procedure import Gate, Procedure, Step
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.text import format_duration, format_size, sanitize, sanitize_lines
 from etcdtui.ui import keys
-from etcdtui.ui.ports import EngineHandle
+from etcdtui.ui.ports import EngineHandle, InterruptedRun
 from etcdtui.ui.rendering.styled_text import (
     Line,
     Role,
@@ -79,13 +78,16 @@ class DisplayedStep:
 class DisplayedRun:
     """A procedure that is planned, running or finished.
 
-    ``clock`` returns seconds. ``resumed`` means that it continues an interrupted run, so some of its steps
+    ``clock`` returns seconds. With an ``interruption``, it continues that run, so some of its steps
     may be done already.
     """
 
-    def __init__(self, procedure: Procedure, clock: Callable[[], float], *, resumed: bool = False) -> None:
+    def __init__(
+        self, procedure: Procedure, clock: Callable[[], float], *, interruption: InterruptedRun | None = None
+    ) -> None:
         self.procedure = procedure
-        self.resumed = resumed
+        self.interruption = interruption
+        self.resumed = interruption is not None
         self.clock = clock
         self.handle: EngineHandle | None = None
         self.finished: Finished | None = None
@@ -317,8 +319,7 @@ class DisplayedRun:
             position = f"at step {self.get_phase_number(step)} of {len(self.phases)}: {sanitize(step.title)}"
         return (
             f"“{sanitize(self.procedure.title)}” was interrupted {position}.\n"
-            "Its changes and any lock stay. To resume it, open the dashboard again, or run:\n"
-            f"  {format_cli_command('resume', self.procedure.id)}"
+            "Its changes and any lock stay. To resume it, start etcdtui for this cluster again."
         )
 
     def render_status_lines(self, width: int) -> list[Line]:

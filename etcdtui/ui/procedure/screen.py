@@ -35,6 +35,7 @@ from etcdtui.ui.procedure.facts import (
     render_plan_command,
     shorten_to_height,
 )
+from etcdtui.ui.procedure.key_labels import make_key_labels
 from etcdtui.ui.procedure.next_plan import find_next_plan, render_next_step
 from etcdtui.ui.procedure.panes import RunPanes, count_reserved_rows, count_spare_member_rows
 from etcdtui.ui.procedure.run_state import DisplayedRun
@@ -219,7 +220,9 @@ class ProcedureScreen(BasePage):
         """Render the facts. The blank line above them is dropped if they or the plan's steps need its row."""
         run, banner_rows = self.run, len(self._render_banner(width))
         height = self._count_free_rows() - banner_rows
-        lines = render_facts(run, width, height + 1, reason_for=self._reason_for, error_message=self._error_message)
+        lines = render_facts(
+            run, width, height + 1, reason_for=self._reason_for, error_message=self._error_message
+        )
         if not run.has_started:
             height = min(height, self._count_shared_rows() - banner_rows - len(run.phases))
         return lines[1:] if len(lines) > height else lines
@@ -284,7 +287,9 @@ class ProcedureScreen(BasePage):
     def active_bindings(self) -> dict[str, ActiveBinding]:
         """The active bindings, labelled with their current effect, such as Remove instead of Start."""
         bindings = super().active_bindings
-        labels = self._make_key_labels()
+        labels = make_key_labels(
+            self.run, self._find_fully_shown_step(), asks_reason=self._reason_for is not None
+        )
         if self.answer_input.has_focus:
             labels["tab"] = "Other keys"
         for key, label in labels.items():
@@ -292,31 +297,6 @@ class ProcedureScreen(BasePage):
                 binding = replace(bindings[key].binding, description=label, show=True)
                 bindings[key] = bindings[key]._replace(binding=binding)
         return bindings
-
-    def _make_key_labels(self) -> dict[str, str]:
-        """Return the footer labels that depend on the state of the run, by key."""
-        run = self.run
-        labels = {"c": f"Stop the {run.procedure.noun}…"}
-        if not run.has_started:
-            if run.resumed:
-                labels["enter"] = "Resume"
-            elif run.procedure.warning:
-                labels["enter"] = f"{run.procedure.action} anyway…"
-            elif (step := self._find_fully_shown_step()) is not None:
-                labels["enter"] = step.gate.action
-            else:
-                labels["enter"] = run.procedure.action
-        elif run.finished is not None:
-            labels["enter"] = "Next step…"
-        elif self._reason_for is not None:
-            labels["enter"] = "Submit reason"
-        elif run.gate.kind is not GateKind.NONE:
-            labels["enter"] = run.gate.action
-        elif UserChoice.PROCEED in run.list_choices():
-            labels["enter"] = "Continue"
-        elif run.upcoming_gate.kind is not GateKind.NONE:
-            labels["enter"] = f"{run.upcoming_gate.action} (after the checks)"
-        return labels
 
     def _find_fully_shown_step(self) -> Step | None:
         """Return the step that starting the plan confirms, provided that its whole command is on screen."""
@@ -337,6 +317,9 @@ class ProcedureScreen(BasePage):
         if action == "choose":
             choice = UserChoice(str(parameters[0]))
             return choice in run.list_choices() or (choice is UserChoice.NO and run.upcoming_gate.optional)
+        if action in ("abandon", "undo", "decide_later"):
+            interruption = None if run.has_started else run.interruption
+            return interruption is not None and (action != "undo" or interruption.can_undo)
         if action == "stop_run":
             return UserChoice.STOP in run.list_choices() or (run.is_running and not run.cancelling)
         return True
@@ -432,6 +415,17 @@ class ProcedureScreen(BasePage):
             ),
             handle_choice,
         )
+
+    def action_abandon(self) -> None:
+        if self.run.interruption is not None:
+            self.app.controller.abandon(self.run.interruption)
+
+    def action_undo(self) -> None:
+        if self.run.interruption is not None:
+            self.app.controller.undo(self.run.interruption)
+
+    def action_decide_later(self) -> None:
+        self.action_leave()
 
     def action_copy(self) -> None:
         text = get_commands_to_copy(self.run, self._get_selected_phase().steps)

@@ -22,7 +22,7 @@ from etcdtui.ui.space.row_text import (
 
 _LABEL_WIDTH = 11
 _NUMBER_WIDTH = 6
-_MIN_SECTION_LINES = 4  # a blank line, the title and two rows
+_MIN_SECTION_LINES = 3  # a blank line, the title and a row
 _REMAINDER_NOTE = (
     "To limit its memory, the explorer lists only the largest keys. This row sums up the others."
 )

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from etcdtui.ui.keys import COPY
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import ClassVar, Protocol, runtime_checkable
@@ -14,6 +13,7 @@ from textual.binding import ActiveBinding
 from textual.message import Message
 from textual.strip import Strip
 
+from etcdtui.ui.keys import COPY
 from etcdtui.ui.textual_private import CachedWidget
 
 # never dropped: help, back, and the page's main action
@@ -121,9 +121,7 @@ class KeyFooter(CachedWidget, can_focus=False):
         for active_binding in active.values():
             if active_binding.binding.show and (not chosen_keys or active_binding.node is self.app):
                 by_action.setdefault(active_binding.binding.action, active_binding)
-        footer_bindings = sorted(
-            by_action.values(), key=_rank_in_footer
-        )
+        footer_bindings = sorted(by_action.values(), key=_rank_in_footer)
         if palette_key in active:
             footer_bindings.append(active[palette_key])
         bound_keys = [

@@ -9,6 +9,7 @@ from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.cluster.measurements.history import GraphMetric, MetricHistory, TimelineEvent
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.readings import Reading
+from tests.support.clusters.api_facts import change_facts
 from tests.support.ui import fakes
 from tests.support.ui.fake_probes import RUNNING, WIPED_PROBE, make_inspection
 
@@ -55,3 +56,12 @@ def with_regular_backups(view: ClusterView, count: int, *, step_seconds: int = 3
 def make_crowded_view() -> ClusterView:
     """Five members with names of 60 characters, and 200 backups."""
     return with_regular_backups(fakes.make_healthy_view(LONG_NAMES), 199)  # the second host has one more
+
+
+def make_view_without_member(name="masternode3"):
+    """Return a view in which a dead node has no member. Without a name, its Node is gone too."""
+    view = fakes.make_healthy_view(["masternode1", "masternode2"])
+    facts = view.api.value
+    dead_nodes = [replace(facts.nodes[0], name=name, address="10.0.0.3", ready=False)] if name else []
+    facts = change_facts(facts, nodes=(*facts.nodes, *dead_nodes), replicas=3)
+    return replace(view, api=replace(view.api, value=facts))
