@@ -10,10 +10,11 @@ from tests.live.access.setups import Setup
 from tests.live.access.ssh_setups import SSH_SETUPS
 from tests.live.access.tls_setups import TLS_SETUPS
 
+pytestmark = pytest.mark.tier("ci")
+
 SETUPS = (*SSH_SETUPS, *TLS_SETUPS)
 
 
-@pytest.mark.tier("ci")
 @pytest.mark.parametrize("setup", SETUPS, ids=lambda setup: setup.name)
 def test_etcdtui_agrees_with_the_standard_tool(
     setup: Setup, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
