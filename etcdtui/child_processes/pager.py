@@ -7,6 +7,7 @@ import re
 import signal
 import subprocess
 import sys
+from pathlib import Path
 
 from etcdtui.terminal_output import is_terminal
 
@@ -19,8 +20,7 @@ _NOT_STARTED_EXIT_CODES = (126, 127)  # of a shell that cannot run or find the c
 
 def show_in_pager(text: str) -> bool:
     """Show the text, and wait until the pager exits. Return False if the caller has to print it instead."""
-    has_screen = os.environ.get("TERM", "dumb") != "dumb"
-    command = os.environ.get("PAGER", DEFAULT_PAGER if has_screen else "").strip()
+    command = _get_pager_command()
     if command in ("", "cat") or not is_terminal(sys.stdout):
         return False
     # A shell is avoided where possible, because Ctrl-C ends it and leaves the pager behind.
@@ -40,3 +40,17 @@ def show_in_pager(text: str) -> bool:
     finally:
         signal.signal(signal.SIGINT, previous_handler)
     return result.returncode not in _NOT_STARTED_EXIT_CODES
+
+
+def can_pager_show_colour() -> bool:
+    """Return whether escape sequences are known to reach the terminal. less needs its option -R for that."""
+    program, *options = _get_pager_command().split() or ["cat"]
+    if Path(program).name != "less":
+        return program == "cat"
+    options += os.environ.get("LESS", _DEFAULT_ENVIRONMENT["LESS"]).split()
+    return any(re.match(r"--raw|-?[a-z]*r", option, re.IGNORECASE) for option in options)
+
+
+def _get_pager_command() -> str:
+    has_screen = os.environ.get("TERM", "dumb") != "dumb"
+    return os.environ.get("PAGER", DEFAULT_PAGER if has_screen else "").strip()

@@ -3,29 +3,41 @@
 from __future__ import annotations
 
 import argparse
+import re
+import shutil
 import sys
 
 from etcdtui.cli.options import Commands, SharedOptions
-from etcdtui.terminal_output import silence_stream
+from etcdtui.terminal_output import can_use_colour, is_terminal, silence_stream
+
+MAX_TEXT_WIDTH = 100  # longer lines are hard to read
+MAX_OTHER_HITS = 4
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
     """Add the ``help`` command."""
     command = commands.add_parser(
         "help",
-        description="Show a page of the manual. Without a topic, list the pages. "
+        description="Show a page of the manual, or the section that best matches some words. "
+        "Without a topic, list the pages. "
         "On a terminal, the text opens in $PAGER (default: less).",
-        examples=("etcdtui help restore",),
-        codes={0: "the page was shown", 64: "there is no such page"},
+        examples=("etcdtui help restore", "etcdtui help NOSPACE"),
+        codes={0: "the page was shown", 64: "nothing matches"},
     )
-    command.add_argument("topic", nargs="?", metavar="TOPIC", help="a topic from the list of etcdtui help")
+    command.add_argument(
+        "topic",
+        nargs="*",
+        metavar="TOPIC",
+        help="a topic from the list of etcdtui help, or words to search for",
+    )
     command.set_defaults(run=_run_help_command)
 
 
 def _run_help_command(options: argparse.Namespace) -> int:
     from etcdtui.child_processes.pager import show_in_pager
 
-    text = _format_topic(options.topic) if options.topic else _format_table_of_contents()
+    query = " ".join(options.topic).strip()
+    text = _format_topic(query) if query else _format_table_of_contents()
     text = text.rstrip() + "\n"
     if show_in_pager(text):
         return 0
@@ -36,21 +48,45 @@ def _run_help_command(options: argparse.Namespace) -> int:
     return 0
 
 
-def _format_topic(topic: str) -> str:
-    """Return the whole page, or only the section if the topic names a section."""
-    from etcdtui.manual.pages import find_page
+def _format_topic(query: str) -> str:
+    """Return the page or the section that matches best, and after a search also the next best ones."""
+    from etcdtui.manual.pages import is_topic
+    from etcdtui.manual.search import find_best_page, search_manual
 
-    page = find_page(topic)
-    if not page.section:
-        return page.text
-    return f"{page.section_text}\nTo read the whole page, run: etcdtui help {page.topic}"
+    page = find_best_page(query)
+    text = page.section_text
+    if not is_topic(query) and (other_hits := search_manual(query)[1 : MAX_OTHER_HITS + 1]):
+        text += "\nOther matches:\n\n"
+        text += "".join(f"- `{hit.page.topic}`: {hit.page.label}\n" for hit in other_hits)
+    if page.section:
+        text += f"\nTo read the whole page, run: etcdtui help {page.topic}"
+    return _render_markdown(text) if is_terminal(sys.stdout) else text
+
+
+def _render_markdown(markdown: str) -> str:
+    from etcdtui.child_processes.pager import can_pager_show_colour
+    from etcdtui.manual.pages import LINK_PATTERN
+    from etcdtui.ui.documents.page_text import render_for_terminal
+
+    width = min(shutil.get_terminal_size().columns, MAX_TEXT_WIDTH)
+    styled = can_use_colour(sys.stdout) and can_pager_show_colour()
+    return render_for_terminal(LINK_PATTERN.sub(_spell_out_link, markdown), width, styled=styled)
+
+
+def _spell_out_link(link: re.Match[str]) -> str:
+    """Name the target of a link, which cannot be followed in a pager."""
+    label, target = link[1], link[2]
+    if "://" in target:
+        return f"{label} ({target})"
+    topic = target.partition("#")[0].removesuffix(".md")
+    return label if topic in ("", label) else f"{label} (`help {topic}`)"
 
 
 def _format_table_of_contents() -> str:
     from etcdtui.manual.pages import TOPIC_GROUPS, read_page
 
     width = max(len(topic) for topics in TOPIC_GROUPS.values() for topic in topics)
-    lines = ["The etcdtui manual. To read a page, run: etcdtui help TOPIC"]
+    lines = ["The etcdtui manual. To read a page or search, run: etcdtui help WORD"]
     for heading, topics in TOPIC_GROUPS.items():
         lines += ["", heading]
         lines += [f"  {topic:<{width}}  {read_page(topic).title}" for topic in topics]

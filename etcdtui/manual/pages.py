@@ -3,18 +3,24 @@
 from __future__ import annotations
 
 import difflib
+import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from itertools import dropwhile, takewhile
 from pathlib import Path
 
 from etcdtui.errors import ConfigError
 from etcdtui.text import sanitize
 
 PAGES_DIRECTORY = Path(__file__).parent
+LINK_PATTERN = re.compile(r"\[([^\]]+)\]\(([^)\s]+)\)")
+# Code blocks are matched only to skip them, because a comment there looks like a heading.
+_HEADING_PATTERN = re.compile(r"^```.*?^```|^(#+) ([^\n]+)", re.MULTILINE | re.DOTALL)
 
+JOB_TOPICS = ("diagnosis", "replace", "backup", "maintenance", "quorum-lost", "restore", "recover")
 TOPIC_GROUPS: Mapping[str, tuple[str, ...]] = {
     "Getting started": ("start", "install", "doctor", "drills"),
-    "Jobs": ("diagnosis", "replace", "backup", "maintenance", "quorum-lost", "restore", "recover"),
+    "Jobs": JOB_TOPICS,
     "Reference: faults": ("alerts", "slowness", "api-down", "certificates", "cluster-faults", "bare-metal"),
     "Reference: evidence": ("dashboard", "health", "logs", "must-gather", "gather"),
     "Reference: setup": ("configuration", "stores", "schedule"),
@@ -50,6 +56,15 @@ FORMER_TOPICS: Mapping[str, tuple[str, str]] = {
 
 
 @dataclass(frozen=True, slots=True)
+class Section:
+    """The Markdown from one heading up to the next one of any level. A page's title has level 1."""
+
+    level: int
+    heading: str
+    text: str
+
+
+@dataclass(frozen=True, slots=True)
 class ManualPage:
     """A page of the manual. Its first line is the title.
 
@@ -67,15 +82,37 @@ class ManualPage:
     @property
     def section_anchor(self) -> str:
         """The name by which links refer to ``section``."""
-        return self.section.lower().replace(" ", "-")
+        return make_anchor(self.section)
 
     @property
     def section_text(self) -> str:
-        """The text of ``section``, including its heading and its subsections."""
-        heading = f"## {self.section}\n"
-        _, _, text_after_heading = self.text.partition(f"\n{heading}")
-        body, _, _ = text_after_heading.partition("\n## ")
-        return heading + body
+        """The text of ``section``, with its heading and its subsections, or else the whole page."""
+        if not self.section:
+            return self.text
+        first, *later = dropwhile(
+            lambda section: section.heading != self.section, split_sections(self.text)[1:]
+        )
+        subsections = takewhile(lambda section: section.level > first.level, later)
+        return "".join(section.text for section in (first, *subsections)).rstrip() + "\n"
+
+    @property
+    def label(self) -> str:
+        """The heading at which the page opens, as plain text."""
+        return (self.section or self.title).replace("`", "")
+
+
+def split_sections(markdown: str) -> list[Section]:
+    headings = [match for match in _HEADING_PATTERN.finditer(markdown) if match[1]]
+    ends = [*(match.start() for match in headings[1:]), len(markdown)]
+    return [
+        Section(len(match[1]), match[2], markdown[match.start() : end])
+        for match, end in zip(headings, ends, strict=True)
+    ]
+
+
+def make_anchor(heading: str) -> str:
+    """Return the name by which links refer to a heading, as on GitHub."""
+    return re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-")
 
 
 def read_page(topic: str) -> ManualPage:
@@ -101,18 +138,23 @@ def find_page(topic: str) -> ManualPage:
     if f"`{alert_name}`" in pages_by_topic["alerts"].text.lower():
         return pages_by_topic["alerts"]
     raise ConfigError(
-        f"The manual has no page {sanitize(topic, 40)!r}.",
-        _suggest_page(query, tuple(pages_by_topic.values())),
+        f"The manual has nothing on {sanitize(topic, 40)!r}.",
+        _suggest_page(query, list(pages_by_topic)),
     )
 
 
-def _suggest_page(query: str, all_pages: tuple[ManualPage, ...]) -> str:
-    """Suggest a page with a similar name, or the one that mentions the query most, or else all pages."""
-    topics = [candidate.topic for candidate in all_pages]
+def is_topic(query: str) -> bool:
+    """Return whether the query names a page, so that it needs no search."""
+    try:
+        find_page(query)
+    except ConfigError:
+        return False
+    return True
+
+
+def _suggest_page(query: str, topics: list[str]) -> str:
+    """Suggest a page with a similar name, or else all pages."""
     similar_topics = difflib.get_close_matches(query, [*topics, *FORMER_TOPICS], n=1)
     if similar_topics:
         return f"Did you mean {similar_topics[0]!r}?"
-    best_match = max(all_pages, key=lambda candidate: candidate.text.lower().count(query))
-    if len(query) > 2 and query in best_match.text.lower():
-        return f"Try the page {best_match.topic!r}, which mentions it most often."
     return f"Pages: {', '.join(topics)}."

@@ -179,17 +179,20 @@ class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, C
             self.push_screen(HelpScreen((*page_keys, *self.EXTRA_HELP_KEYS)))
 
     def _open_manual_page(self, topic: str) -> None:
-        from etcdtui.ui.documents.manual import ManualPageScreen
+        from etcdtui.ui.documents.manual import make_page_screen
 
         try:
-            self.push_screen(ManualPageScreen(topic))
+            self.push_screen(make_page_screen(topic))
         except ConfigError as error:
             self.show_error(error)
 
-    def action_manual(self) -> None:
+    def action_manual(self, query: str = "") -> None:
         from etcdtui.ui.documents.manual import ManualScreen
 
-        self.open_screen_once(ManualScreen)
+        if query:
+            self._open_manual_page(query)
+        else:
+            self.open_screen_once(ManualScreen)
 
     def action_command_palette(self) -> None:
         from etcdtui.ui.dialogs.palette import CompactPalette

@@ -143,7 +143,10 @@ COMMANDS = (
         "help", "help", "Show all keys, or a page of the manual", "question_mark", "Help", aliases=("?",),
         example_argument="backup",
     ),
-    AppCommand("manual", "manual", "List the pages of the manual", aliases=("docs", "doc", "do")),
+    AppCommand(
+        "manual", "manual", "Read or search the manual", aliases=("docs", "doc", "do"),
+        example_argument="undo",
+    ),
     AppCommand("quit", "quit", "Quit; asks first if a procedure is running", "q", "Quit",
             aliases=("q", "q!", "exit")),
 )  # fmt: skip

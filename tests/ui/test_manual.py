@@ -157,3 +157,28 @@ def test_help_in_columns_keeps_every_word_and_is_shorter_on_a_wider_screen(width
     words = [word for paragraph in paragraphs for word in to_plain_text(paragraph.line).split()]
     assert Counter(" ".join(lines).split()) == Counter(words) and max(map(len, lines)) <= width
     assert len(lines) < len(arrange_sections(paragraphs, width // 2))
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize(("command", "size"), [("manual", (80, 24)), ("help stores", (160, 50))])
+async def test_slash_searches_all_pages_and_enter_opens_the_selected_section(
+    command: str, size: tuple[int, int]
+) -> None:
+    async with drive_app(size=size) as driver:
+        await driver.run_command(command)
+        await driver.press("slash", *"statusq", "enter")
+        await driver.wait_for_text("Nothing matches")
+        await driver.press("backspace", "down", "enter")
+        await driver.wait_for_text("etcdtui status --json prints one object")
+        assert "Manual · json" in driver.text
+        await driver.press("escape")
+        assert "Status · json" in driver.text
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize(("word", "shown"), [("undo", "Undoing a restore"), ("raft_lag", "raft_lag")])
+async def test_manual_command_with_a_word_scrolls_to_its_best_match(word: str, shown: str) -> None:
+    async with drive_app() as driver:
+        await driver.run_command(f"manual {word}")
+        await driver.wait_for_text(shown)
+        assert driver.screen_name == "ManualPageScreen"

@@ -1,7 +1,8 @@
-"""Manual pages on the screen: the list, and single pages."""
+"""Manual pages on the screen: the list, the search, and single pages."""
 
 from __future__ import annotations
 
+import re
 from typing import ClassVar
 
 from rich.style import Style
@@ -9,17 +10,29 @@ from textual import on
 from textual.app import ComposeResult
 from textual.binding import Binding, BindingType
 from textual.containers import Horizontal, VerticalScroll
+from textual.widgets import Input
 
-from etcdtui.manual.pages import TOPIC_GROUPS, find_page, read_page
+from etcdtui.manual.pages import (
+    TOPIC_GROUPS,
+    ManualPage,
+    find_page,
+    is_topic,
+    make_anchor,
+    read_page,
+    split_sections,
+)
+from etcdtui.manual.search import SearchHit, compile_query, find_best_page, search_manual
 from etcdtui.ui import keys
-from etcdtui.ui.documents.page_text import PageText, list_sections
+from etcdtui.ui.documents.page_text import PageText
 from etcdtui.ui.page import BasePage
-from etcdtui.ui.rendering.styled_text import Paragraph, Role, fit_to_width
+from etcdtui.ui.rendering.styled_text import Paragraph, Role, Span, fit_to_width
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import ItemList, ListEntry
 
-TOPIC_COLUMN_CELLS = 17
+TOPIC_COLUMN_CELLS = 18
+EXCERPT_CELLS = 70
 WIDTH_CLASSES = [(0, "-narrow"), (120, "-wide")]  # a wide screen has a second column
+SEARCH = Binding("slash", "search", "Search", key_display="/", tooltip="Search the whole manual")
 
 
 class ManualIndex(ItemList):
@@ -45,17 +58,44 @@ class ManualIndex(ItemList):
         return super().get_paragraph_style(paragraph)
 
 
-class ManualScreen(BasePage):
-    """Lists all pages of the manual. Enter opens the selected one, and a wide screen previews it."""
+class BaseManualScreen(BasePage):
+    """What the list, the search and the pages share: the search key and the links."""
 
     CSS_PATH = "../styles/manual.tcss"
     HORIZONTAL_BREAKPOINTS = WIDTH_CLASSES
+    BINDINGS: ClassVar[list[BindingType]] = [SEARCH]
+
+    search_text = ""
+
+    def open_section(self, anchor: str) -> None:
+        """Follow a link within the page that is shown."""
+        raise NotImplementedError
+
+    def action_search(self) -> None:
+        self.app.push_screen(ManualSearchScreen(self.search_text))
+
+    @on(PageText.Followed)
+    def _follow_link(self, event: PageText.Followed) -> None:
+        """Open a link to another page, or copy a web address, since this machine may have no browser."""
+        event.stop()
+        topic, _, anchor = event.link.partition("#")
+        if "://" in event.link:
+            copy_text(self, event.link)
+        elif topic:
+            self.app.push_screen(ManualPageScreen(find_page(topic), anchor))
+        else:
+            self.open_section(anchor)
+
+
+class ManualScreen(BaseManualScreen):
+    """Lists all pages of the manual. Enter opens the selected one, and a wide screen previews it."""
+
     AUTO_FOCUS = "ItemList"
     BINDINGS: ClassVar[list[BindingType]] = [keys.BACK, keys.COMMAND]
 
     def compose_content(self) -> ComposeResult:
         self.title_bar.set_line(
-            (("Manual", Role.STRONG), (" · press Enter to open a page, or use :help TOPIC", Role.PLAIN))
+            (("Manual", Role.STRONG), (" · press Enter to open a page, or / to search", Role.PLAIN))
         )
         with Horizontal():
             yield ManualIndex()
@@ -71,26 +111,85 @@ class ManualScreen(BasePage):
             self.query_one(PageText).show_markdown(read_page(topic).text)
             self.query_one(VerticalScroll).scroll_home(animate=False)
 
-    @on(PageText.Followed)
-    def _follow_link(self, event: PageText.Followed) -> None:
-        event.stop()
-        topic, _, section = event.link.partition("#")
-        if "://" in event.link:
-            copy_text(self, event.link)
-        elif topic := topic or self.query_one(ManualIndex).cursor_key or "":
-            self.app.push_screen(ManualPageScreen(topic, section))
+    def open_section(self, anchor: str) -> None:
+        if topic := self.query_one(ManualIndex).cursor_key:
+            self.app.push_screen(ManualPageScreen(read_page(topic), anchor))
 
     @on(ItemList.Chosen)
     def _open_selected_page(self, event: ItemList.Chosen) -> None:
         event.stop()
-        self.app.push_screen(ManualPageScreen(event.key))
+        self.app.push_screen(ManualPageScreen(read_page(event.key)))
 
 
-class ManualPageScreen(BasePage):
+class ManualSearchScreen(BaseManualScreen):
+    """Lists the matching sections while the user types. A wide screen previews the selected one."""
+
+    AUTO_FOCUS = "Input"
+    BINDINGS: ClassVar[list[BindingType]] = [
+        Binding("up", "step(-1)", "Up", show=False),
+        Binding("down", "step(1)", "Down", show=False),
+        keys.BACK_ESC_ONLY,
+    ]
+
+    def __init__(self, search_text: str = "") -> None:
+        super().__init__()
+        self._field = Input(search_text, compact=True, placeholder="undo, NOSPACE, expired certificate …")
+        self._results = ItemList(classes="text")
+        self._results.can_focus = False  # typing always goes to the field
+        self._hits: list[SearchHit] = []
+
+    def compose_content(self) -> ComposeResult:
+        yield self._field
+        with Horizontal():
+            yield self._results
+            with VerticalScroll(classes="beside", can_focus=False):
+                yield PageText("")
+
+    def on_mount(self) -> None:
+        self._list_hits()
+
+    def action_step(self, distance: int) -> None:
+        self._results.action_step(distance)
+
+    def open_section(self, anchor: str) -> None:
+        if self._hits:
+            self.app.push_screen(
+                ManualPageScreen(self._hits[self._results.cursor].page, anchor, self.search_text)
+            )
+
+    @on(Input.Changed)
+    def _list_hits(self) -> None:
+        self.search_text = self._field.value.strip()
+        self._hits = search_manual(self.search_text)
+        hint = f" · {len(self._hits)} found · choose with ↑ ↓, and press Enter" if self._hits else ""
+        self.title_bar.set_line((("Search the manual", Role.STRONG), (hint, Role.PLAIN)))
+        self._results.set_empty_text(
+            "Nothing matches. Try fewer or shorter words." if self.search_text else ""
+        )
+        pattern = compile_query(self.search_text)
+        self._results.set_items(
+            [ListEntry(str(index), _make_hit_rows(hit, pattern)) for index, hit in enumerate(self._hits)]
+        )
+        if self._hits:
+            self._results.move_cursor_to("0")
+        self._preview_selected_hit()
+
+    @on(ItemList.Moved)
+    def _preview_selected_hit(self) -> None:
+        markdown = self._hits[self._results.cursor].page.section_text if self._hits else ""
+        self.query_one(PageText).show_markdown(markdown, self.search_text)
+        self.query_one(VerticalScroll).scroll_home(animate=False)
+
+    @on(Input.Submitted)
+    @on(ItemList.Chosen)
+    def _open_selected_hit(self, event: Input.Submitted | ItemList.Chosen) -> None:
+        event.stop()
+        self.open_section("")
+
+
+class ManualPageScreen(BaseManualScreen):
     """Shows one page of the manual, scrolled to ``section``. Links work with the mouse."""
 
-    CSS_PATH = "../styles/manual.tcss"
-    HORIZONTAL_BREAKPOINTS = WIDTH_CLASSES
     AUTO_FOCUS = "#page"
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("k", "scroll('up')", "Up", show=False),
@@ -103,9 +202,10 @@ class ManualPageScreen(BasePage):
         keys.COMMAND,
     ]
 
-    def __init__(self, topic: str, section: str = "") -> None:
+    def __init__(self, page: ManualPage, section: str = "", search_text: str = "") -> None:
         super().__init__()
-        self.page = find_page(topic)
+        self.page = page
+        self.search_text = search_text
         self.section = section or self.page.section_anchor
 
     def compose_content(self) -> ComposeResult:
@@ -113,7 +213,7 @@ class ManualPageScreen(BasePage):
         self.title_bar.set_line((("Manual", Role.STRONG), (f" · {self.page.topic}", Role.PLAIN), *notice))
         with Horizontal():
             with VerticalScroll(id="page"):
-                yield PageText(self.page.text)
+                yield PageText(self.page.text, self.search_text)
             with VerticalScroll(classes="beside", can_focus=False):
                 yield PageText(_write_outline(self.page.text))
 
@@ -124,30 +224,43 @@ class ManualPageScreen(BasePage):
         copy_text(self, self.page.text, "The whole page.")
 
     def on_mount(self) -> None:
-        if self.section:
-            self.call_after_refresh(self._scroll_to_section, self.section)
+        self.call_after_refresh(self._scroll_to_match)
 
-    @on(PageText.Followed)
-    def _follow_link(self, event: PageText.Followed) -> None:
-        """Open a link to another page, or copy a web address, since this machine may have no browser."""
-        event.stop()
-        if "://" in event.link:
-            copy_text(self, event.link)
-            return
-        topic, _, section = event.link.partition("#")
-        if topic:
-            self.app.push_screen(ManualPageScreen(topic, section))
-        else:
-            self._scroll_to_section(section)
-
-    def _scroll_to_section(self, section: str) -> None:
-        line = self.query_one(PageText).find_section_line(section)
+    def open_section(self, anchor: str) -> None:
+        line = self.query_one(PageText).find_section_line(anchor)
         self.query_one(VerticalScroll).scroll_to(y=line, animate=False)
+
+    def _scroll_to_match(self) -> None:
+        """Start at the section's heading, unless its first match would then be off the screen."""
+        text, scroll = self.query_one(PageText), self.query_one(VerticalScroll)
+        line = text.find_section_line(self.section)
+        match_line = text.find_match_line(line)
+        if match_line >= line + scroll.size.height and not is_topic(self.search_text):
+            line = match_line - scroll.size.height // 2
+        if line:
+            scroll.scroll_to(y=line, animate=False)
+
+
+def make_page_screen(query: str) -> ManualPageScreen:
+    """Return the screen for a topic or for the best match. Raises ConfigError if there is none."""
+    return ManualPageScreen(find_best_page(query), search_text="" if is_topic(query) else query)
+
+
+def _make_hit_rows(hit: SearchHit, pattern: re.Pattern[str]) -> tuple[Paragraph, ...]:
+    heading = Paragraph(((hit.page.label, Role.STRONG), (f" · {hit.page.topic}", Role.MUTED)), 2)
+    excerpt = fit_to_width(f"  {hit.excerpt[:EXCERPT_CELLS]}", EXCERPT_CELLS).rstrip()
+    spans: list[Span] = []
+    position = 0
+    for match in pattern.finditer(excerpt):
+        spans += [(excerpt[position : match.start()], Role.PLAIN), (match[0], Role.KEY)]
+        position = match.end()
+    return heading, Paragraph((*spans, (excerpt[position:], Role.PLAIN)), 2)
 
 
 def _write_outline(markdown: str) -> str:
     """Return Markdown with links to the sections of a page and to all pages."""
-    links = [f"- [{title}](#{anchor})" for title, anchor in list_sections(markdown)]
+    titles = [section.heading for section in split_sections(markdown) if section.level == 2]
+    links = [f"- [{title}](#{make_anchor(title)})" for title in titles]
     blocks = ["### On this page", "\n".join(links)] if links else []
     for heading, topics in TOPIC_GROUPS.items():
         blocks += [f"### {heading}", ", ".join(f"[{topic}]({topic})" for topic in topics)]

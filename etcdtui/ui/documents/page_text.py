@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import zip_longest
@@ -19,16 +18,29 @@ from textual.style import Style
 from textual.visual import RenderOptions, Visual
 from textual.widgets import Static
 
+from etcdtui.manual.pages import make_anchor
+from etcdtui.manual.search import compile_query
+
 MIN_PAGE_WIDTH = 20  # cells; a page on a narrower screen is cut off
 COLUMN_GAP = 3  # cells between the columns of a table
 MIN_COLUMN_WIDTH = 8  # cells
 _INLINE_STYLES = {"code_inline": ".page--code", "strong": "bold", "em": "italic"}
+SCREEN_LANGUAGE = "screen"  # of a code block that quotes etcdtui's own screen
+_TERMINAL_STYLES: dict[str | Style, Style] = {
+    ".page--heading-1": Style(bold=True, underline=True),
+    ".page--heading-2": Style(bold=True, underline=True),
+    ".page--heading-3": Style(bold=True),
+    ".page--columns": Style(bold=True),
+    ".page--code": Style.parse("ansi_cyan"),
+    "bold": Style(bold=True),
+    "italic": Style(italic=True),
+}
 
 Highlight = Callable[[str, str], Content]
 
 
 class PageText(Static):
-    """Markdown wrapped to the width of its container. Links work with the mouse."""
+    """Markdown wrapped to the width of its container, with the words of ``query`` marked."""
 
     COMPONENT_CLASSES: ClassVar[set[str]] = {
         "page--heading-1",
@@ -46,18 +58,24 @@ class PageText(Static):
 
         link: str
 
-    def __init__(self, markdown: str) -> None:
-        self._page_layout = PageLayout(markdown, self._highlight_code)
+    def __init__(self, markdown: str, query: str = "") -> None:
+        self._page_layout = PageLayout(markdown, self._highlight_code, query)
         super().__init__(self._page_layout)
 
-    def show_markdown(self, markdown: str) -> None:
-        self._page_layout = PageLayout(markdown, self._highlight_code)
+    def show_markdown(self, markdown: str, query: str = "") -> None:
+        self._page_layout = PageLayout(markdown, self._highlight_code, query)
         self.update(self._page_layout)
 
     def find_section_line(self, anchor: str) -> int:
         """Return the line at which the section with this anchor starts, or 0 if there is none."""
         self._page_layout.lay_out(self.size.width)
         return self._page_layout.sections.get(anchor, 0)
+
+    def find_match_line(self, start: int) -> int:
+        """Return the first line from ``start`` on that has a marked word, or else ``start``."""
+        lines = self._page_layout.lay_out(self.size.width).plain.split("\n")
+        pattern = self._page_layout.match_pattern
+        return next((number for number in range(start, len(lines)) if pattern.search(lines[number])), start)
 
     def action_link(self, link: str) -> None:
         self.post_message(self.Followed(link))
@@ -78,8 +96,9 @@ class PageText(Static):
 class PageLayout(Visual):
     """Blocks with an empty line between them, laid out again when the width changes."""
 
-    def __init__(self, markdown: str, highlight: Highlight) -> None:
-        self._blocks = SyntaxTreeNode(MarkdownIt().enable("table").parse(markdown)).children
+    def __init__(self, markdown: str, highlight: Highlight, query: str = "") -> None:
+        self._blocks = _parse_blocks(markdown)
+        self.match_pattern = compile_query(query)
         self._highlight = highlight
         self._width, self._text = 0, Content()
         self.sections: dict[str, int] = {}  # the first line of each section, by anchor
@@ -91,10 +110,11 @@ class PageLayout(Visual):
             self.sections = {}
             for block in self._blocks:
                 if block.type == "heading":
-                    self.sections.setdefault(_make_anchor(block), len(lines))
+                    self.sections.setdefault(make_anchor(_render_inline(block).plain), len(lines))
                 lines += [*_render_block(block, max(width, MIN_PAGE_WIDTH), self._highlight), Content()]
             self._width = width
-            self._text = Content("\n").join(lines[:-1])  # without the blank line after the last block
+            text = Content("\n").join(lines[:-1])  # without the blank line after the last block
+            self._text = text.highlight_regex(self.match_pattern, style=Style(reverse=True))
         return self._text
 
     def get_optimal_width(self, rules: RulesMap, container_width: int) -> int:
@@ -109,11 +129,28 @@ class PageLayout(Visual):
         return self.lay_out(width).render_strips(width, height, style, options)
 
 
-def list_sections(markdown: str) -> list[tuple[str, str]]:
-    """Return the title and the anchor of each second-level heading."""
-    blocks = SyntaxTreeNode(MarkdownIt().parse(markdown)).children
-    headings = [block for block in blocks if block.type == "heading" and block.markup == "##"]
-    return [(_render_inline(heading).plain, _make_anchor(heading)) for heading in headings]
+def render_for_terminal(markdown: str, width: int, *, styled: bool) -> str:
+    """Lay out Markdown for a pager. Code is neither wrapped nor indented, so that it can be copied."""
+    blocks: list[str] = []
+    for block in _parse_blocks(markdown):
+        if block.type == "fence":
+            margin = "│ " if block.info == SCREEN_LANGUAGE else ""
+            lines = [Content.styled(margin + line, ".page--code") for line in block.content.splitlines()]
+        else:
+            lines = _render_block(block, max(width, MIN_PAGE_WIDTH), lambda code, _: Content(code))
+        if block.type == "heading" and not styled:
+            lines.append(Content("-" * lines[0].cell_length))
+        blocks.append("\n".join(_format_ansi(line) if styled else line.plain.rstrip() for line in lines))
+    return "\n\n".join(blocks) + "\n"
+
+
+def _format_ansi(line: Content) -> str:
+    parts = line.rstrip().render(end="", parse_style=lambda name: _TERMINAL_STYLES.get(name, Style()))
+    return "".join(style.rich_style.render(text) for text, style in parts)
+
+
+def _parse_blocks(markdown: str) -> list[SyntaxTreeNode]:
+    return SyntaxTreeNode(MarkdownIt().enable("table").parse(markdown)).children
 
 
 def _render_block(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Content]:
@@ -125,6 +162,8 @@ def _render_block(block: SyntaxTreeNode, width: int, highlight: Highlight) -> li
             return _render_list(block, width, highlight)
         case "table":
             return _render_table(block, width)
+        case "fence" if block.info == SCREEN_LANGUAGE:
+            return _render_code_block(Content(block.content.rstrip("\n")), width)
         case "fence":
             return _render_code_block(highlight(block.content.rstrip("\n"), block.info), width)
     return _render_inline(block).wrap(width)
@@ -138,11 +177,6 @@ def _render_inline(node: SyntaxTreeNode) -> Content:
     if node.type == "link":
         return text.stylize(Style.from_meta({"@click": f"link({node.attrs['href']!r})"}))
     return text.stylize(_INLINE_STYLES.get(node.type, ""))
-
-
-def _make_anchor(heading: SyntaxTreeNode) -> str:
-    """Return the name by which links refer to a heading, as on GitHub."""
-    return re.sub(r"[^\w -]", "", _render_inline(heading).plain).lower().replace(" ", "-")
 
 
 def _render_list(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Content]:

@@ -56,7 +56,7 @@ DOCUMENT_FILES = [
     *(PAGES_DIRECTORY / f"{page.topic}.md" for page in PAGES),
 ]
 LINK_PATTERN = re.compile(r"\[[^\]]+\]\(([^)\s]+)\)")
-MAX_PAGE_COLUMNS = 80  # pages are printed to the terminal without wrapping
+MAX_PAGE_COLUMNS = 80  # pages are printed to a pipe without wrapping
 
 # Every topic that an earlier version had. Never remove one from this list.
 EARLIER_TOPICS = """
@@ -188,7 +188,6 @@ def test_every_help_topic_that_the_program_suggests_exists():
     [
         ("stors", "Did you mean 'stores'?"),
         ("retenton", "Did you mean 'retention'?"),
-        ("promql", "Try the page 'schedule'"),
         ("\x1b[2J", "Pages: "),
     ],
 )
@@ -212,6 +211,7 @@ def show_on_terminal(monkeypatch):
     """Return a function that runs `etcdtui help start` on a terminal, and returns what that shows."""
     monkeypatch.setenv("TERM", "xterm")
     monkeypatch.delenv("PAGER", raising=False)
+    monkeypatch.delenv("NO_COLOR", raising=False)
     monkeypatch.delenv("LESS", raising=False)
 
     def show(**environment: str) -> str:
@@ -232,8 +232,8 @@ def show_on_terminal(monkeypatch):
 
 
 def test_help_on_a_terminal_goes_through_the_pager(show_on_terminal):
-    assert show_on_terminal(PAGER="head -n 1") == "# Getting started\n"
-    assert show_on_terminal(PAGER="head -n 1 | tr a-z A-Z") == "# GETTING STARTED\n"
+    assert show_on_terminal(PAGER="head -n 1") == "Getting started\n"
+    assert show_on_terminal(PAGER="head -n 1 | tr a-z A-Z") == "GETTING STARTED\n"
 
 
 def test_default_pager_is_less_with_the_options_of_git_unless_the_user_has_others(show_on_terminal, tmp_path):
@@ -241,16 +241,38 @@ def test_default_pager_is_less_with_the_options_of_git_unless_the_user_has_other
     (tmp_path / "less").chmod(0o755)
     assert show_on_terminal(PATH=str(tmp_path)) == "options: FRX\n"
     assert show_on_terminal(PATH=str(tmp_path), LESS="-i") == "options: -i\n"
-    assert show_on_terminal(PATH=str(tmp_path), TERM="dumb") == find_page("start").text
+    assert show_on_terminal(PATH=str(tmp_path), TERM="dumb") == show_on_terminal(PAGER="tee")
 
 
 @pytest.mark.parametrize("pager", ["", "cat", "no-such-pager", "no-such-pager 2>/dev/null"])
 def test_help_is_printed_if_the_pager_is_off_or_missing(pager, show_on_terminal):
-    assert show_on_terminal(PAGER=pager) == find_page("start").text
+    assert show_on_terminal(PAGER=pager, NO_COLOR="1") == show_on_terminal(PAGER="tee")
+
+
+def test_help_on_a_terminal_is_rendered_with_link_targets_and_whole_commands(show_on_terminal):
+    text = show_on_terminal(PAGER="tee", COLUMNS="24")
+    assert not re.search(r"[`#*\x1b]|\.md", text)
+    assert "Install etcdtui (help install)" in " ".join(text.split())
+    assert [line for line in text.splitlines() if len(line) > 24] == ["etcdtui --ssh core@masternode1"]
+
+
+@pytest.mark.parametrize(
+    ("environment", "is_styled"),
+    [
+        ({}, True),
+        ({"NO_COLOR": "1"}, False),
+        ({"LESS": "--ignore-case"}, False),
+        ({"LESS": "-i", "PAGER": "less -R"}, True),
+    ],
+)
+def test_help_is_styled_only_if_the_pager_shows_that(environment, is_styled, show_on_terminal, tmp_path):
+    (tmp_path / "less").write_text("#!/bin/sh\n/bin/cat\n")
+    (tmp_path / "less").chmod(0o755)
+    assert ("\x1b[" in show_on_terminal(PATH=str(tmp_path), **environment)) is is_styled
 
 
 def test_ctrl_c_in_the_pager_does_not_end_help(show_on_terminal):
-    assert show_on_terminal(PAGER="kill -INT $PPID; head -n 1") == "# Getting started\n"
+    assert show_on_terminal(PAGER="kill -INT $PPID; head -n 1") == "Getting started\n"
 
 
 def test_help_in_a_pipe_starts_no_pager(monkeypatch, capfd):
