@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import re
+from dataclasses import replace
 from typing import ClassVar
 
 from rich.style import Style
@@ -25,7 +26,7 @@ from etcdtui.manual.search import SearchHit, compile_query, find_best_page, sear
 from etcdtui.ui import keys
 from etcdtui.ui.documents.page_text import PageText
 from etcdtui.ui.page import BasePage
-from etcdtui.ui.rendering.styled_text import Paragraph, Role, Span, fit_to_width
+from etcdtui.ui.rendering.styled_text import Paragraph, Role, Span, fit_to_width, get_palette
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.item_list import ItemList, ListEntry
 
@@ -40,6 +41,8 @@ class ManualIndex(ItemList):
 
     A heading belongs to the entry of the first page below it, so the cursor never stops on a heading.
     """
+
+    BINDINGS: ClassVar[list[BindingType]] = [Binding("enter", "choose", "Open")]
 
     def __init__(self) -> None:
         super().__init__(classes="text")
@@ -56,6 +59,14 @@ class ManualIndex(ItemList):
         if paragraph in self._heading_indexes:
             return self.rich_style
         return super().get_paragraph_style(paragraph)
+
+
+class SearchResults(ItemList, can_focus=False):
+    """A list that is steered from the search field, so its cursor is active without the focus."""
+
+    @property
+    def cursor_style(self) -> Style:
+        return self.rich_style + get_palette(self).cursor
 
 
 class BaseManualScreen(BasePage):
@@ -128,14 +139,14 @@ class ManualSearchScreen(BaseManualScreen):
     BINDINGS: ClassVar[list[BindingType]] = [
         Binding("up", "step(-1)", "Up", show=False),
         Binding("down", "step(1)", "Down", show=False),
+        replace(SEARCH, show=False),
         keys.BACK_ESC_ONLY,
     ]
 
     def __init__(self, search_text: str = "") -> None:
         super().__init__()
         self._field = Input(search_text, compact=True, placeholder="undo, NOSPACE, expired certificate …")
-        self._results = ItemList(classes="text")
-        self._results.can_focus = False  # typing always goes to the field
+        self._results = SearchResults(classes="text")
         self._hits: list[SearchHit] = []
 
     def compose_content(self) -> ComposeResult:
