@@ -133,9 +133,8 @@ def render_for_terminal(markdown: str, width: int, *, styled: bool) -> str:
     """Lay out Markdown for a pager. Code is neither wrapped nor indented, so that it can be copied."""
     blocks: list[str] = []
     for block in _parse_blocks(markdown):
-        if block.type == "fence":
-            margin = "│ " if block.info == SCREEN_LANGUAGE else ""
-            lines = [Content.styled(margin + line, ".page--code") for line in block.content.splitlines()]
+        if block.type == "fence" and block.info != SCREEN_LANGUAGE:
+            lines = [Content.styled(line, ".page--code") for line in block.content.splitlines()]
         else:
             lines = _render_block(block, max(width, MIN_PAGE_WIDTH), lambda code, _: Content(code))
         if block.type == "heading" and not styled:
@@ -163,7 +162,10 @@ def _render_block(block: SyntaxTreeNode, width: int, highlight: Highlight) -> li
         case "table":
             return _render_table(block, width)
         case "fence" if block.info == SCREEN_LANGUAGE:
-            return _render_code_block(Content(block.content.rstrip("\n")), width)
+            margin = Content.styled("│ ", ".page--marker")
+            return [
+                margin + part for line in block.content.splitlines() for part in Content(line).wrap(width - 2)
+            ]
         case "fence":
             return _render_code_block(highlight(block.content.rstrip("\n"), block.info), width)
     return _render_inline(block).wrap(width)

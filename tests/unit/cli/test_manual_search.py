@@ -42,6 +42,10 @@ def test_search_finds_nothing_unless_every_word_occurs_literally(query):
     assert search_manual(query) == []
 
 
+def test_search_does_not_quote_example_screens():
+    assert not any("can be regained" in hit.excerpt for hit in search_manual("quorum"))
+
+
 def test_query_matches_only_at_the_start_of_a_word():
     assert compile_query("lock").findall("clock, blocked, Locks") == ["Lock"]
 
