@@ -40,7 +40,7 @@ pytestmark = pytest.mark.tier("ci")
 # From the dashboard, each command or key leads to another page.
 ROUTES = (
     (":diagnose masternode1",), (":marks",), (":health",), (":hashes",), (":log",), (":export",), (":help",),
-    (":manual",), (":help backup",), (":journal", "enter"), (":logs", "enter"), (":logs", "s"),
+    (":manual", "slash"), (":help backup",), (":journal", "enter"), (":logs", "enter"), (":logs", "s"),
     (":space", "a"), (":backups", "enter"), (":find deployment prod/web",), (":restore", "b", "enter"),
     (":backup", "d"),
 )  # fmt: skip

@@ -102,7 +102,6 @@ class ManualScreen(BaseManualScreen):
     """Lists all pages of the manual. Enter opens the selected one, and a wide screen previews it."""
 
     AUTO_FOCUS = "ItemList"
-    BINDINGS: ClassVar[list[BindingType]] = [keys.BACK, keys.COMMAND]
 
     def compose_content(self) -> ComposeResult:
         self.title_bar.set_line(
@@ -140,7 +139,6 @@ class ManualSearchScreen(BaseManualScreen):
         Binding("up", "step(-1)", "Up", show=False),
         Binding("down", "step(1)", "Down", show=False),
         replace(SEARCH, show=False),
-        keys.BACK_ESC_ONLY,
     ]
 
     def __init__(self, search_text: str = "") -> None:
@@ -207,10 +205,7 @@ class ManualPageScreen(BaseManualScreen):
         Binding("j", "scroll('down')", "Down", show=False),
         Binding("g", "scroll('home')", "Top", show=False),
         Binding("G", "scroll('end')", "Bottom", show=False),
-        keys.BACK,
         keys.COPY,
-        keys.HELP,
-        keys.COMMAND,
     ]
 
     def __init__(self, page: ManualPage, section: str = "", search_text: str = "") -> None:
