@@ -64,6 +64,7 @@ async def check_frame(driver: AppDriver) -> tuple[type, ...]:
         assert verdict in ("".join(lines[:2]) if page is driver.app.dashboard else lines[-2]), driver.text
     if isinstance(page.focused, Input):
         page.set_focus(None)
+        await driver.wait_until(lambda: "? Help" in driver.footer)
     actions = [page.active_bindings[key].binding.action for key in ("question_mark", "colon", "V", "ctrl+c")]
     assert actions == ["app.help", "app.command_line", "app.view_run", "copy_or_quit"], page
     assert "escape" in page.active_bindings and "? Help" in driver.footer, driver.text

@@ -157,6 +157,9 @@ class ManualSearchScreen(BaseManualScreen):
     def on_mount(self) -> None:
         self._list_hits()
 
+    def action_search(self) -> None:
+        self._field.focus()
+
     def action_step(self, distance: int) -> None:
         self._results.action_step(distance)
 
