@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
+
+from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
@@ -36,9 +39,12 @@ def collect_demo_findings(assessment: Assessment, *, is_backing_up: bool = False
         for finding in collect_lab_findings(assessment)
         if (finding.code, finding.severity) != upload_in_progress
     )
-    if is_backing_up and any(finding.code in _FIRST_BACKUP_CODES for finding in findings):
-        notice = Finding(FindingCode.BACKUP_GOOD, "backup", Severity.GOOD, "The demo is taking a backup.")
-        findings = (*(finding for finding in findings if finding.code not in _FIRST_BACKUP_CODES), notice)
+    if is_backing_up:  # the warning stays, because it explains the verdict
+        wait = NextStep(NextStepKind.WAIT, "Wait a few seconds. The demo is taking a backup.")
+        findings = tuple(
+            replace(finding, step=wait) if finding.code in _FIRST_BACKUP_CODES else finding
+            for finding in findings
+        )
     return _collapse_advice(findings, latency_codes, "This machine is slower than a real control plane.")
 
 
