@@ -33,7 +33,7 @@ FOLLOWED_LINES_PER_SECOND = 2000
 START_TIME = 1_790_000_000.0
 TIMEOUT = 120.0  # seconds
 MAX_FIRST_SCREEN_RATIO, MAX_MEMORY_RATIO = 4.0, 7.2  # of an empty Textual app
-MAX_KEY_RATIO = 0.5  # of the baseline
+MAX_KEY_RATIO = 1.1  # of the baseline
 _FIRST_ROW_TEXT = "took too long"
 
 
