@@ -11,6 +11,7 @@ from etcdtui.model.cluster.operators.open_items import (
     GUARD_OFF_COMMAND,
     NODE_STARTUP_SECONDS,
     advise_binding_claim,
+    find_restore_pods,
     format_redeployment_command,
     is_guard_blocking,
     is_rollout_due,
@@ -201,6 +202,9 @@ def _diagnose_absent_node(view: ClusterView, node: ClusterNode, name: str) -> Di
     problem = node.host.link.problem if node.host and node.host.access_method is AccessMethod.SSH else None
     if problem is not None and problem.fault is Fault.LOGIN:  # only a running host refuses a login
         summary, step = "its host is up, but refuses the login", f"Get SSH access to {name}, then check again"
+        return Diagnosis(Cause.NOT_READ, summary, step=step, advice=RecommendedAction.REPAIR)
+    if find_restore_pods(view) and all(isinstance(view.observe_lock(host), Unknown) for host in view.hosts):
+        summary, step = "a restore may still be running", "Get SSH access to a host, then check again"
         return Diagnosis(Cause.NOT_READ, summary, step=step, advice=RecommendedAction.REPAIR)
     if node.host is None or not node.host.link.read_at or node.host.link.problem:
         if node.api_node or node.machine:

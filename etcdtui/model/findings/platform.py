@@ -141,9 +141,12 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     for departure in find_departures(nodes, view.now, view.platform.seen_pools):
         if departure.node in explained:
             continue  # the finding about its member says so
-        # The deletion of a Machine also cordons its node, which must then stay so.
+        # A node that is being deleted or retired is also cordoned, and must then stay so.
+        is_unexplained = any(
+            p.node.name == departure.node and p.cause is Cause.NOT_READ for p in list_problems(view)
+        )
         is_only_cordoned = not (departure.ends_by_itself or departure.is_stuck)
-        may_be_deleted = is_only_cordoned and isinstance(view.platform.machines, Unknown)
+        may_be_deleted = is_only_cordoned and (is_unexplained or isinstance(view.platform.machines, Unknown))
         machine = get_seen(view.platform.find_machine(departure.node), None)
         report = make_rows("Node", departure.report)
         caution = "Do not take another control plane node down in the meantime."

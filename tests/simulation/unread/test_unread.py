@@ -130,6 +130,20 @@ def test_failing_search_exits_with_1_and_prints_a_case_that_replays(monkeypatch,
     assert main(["--replay", case]) == 1 and "With all sources" in capsys.readouterr().out
 
 
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize(
+    "case",
+    [
+        "abandoned/none/exchange/powered-off+view+part:etcd-operator=failed",
+        "during/restore-outage-4.19/13+view+ssh=failed",
+        "around/api-manifest+view+api=outdated",
+    ],
+)
+def test_case_outside_the_sample_breaks_no_rule(trials, case):
+    case = parse_case(case)
+    assert not check_case(open_state(trials, case.state), case)
+
+
 # -- The withholding itself
 
 
