@@ -35,9 +35,11 @@ from etcdtui.ui.procedure.screen import ProcedureScreen
 from etcdtui.ui.rendering.host_roots import hide_host_roots
 from etcdtui.ui.restore.advice_page import RestoreAdviceScreen
 from etcdtui.ui.theme import DARK_THEME
+from screenshots.recording import render_recording
 from screenshots.svg_export import Screenshot, capture_screen, remove_text, render_svg
 
 DASHBOARD_SIZE, PAGE_SIZE, SMALL_PAGE_SIZE = (130, 42), (130, 34), (110, 26)
+RECORDING_SIZE = (110, 32)
 GRAPH_FILL_SECONDS = 45.0
 RUNAWAY_SECONDS = 15.0  # how long the database grows, so that the explorer has something to find
 CRASH_LOOP_SECONDS = 20.0  # until a member has crashed often enough to call it a loop
@@ -183,6 +185,42 @@ async def capture_incident(camera: Camera) -> None:
     camera.take_screenshot("replace-plan")
 
 
+async def record_incident(camera: Camera) -> None:
+    """Record a damaged member from its failure to the end of its replacement, without the waits."""
+    app, frames = camera.app, []
+
+    async def add_frame(condition: Callable[[], object] = lambda: True) -> None:
+        await camera.wait_for(condition)
+        await asyncio.sleep(2)
+        frames.append(capture_screen(app))
+
+    await camera.return_to_dashboard(RECORDING_SIZE)
+    await add_frame()
+    await camera.run_lab_action("damage-data", "masternode3")
+    await camera.press("1", "G")
+    await add_frame(lambda: any(finding.cause for finding in app.read_current_state().findings))
+    await camera.press("enter")
+    await camera.wait_until_loaded()
+    await add_frame()
+    await camera.press("X")
+    await add_frame(lambda: isinstance(app.screen, ProcedureScreen))
+    await camera.press("enter")
+    await camera.wait_for(lambda: app.controller.is_running)
+    while app.controller.is_running:
+        await camera.wait_for(lambda: find_open_gate(app) or not app.controller.is_running)
+        if gate := find_open_gate(app):
+            await asyncio.sleep(2)
+            await camera.pilot.press(*gate.phrase)
+            await add_frame()
+            await camera.press("enter")
+            await asyncio.sleep(5)
+            await add_frame()
+    await add_frame()
+    await camera.return_to_dashboard(RECORDING_SIZE)
+    await add_frame(lambda: app.read_current_state().assessment.headline[1] is HealthLevel.HEALTHY)
+    (camera.directory / "incident.svg").write_text(render_recording(frames), encoding="utf-8")
+
+
 async def start_restore(camera: Camera) -> None:
     """Lose the quorum, and accept what the wizard proposes."""
     app = camera.app
@@ -231,6 +269,7 @@ Scene = Callable[[Camera], Awaitable[None]]
 # Each entry gets a lab of its own, because a new quota restarts every member, which later scenes would show.
 # A scene builds on those before it, and is listed with its pictures.
 SCENES_BY_LAB: tuple[dict[Scene, tuple[str, ...]], ...] = (
+    {record_incident: ("incident",)},
     {capture_explorer: ("space",)},
     {
         capture_incident: ("dashboard", "diagnosis", "logs", "replace-plan"),
