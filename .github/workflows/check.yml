@@ -35,6 +35,6 @@ jobs:
     steps:
       - uses: actions/checkout@v4
       - run: pipx install uv
-      - run: uv sync --frozen --extra test
+      - run: uv sync --frozen --extra test --group lint
       - run: uv pip install --upgrade paramiko textual
       - run: .venv/bin/pytest --tier ci -n 2 --dist loadfile tests/ui tests/unit/remote
