@@ -64,6 +64,9 @@ def _list_member_summaries(state: ScreenState) -> list[Line]:
         everyone += entry
         if row.state is not MemberState.HEALTHY:
             faulty += entry
+    if health.expected_members > len(health.members):
+        missing = (GAP, (f"✗ {health.expected_members - len(health.members)} missing", Role.BAD))
+        everyone, faulty = everyone + missing, faulty + missing
     is_counted = health.level is not HealthLevel.UNKNOWN and health.source != "operator"
     count = (GAP, (format_member_count(health), Role.PLAIN)) if is_counted else ()
     return [] if state.is_connecting else [line for line in (everyone, faulty, count) if line]

@@ -46,6 +46,10 @@ ROUTES = (
 )  # fmt: skip
 
 
+def refuse(_: object) -> None:
+    raise NotAllowed("It is not possible.")
+
+
 def list_page_classes(base: type = Screen) -> Iterator[type]:
     for subclass in base.__subclasses__():
         if subclass.__module__.startswith("etcdtui.") and not issubclass(subclass, ModalScreen):
@@ -97,7 +101,7 @@ async def test_every_kind_of_page_has_the_verdict_and_the_global_keys(tmp_path: 
         backup = driver.app.dashboard.backups.current
         server_required = ServerRequired("", ServerOptions("masternode3", ServerChoice(), "", True, {}))
         for page in (
-            CompareScreen(backup, None),
+            CompareScreen(backup, None, refuse),
             ObjectScreen("/kubernetes.io/configmaps/shop/theme", backup, None),
             DoctorScreen(lambda *_: Checkup(())),
             ServerScreen(server_required, lambda *_: None),
@@ -133,7 +137,7 @@ async def test_enter_on_a_result_opens_the_next_plan_and_escape_returns_to_the_r
         send_key_burst(driver.app, "\r" * 20)
         await driver.wait_for_text("nothing has run")
         assert driver.procedures.requests[-1] == ReplaceRequest(node="masternode3")
-        assert len(driver.procedures.started) == 1
+        assert len(driver.procedures.started) == 1 and "─Step 1─" in driver.text
         await driver.press("escape")
         assert "⏎ Replace masternode3" in driver.text
         await driver.show_view(fakes.make_healthy_view())
@@ -198,12 +202,9 @@ async def test_question_shows_one_stop_key_and_the_former_one_still_works(key: s
 
 
 async def test_run_that_cannot_be_resumed_says_why_and_can_be_abandoned() -> None:
-    def refuse(run: object) -> None:
-        raise NotAllowed("Its steps have changed.")
-
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     procedures.resume = refuse
     async with drive_app(procedures=procedures) as driver:
-        await driver.wait_for_text("Its steps have changed.")
+        await driver.wait_for_text("It is not possible.")
         await driver.press("a", *"old", "enter")
         await driver.wait_until(lambda: procedures.abandoned)

@@ -182,6 +182,7 @@ class ServerScreen(BasePage):
             KeyHint("enter", "⏎", label, ""),
             KeyHint("down", "↑↓", "Select", ""),
             KeyHint("escape", "esc", "Back", ""),
+            *(() if isinstance(self.focused, Input) else (KeyHint("question_mark", "?", "Help", ""),)),
         )
 
     def on_descendant_focus(self) -> None:

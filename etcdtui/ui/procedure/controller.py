@@ -30,6 +30,7 @@ if TYPE_CHECKING:
     from etcdtui.ui.procedure.screen import ProcedureScreen
 
 
+LOCK_REREAD_SECONDS = 10.0  # for this long, the view may still have the lock of a finished run
 QUIT_TITLE = "Quit?"
 BELL_AFTER_SECONDS = 10.0  # since the last answer; by then the user may have looked away
 
@@ -79,7 +80,12 @@ class ProcedureController:
 
     def is_own_lock_finding(self, finding: Finding) -> bool:
         """Return whether the finding is about the lock of our own run, which already has its own line."""
-        return self.run is not None and self.run.is_running and finding.key == f"lock-{self.run.procedure.id}"
+        run = self.run
+        if run is None or finding.key != f"lock-{run.procedure.id}":
+            return False
+        if run.finished is None or run.finished.ending is not Ending.DONE:
+            return run.is_running
+        return self.app.clock() - (run.finished_at or 0.0) < LOCK_REREAD_SECONDS
 
     def reopen_screen(self) -> bool:
         """Show the run that the dashboard's status line refers to. Return False if there is none."""

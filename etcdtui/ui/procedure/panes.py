@@ -112,7 +112,9 @@ class RunPanes(Container):
         is_beside = width >= MIN_BESIDE_WIDTH
         self.set_class(is_beside, "-beside")
         # They are collapsed instead of hidden, so that the list keeps the focus.
-        self.set_class(_is_done(run) and rows < _count_minimum_rows(run, width), "-collapsed")
+        is_collapsed = _is_done(run) and rows < _count_minimum_rows(run, width)
+        self.set_class(is_collapsed, "-collapsed")
+        self.styles.margin = (max(0, rows) if is_collapsed else 0, 0, 0, 0)  # keeps the status line in place
         phase_count = len(run.phases)
         if is_beside:
             steps_width = _choose_steps_width(run, width)

@@ -319,7 +319,7 @@ class DisplayedRun:
             position = f"at step {self.get_phase_number(step)} of {len(self.phases)}: {sanitize(step.title)}"
         return (
             f"“{sanitize(self.procedure.title)}” was interrupted {position}.\n"
-            "Its changes and any lock stay. To resume it, start etcdtui for this cluster again."
+            "Its changes and any lock stay.\nTo resume it, start etcdtui for this cluster again."
         )
 
     def render_status_lines(self, width: int) -> list[Line]:

@@ -155,6 +155,8 @@ class ProcedureScreen(BasePage):
             self._reason_for = None
             self._error_message = ""
             self._input_target = ("", None)  # discards text typed for the previous run
+            self._show_panes()
+            self.steps.move_cursor_to(run.phases[0].key)
             self._read_earlier_durations()
         self.show_run()
 
