@@ -274,7 +274,6 @@ FILTER = _make_binding(
     "slash", "filter", "Filter", "Show only what contains a word", show=True, key_display="/"
 )
 STEP_BACK = Binding("escape,q", "step_back", "Back", show=True, key_display="esc", tooltip="Go one step back")
-BACK_ESC_ONLY = Binding("escape", "app.back", "Back", show=True, key_display="esc", tooltip="Back")
 NEW_SEARCH = _make_binding(
     "slash", "change", "Search", "Search for another object", show=True, key_display="/"
 )

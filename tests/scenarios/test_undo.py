@@ -126,7 +126,7 @@ def test_undo_does_not_wait_for_a_quorum_that_the_old_cluster_lacked(simulate):
     finished = etcdtui.complete(plan_undo(etcdtui, etcdtui.prepared.plan), user)
     assert "still without quorum" in finished.message and "Clients may" not in finished.message
     gate = user.questions[0].gate
-    assert gate.prompt.startswith("This returns to a cluster without quorum.")
+    assert gate.prompt.partition("? ")[2].startswith("This returns to a cluster without quorum.")
     assert dict(gate.facts)["Lost"].startswith("nothing") and "until quorum" in dict(gate.facts)["Down"]
     assert_old_files_are_in_place(cluster)
 

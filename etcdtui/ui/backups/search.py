@@ -82,7 +82,6 @@ class SearchScreen(RecoveryPage):
         *keys.RECOVER,
         keys.NEW_SEARCH,
         keys.STOP,
-        keys.BACK_ESC_ONLY,
         keys.COPY,
     ]
 

@@ -35,6 +35,7 @@ BACKUP_PHASE = "Take a backup"
 BACKUP_OFFER_SUMMARY = "offered first"  # in the summary of a plan
 REMINDER_INTERVAL = 300.0  # seconds between reminders of a step that waits for the user
 _BACKUP_STEP_KEYS = ("take", "verify", "bring", "prove", "manifest")  # and every "store …"
+_SKIP_ADVICE = "None could be taken when this was planned. If that is still so, skip this step."
 
 
 def describe_reused_backup(view: ClusterView) -> str:
@@ -140,7 +141,7 @@ def _skip_unless_backup_taken(step: Step) -> Step:
 def _make_fresh_backup_step(*, is_possible: bool) -> Step:
     explanation = "The next steps cannot be undone. They require a verified backup from the last hour."
     if not is_possible:  # as after a restore, until the other members have joined
-        explanation += " None could be taken when this was planned. If that is still so, skip this step."
+        explanation += f" {_SKIP_ADVICE}"
     return Step(
         key="backup",
         title="Take a fresh backup",
@@ -149,8 +150,13 @@ def _make_fresh_backup_step(*, is_possible: bool) -> Step:
         action=ManualTask((ManualCommand(format_cli_command("backup"), "this machine"),)),
         already_done=check_fresh_backup,
         may_need_no_input=True,
-        goal=Goal(check_fresh_backup, REMINDER_INTERVAL),
+        goal=Goal(check_fresh_backup if is_possible else _check_backup_or_advise_skipping, REMINDER_INTERVAL),
     )
+
+
+def _check_backup_or_advise_skipping(context: StepContext) -> CheckResult:
+    result = check_fresh_backup(context)
+    return result if result.allowed else replace(result, reason=f"No fresh backup was found. {_SKIP_ADVICE}")
 
 
 def has_required_backup(context: StepContext) -> bool:
