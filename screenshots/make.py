@@ -25,6 +25,7 @@ from etcdtui.lab.demo import Lab
 from etcdtui.lab.faults.load import NAMESPACE
 from etcdtui.lab.hosts.manifests import DEFAULT_QUOTA_BYTES
 from etcdtui.lab.paths import DEMO_STORE_NAME
+from etcdtui.lab.timing import DEMO_PACE
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.procedure import Gate
@@ -325,7 +326,7 @@ def main() -> None:
     for lab_scenes in SCENES_BY_LAB:
         if not (scenes := select_scenes(lab_scenes, options.only)):
             continue
-        with Lab(store_name=DEMO_STORE_NAME, on_progress=print) as lab:
+        with Lab(store_name=DEMO_STORE_NAME, pace=DEMO_PACE, on_progress=print) as lab:
             is_complete = asyncio.run(run_app_and_capture(lab, scenes, directory, options.only))
         if not is_complete:
             picture = directory / f"{STUCK_PICTURE}.svg"

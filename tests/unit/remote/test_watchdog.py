@@ -24,7 +24,8 @@ def test_short_timer_fires_on_time_after_a_longer_timer_was_started():
 def test_cancelled_timer_does_not_fire():
     timers, calls = Watchdog(), list[int]()
     for number in range(50):
-        timers.cancel_timer(timers.start_timer(0.02, lambda number=number: calls.append(number)))
+        with timers._changed:  # or a slow machine would let it fire first
+            timers.cancel_timer(timers.start_timer(0.02, lambda number=number: calls.append(number)))
     last = threading.Event()
     timers.start_timer(0.1, last.set)
     assert last.wait(WAIT_TIMEOUT) and calls == []
