@@ -102,7 +102,8 @@ def test_gate_states_the_loss_the_downtime_and_the_result_before_anything_is_sto
     etcdtui.run(plan, User().answers("begin", UserChoice.STOP))
     gate = get_gate(etcdtui.user)
     facts = dict(gate.facts)
-    assert gate.prompt.startswith("Stop prod") and gate.facts[:3] == plan.summary[:3]
+    assert gate.prompt.startswith("Stop prod") and gate.prompt.endswith("?")
+    assert gate.facts[:3] == plan.summary[:3]
     assert facts["Lost"].startswith("everything written since the restore at 20")
     assert re.fullmatch(r"etcd and the API, for about \d+ min", facts["Down"])
     assert re.fullmatch(r"new members with the old data of masternode\d, revision [\d,]+", facts["Result"])

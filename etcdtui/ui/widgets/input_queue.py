@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
 
 from textual import events
 from textual.app import App
@@ -17,6 +18,7 @@ from textual.message_pump import MessagePump
 
 UserInput = events.Key | events.Paste
 SETTLED_ROUNDS = 2  # one for the key, and one for the message that its action posts
+REPAINT_SECONDS = 0.04  # following a key takes time, so its repaint comes first unless another key waits
 HANDLER_TIMEOUT = 5.0  # seconds; a widget that hangs must not take the keyboard with it
 
 
@@ -26,12 +28,14 @@ class InputQueue:
     def __init__(self, app: App[None], deliver: Callable[[UserInput], Awaitable[None]]) -> None:
         self._app, self._deliver = app, deliver
         self._waiting: deque[UserInput] = deque()
+        self._arrived = asyncio.Event()
         self._settling: asyncio.Task[None] | None = None
         self._discarded_before = float("-inf")
 
     async def add(self, event: UserInput) -> None:
         if event.time >= self._discarded_before:
             self._waiting.append(event)
+            self._arrived.set()
             if self._settling is None:
                 await self._deliver_next()
 
@@ -51,6 +55,10 @@ class InputQueue:
 
     async def _wait_for_effect(self) -> None:
         """Follow the event from the focused widget up to the app, until the focus stays where it is."""
+        if not self._waiting:
+            self._arrived.clear()
+            with suppress(TimeoutError):
+                await asyncio.wait_for(self._arrived.wait(), REPAINT_SECONDS)
         app, rounds = self._app, 0
         while rounds < SETTLED_ROUNDS and (path := self._list_path()):
             for node in path:
