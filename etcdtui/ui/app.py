@@ -23,6 +23,7 @@ from etcdtui.monitoring.readiness import are_members_queried, is_view_complete
 from etcdtui.ui.actions import AppActions, CommandProvider
 from etcdtui.ui.background import CallFinished, close_with_timeout
 from etcdtui.ui.base import BaseScreen
+from etcdtui.ui.dashboard.events_pane import EventsPane
 from etcdtui.ui.dashboard.header import is_connecting
 from etcdtui.ui.dashboard.screen import DashboardScreen
 from etcdtui.ui.dialogs.host_key_prompt import HostKeyPrompts, add_host_key_steps, find_host_key
@@ -175,7 +176,8 @@ class EtcdTui(AppActions, TerminalApp):
         if not current_state.is_connecting:
             self.extend_timeline(current_state)
         if self._timeline is not None:
-            current_state = replace(current_state, finding_events=self._timeline.events)
+            past = self.dashboard.past_reader.poll(self, current_state.view)
+            current_state = replace(current_state, finding_events=self._timeline.events, past=past)
         self.live_state = current_state
         if self._paused_since is None or self.state is None:
             self.state = current_state
@@ -250,6 +252,13 @@ class EtcdTui(AppActions, TerminalApp):
     @on(SpanChosen)
     def _set_history_span(self, event: SpanChosen) -> None:
         self.cluster.set_history_span(event.seconds)
+
+    @on(EventsPane.MomentChosen)
+    def _open_log_at_moment(self, event: EventsPane.MomentChosen) -> None:
+        from etcdtui.ui.logs.cluster_screen import ClusterLogScreen
+
+        if self.screen is self.dashboard:
+            self.push_screen(ClusterLogScreen(self, moment=event.at))
 
     @on(NodeRequested)
     def _ask_for_node(self) -> None:

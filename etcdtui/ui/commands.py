@@ -115,6 +115,7 @@ COMMANDS = (
     AppCommand("backups", "go_to(3)", "Show the backups in all locations", "3", aliases=("snapshots",)),
     AppCommand("findings", "go_to(4)", "Show what is wrong and what to do next", "4", aliases=("f",)),
     AppCommand("graphs", "go_to(5)", "Graph latencies, requests and database size over time", "5"),
+    AppCommand("events", "go_to(6)", "Show what happened in the last hours", "6"),
     AppCommand("find", "find", "Find an object in the backups", example_argument="deployment prod/web"),
     AppCommand("space", "space", "Explore what fills the database and what has grown"),
     AppCommand("doctor", "doctor", "Check that you could back up, repair and restore right now"),
@@ -160,7 +161,8 @@ WRITE_ACTIONS = frozenset(command.action for command in COMMANDS if command.chan
 
 _SAVED_FILES_COMMANDS = frozenset(
     {
-        "diagnose", "logs", "details", "members", "latency", "backups", "findings", "graphs", "theme", "help",
+        "diagnose", "logs", "details", "members", "latency", "backups", "findings", "graphs", "events",
+        "theme", "help",
         "manual", "quit",
     }
 )  # fmt: skip

@@ -7,6 +7,7 @@ from typing import TYPE_CHECKING, Protocol, runtime_checkable
 
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.measurements.log_review import LogReview
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.finding import Finding
@@ -16,6 +17,7 @@ from etcdtui.text import format_duration
 from etcdtui.ui.members.node_ref import (
     NodeRef,
     get_node_ref,
+    shorten_node_labels,
 )
 from etcdtui.ui.rendering.styled_text import Line, Role
 
@@ -44,6 +46,7 @@ class ScreenState:
     ``paused_seconds`` is None unless the screen is paused. ``marks`` are the members marked for replacement,
     with their current verdicts. ``is_connecting`` means that the first responses have not arrived, so there
     is no verdict and there are no findings yet. ``finding_events`` says when findings came and went.
+    ``past`` is what the logs and the journal record, once they have been read.
     """
 
     view: ClusterView
@@ -54,6 +57,11 @@ class ScreenState:
     marks: tuple[Mark, ...] = ()
     is_connecting: bool = False
     finding_events: tuple[FindingEvent, ...] = ()
+    past: LogReview | None = None
+
+    @property
+    def short_names(self) -> dict[str, str]:
+        return shorten_node_labels(self.assessment.nodes)
 
     @property
     def assessment(self) -> Assessment:

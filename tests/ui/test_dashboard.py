@@ -104,7 +104,7 @@ async def test_detail_follows_the_cursor_without_probing(tmp_path: Path) -> None
         ):
             await driver.press(*keys)
             detail = read_pane(driver, driver.app.dashboard.detail)
-            assert expected in detail and "masternode1 elected leader" in detail
+            assert expected in detail and "masternode1 elected leader" in driver.text
         assert not [call for call in driver.cluster.calls if call.startswith("probe")]
 
 
@@ -115,8 +115,8 @@ async def test_events_include_a_failure_that_came_and_went_behind_another_page()
         await driver.show_view(replace(fakes.make_member_down_view(), now=fakes.NOW + 1))
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
         await driver.press("escape")
-        detail = read_pane(driver, driver.app.dashboard.detail)
-        assert detail.index("07:00:09 ✓ Cleared: masternode3") < detail.index("07:00:01 ✗ masternode3")
+        events = read_pane(driver, driver.app.dashboard.events_pane)
+        assert events.index("07:00:09 ✓ Cleared: masternode3") < events.index("07:00:01 ✗ masternode3")
 
 
 @pytest.mark.parametrize("pane", [in_tier("ci", "1"), "4"])
@@ -285,7 +285,7 @@ async def test_long_names_keep_the_part_in_which_they_differ() -> None:
 @parametrize_by_tier(
     ("make_before", "make_after"),
     [
-        (fakes.make_member_down_view, fakes.make_api_only_view),
+        (fakes.make_slow_disk_view, fakes.make_api_only_view),
         (fakes.make_slow_disk_view, fakes.make_member_down_view),
     ],
     quick=[0],
@@ -308,6 +308,21 @@ async def test_fault_that_was_out_of_sight_is_not_shown_as_cleared_when_it_retur
         await driver.show_view(replace(unmeasured, now=fakes.NOW + 1))
         await driver.show_view(replace(slow, now=fakes.NOW + 2))
         assert "07:00:01 ○ No longer reported" in driver.text and "Cleared" not in driver.text
+
+
+@pytest.mark.tier("ci")
+@pytest.mark.parametrize("is_removed", [False, True])
+async def test_failure_lasts_until_its_node_has_a_healthy_member(is_removed: bool) -> None:
+    down, later = fakes.make_member_down_view(), fakes.make_api_only_view()
+    if is_removed:
+        members = replace(down.members.value, members=down.members.value.members[:2])
+        later = replace(down, members=Reading(members, fakes.NOW), endpoints=down.endpoints[:2])
+    async with drive_app(down, LARGE) as driver:
+        pane = driver.app.dashboard.events_pane
+        await driver.show_view(replace(later, now=fakes.NOW + 1))
+        assert not [event for event in pane.events if event.ends_fault]
+        await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
+        assert "07:00:09 ✓ Cleared: masternode3" in pane.text
 
 
 def test_event_names_the_cause_that_was_found_later_at_the_time_of_the_fault() -> None:

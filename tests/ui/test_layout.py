@@ -34,6 +34,8 @@ def make_contents(draw: st.DrawFn) -> PaneContents:
         finding_lines=draw(st.integers(urgent_lines // 2, 40)),
         urgent_lines=urgent_lines,
         backup_columns=draw(st.integers(0, 180)),
+        event_lines=draw(st.integers(0, 40)),
+        has_past_fault=draw(st.booleans()),
     )
 
 

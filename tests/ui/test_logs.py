@@ -120,6 +120,7 @@ async def test_summary_sets_aside_what_a_new_defragmentation_explains_and_leads_
 async def test_only_the_shown_log_is_read_and_nothing_after_closing() -> None:
     async with open_logs() as driver:
         collectors = driver.cluster.log_reader.collectors
+        assert collectors.pop(0).stopped.is_set()  # that of the recent events
         for count, key in enumerate("pKCCt", 2):
             await driver.press(key)
             await driver.wait_until(lambda count=count: len(collectors) == count)  # type: ignore[misc]
@@ -153,3 +154,16 @@ async def test_viewer_without_a_cluster_has_help_and_exits_on_q() -> None:
         await driver.wait_for_text("Show the kubelet's journal")
         await driver.press("q", "q")
     assert app.return_code == 0
+
+
+@pytest.mark.tier("ci")
+async def test_dashboard_opens_with_an_earlier_stall_and_enter_shows_it_in_the_log() -> None:
+    reader = FakeLogReader(LINES, failed_host="masternode3")
+    async with drive_app(cluster=FakeCluster(make_healthy_view(), log_reader=reader)) as driver:
+        await driver.wait_for_text("masternode2 had waits of up to 1.8s")
+        assert "Incomplete logs since 06:10:00" in driver.text
+        await driver.press("6")
+        assert "? Cannot read the log of masternode3." in driver.text and len(reader.collectors) == 1
+        await driver.press("enter")
+        rows = driver.app.screen.row_list
+        await driver.wait_until(lambda: rows.current_row and rows.current_row.at == START + 1900)

@@ -21,6 +21,7 @@ from etcdtui.procedures.states import Ending, StepState
 from etcdtui.ui.members import diagnosis_text, key_hashes, marks
 from etcdtui.ui.rendering.ascii import is_utf8, to_ascii
 from etcdtui.ui.rendering.latency_bars import render_sparkline
+from etcdtui.ui.rendering.long_names import replace_names
 from etcdtui.ui.rendering.styled_text import (
     Role,
     align_left_and_right,
@@ -116,3 +117,23 @@ def test_symbols_have_ascii_replacements_and_utf8_is_detected() -> None:
     assert is_utf8("UTF-8")
     assert not is_utf8("ANSI_X3.4-1968")
     assert not is_utf8(None)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "expected"),
+    [
+        ("ci-op-2fcpj5j6-f6035-master-{}.c.internal", "master-1"),
+        ("production-x7k2p-master-abc{0}d-{0}", "master-abc1d-1"),
+        ("frankfurt-production-master{}", "master1"),
+        ("ip-10-0-100-10{}.ec2.internal", "ip-10-0-100-101"),
+        ("prod-master-{}", "prod-master-1"),
+    ],
+)
+def test_only_long_names_lose_their_shared_prefix(pattern: str, expected: str) -> None:
+    names = [pattern.format(number) for number in range(3)]
+    assert shorten_host_names(names)[names[1]] == expected
+
+
+def test_name_is_not_shortened_within_a_path_or_another_name() -> None:
+    kept = "etcd-x-m-1, x-m-10, core@x-m-1, /certs/x-m-1.crt"
+    assert replace_names(f"{kept} of x-m-1.", {"x-m-1": "m-1"}) == f"{kept} of m-1."

@@ -46,3 +46,12 @@ async def test_every_command_either_works_on_saved_files_or_is_disabled(app):
             assert "needs the live cluster" not in driver.text, command.name
             app.action_home()
             await driver.settle()
+
+
+@pytest.mark.tier("ci")
+async def test_events_of_a_must_gather_lead_to_its_log(app):
+    async with drive(app) as driver:
+        await driver.press("6")
+        assert "cp-c crashed: failed to read WAL" in driver.text
+        await driver.press("enter")
+        await driver.wait_for_screen("ClusterLogScreen")

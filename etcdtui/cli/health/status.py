@@ -26,8 +26,10 @@ from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.model.assessment.assessment import Assessment
+    from etcdtui.model.cluster.measurements.log_review import LogReview
     from etcdtui.model.cluster.view import ClusterView
     from etcdtui.model.findings.finding import Finding
+    from etcdtui.monitoring.saved.loading import SavedCluster
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -112,6 +114,16 @@ def _choose_findings(options: argparse.Namespace, assessment: Assessment) -> tup
     return collect_lab_findings(assessment)
 
 
+def _review_logs(saved: SavedCluster | None) -> LogReview | None:
+    if saved is None or not saved.logs:
+        return None
+    from etcdtui.monitoring.logs.overview import read_log_review
+    from etcdtui.monitoring.logs.saved_logs import SavedLogReader
+
+    # The view in etcdtui's own archive is a live one, which has no review.
+    return saved.view.log_review or read_log_review(SavedLogReader(saved.logs))
+
+
 def _run_status_command(options: argparse.Namespace) -> int:
     """Print the status, and return the health level."""
     from etcdtui.cli.health.status_text import choose_exit_code, format_status, status_to_json
@@ -124,7 +136,7 @@ def _run_status_command(options: argparse.Namespace) -> int:
     if options.json:
         print(json.dumps({**status_to_json(assessment), "exit_code": exit_code}, indent=2))
     else:
-        for line in format_status(assessment, _choose_findings(options, assessment)):
+        for line in format_status(assessment, _choose_findings(options, assessment), _review_logs(saved)):
             print(wrap_for_terminal(line))
         connection_problem = view.api.problem or any(host.link.problem for host in view.hosts)
         if connection_problem and not saved and (log_hint := suggest_log_file()):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
@@ -13,13 +14,14 @@ from etcdtui.model.assessment.headline import describe_origin, format_member_cou
 from etcdtui.model.backups.locations import Backup, LocationView
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.invariants.checks import InvariantState
+from etcdtui.model.cluster.measurements.log_review import LogReview
 from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.unread_sources import UnreadSource, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_cause
-from etcdtui.model.sources.evidence_rows import EvidenceRows, lay_out_evidence
+from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, lay_out_evidence
 from etcdtui.model.sources.origin import Origin
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import describe_unknown, get_seen
@@ -28,6 +30,7 @@ from etcdtui.terminal_output import ColouredText, Tone
 
 SCHEMA_VERSION = 1
 MIN_NAME_WIDTH = 24  # columns
+MAX_LOG_EVENTS = 8
 MIN_STATE_WIDTH = 10
 SEVERITY_SYMBOLS = {
     Severity.CRITICAL: ("✗", Tone.BAD),
@@ -145,7 +148,9 @@ def unread_sources_to_json(sources: Iterable[UnreadSource]) -> list[dict[str, An
     ]
 
 
-def format_status(assessment: Assessment, findings: Sequence[Finding] | None = None) -> Iterator[str]:
+def format_status(
+    assessment: Assessment, findings: Sequence[Finding] | None = None, log_review: LogReview | None = None
+) -> Iterator[str]:
     """Yield the verdict, the members and the findings as lines, with untrusted text sanitized.
 
     ``findings`` are shown instead of those of the assessment.
@@ -182,7 +187,24 @@ def format_status(assessment: Assessment, findings: Sequence[Finding] | None = N
         for check in health.invariants:
             symbol = ("✓", Tone.GOOD) if check.state is InvariantState.HOLDS else ("?", Tone.WARN)
             yield ColouredText("  ", symbol, f" {text.sanitize(check.summary)}.")
+    if log_review is not None and log_review.start:
+        yield from _format_log_review(log_review)
     yield from format_next_steps(steps)
+
+
+def _format_log_review(review: LogReview) -> Iterator[str]:
+    def format_time(at: float) -> str:
+        return time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(at))
+
+    title = f"  {'Incomplete logs' if review.gaps else 'Logs'} since {format_time(review.start)} UTC: "
+    yield ColouredText((title, Tone.STRONG), review.verdict)
+    if earlier := review.events[:-MAX_LOG_EVENTS]:
+        yield ColouredText((f"      ({text.format_count(len(earlier), 'earlier event')})", Tone.MUTED))
+    rows = (
+        EvidenceRow(format_time(event.start), text.sanitize(event.text))
+        for event in review.events[-MAX_LOG_EVENTS:]
+    )
+    yield from format_evidence(tuple(rows), indent=6)
 
 
 def _format_member_table(health: ClusterHealth) -> Iterator[str]:

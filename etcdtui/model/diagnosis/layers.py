@@ -247,7 +247,8 @@ def _check_raft(evidence: Evidence) -> _LayerResult:
     if status.is_leader:
         leadership = "leader"
     elif status.leader_id:
-        leadership = f"leader {status.leader_id:x}"
+        leader = evidence.health.find_member(status.leader_id)
+        leadership = f"leader {leader.member.label}" if leader else f"leader {status.leader_id:x}"
     else:
         leadership = "no leader"
     terms = {

@@ -52,12 +52,16 @@ class LogDigest:
         """Say how many warnings were set aside, or return an empty string if none were."""
         explained = sum(row.count for row in self.routine)
         remaining = sum(row.count for row in self.warnings if not row.category.is_harmless)
-        if not explained:
-            return ""
-        if remaining:
-            return f"Routine work explains {explained:,} of {explained + remaining:,} warnings."
-        share = "the only warning" if explained == 1 else f"all {explained:,} warnings"
-        return f"Routine work explains {share}{', apart from harmless ones' if self.warnings else ''}."
+        return describe_explained_share(explained, remaining, lists_harmless=bool(self.warnings))
+
+
+def describe_explained_share(explained: int, remaining: int, *, lists_harmless: bool = False) -> str:
+    if not explained:
+        return ""
+    if remaining:
+        return f"Routine work explains {explained:,} of {explained + remaining:,} warnings."
+    share = "the only warning" if explained == 1 else f"all {explained:,} warnings"
+    return f"Routine work explains {share}{', apart from harmless ones' if lists_harmless else ''}."
 
 
 def build_digest(

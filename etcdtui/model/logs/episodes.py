@@ -141,7 +141,7 @@ def _list_slowness(
         for entry in history.warnings.get(code, ())
         if routine.find_explanation(entry) is None and not is_large_read(entry)
     ]
-    for bursts in _group(_list_bursts(entries), attrgetter("start", "end"), RECURRING_HARM_SECONDS):
+    for bursts in group_periods(_list_bursts(entries), attrgetter("start", "end"), RECURRING_HARM_SECONDS):
         level = _rate_bursts(bursts)
         if level < HarmLevel.CLEAR and max(burst.worst for burst in bursts) < STALL_SECONDS:
             continue
@@ -200,7 +200,7 @@ def _list_leader_losses(history: MemberHistory, routine: Routine) -> Iterator[Lo
     outages = [gap for gap in gaps if gap.seconds >= MIN_LEADERLESS_SECONDS]
     elections = [gap for gap in gaps if gap.is_leader_change and gap.seconds < MIN_LEADERLESS_SECONDS]
     for kind, selected in ((EpisodeKind.NO_LEADER, outages), (EpisodeKind.ELECTIONS, elections)):
-        for group in _group(selected, attrgetter("start", "end"), HISTORY_WINDOW_SECONDS):
+        for group in group_periods(selected, attrgetter("start", "end"), HISTORY_WINDOW_SECONDS):
             yield _make_leader_episode(history.host, kind, group)
 
 
@@ -226,7 +226,7 @@ def _list_process_failures(history: MemberHistory) -> Iterator[LogEpisode]:
         (EpisodeKind.RESTART_LOOP, looping, 1),
     ):
         max_pause = SLOW_LOOP_SECONDS if kind is EpisodeKind.RESTART_LOOP else RESTART_LOOP_SECONDS
-        for group in _group(entries, attrgetter("at", "at"), max_pause):
+        for group in group_periods(entries, attrgetter("at", "at"), max_pause):
             if kind is EpisodeKind.RESTART_LOOP and after_stop.isdisjoint(group[1:]):
                 continue  # The crashes and kills say it all.
             first, count = group[0], len(group)
@@ -235,7 +235,7 @@ def _list_process_failures(history: MemberHistory) -> Iterator[LogEpisode]:
             )
 
 
-def _group(
+def group_periods(
     items: Iterable[T], get_period: Callable[[T], tuple[float, float]], max_pause: float
 ) -> list[list[T]]:
     """Group consecutive periods that are at most ``max_pause`` seconds apart."""

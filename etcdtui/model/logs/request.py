@@ -45,6 +45,7 @@ class LogRequest:
     since: float | None = None
     follow: bool = False
     shows_older_lines: bool = False
+    max_lines: int | None = None  # of each live log, instead of the usual limit
 
     def get_start_time(self, end_time: float) -> float | None:
         """Return the start of the range if the logs end at ``end_time``, or None if it has no start."""

@@ -12,6 +12,7 @@ from typing import Any
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.measurements.log_review import LogReview
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
@@ -79,6 +80,9 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(OperatorFacts, "failing_since", None),
         Added(Origin, "left_out", []),
         Added(Origin, "is_file_time", False),
+        Added(LogReview, "events", []),
+        Added(LogReview, "verdict", ""),
+        Added(LogReview, "gaps", []),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

@@ -16,10 +16,11 @@ from etcdtui.model.logs.request import LogSource, NoticeKind
 from etcdtui.monitoring.logs.collector import LogCollector
 from etcdtui.monitoring.logs.position import CLOCK_TOLERANCE_SECONDS, OverlapFilter, ReadPosition
 from etcdtui.monitoring.logs.transports import ApiLogTransport, HostLogTransport, LogExcerpt
-from etcdtui.openshift.logs.host_commands import LogStream, LogWindow
+from etcdtui.openshift.logs.host_commands import MAX_SEARCHED_LINES, LogStream, LogWindow
 
 MAX_LOADED_LINES = 30_000  # of each log, when it is opened
 MAX_CATCH_UP_LINES = 5_000  # of each later read
+SEARCHED_LINES_RATIO = 10  # A host drops the lines that etcdtui's own queries cause.
 SHORT_TAIL_LINES = 500  # tried first if a read cannot start at a time
 OLDER_LINE_COUNT = 200  # shown if the requested range is empty
 POLL_INTERVAL = 2.0  # seconds between two reads, and before a new attempt
@@ -57,6 +58,7 @@ class HostLogReader:
         self._finished_streams: set[str] = set()
         self._is_loaded = False
         self._has_entries = False
+        self._searched_lines = (self._request.max_lines or 0) * SEARCHED_LINES_RATIO or MAX_SEARCHED_LINES
 
     def run(self) -> None:
         """Read until the log ends or the collector is stopped. Failures become notices."""
@@ -162,7 +164,7 @@ class HostLogReader:
         self, transport: LogTransport, stream: LogStream, position: ReadPosition
     ) -> tuple[LogExcerpt, bool]:
         """Return the lines after a position, and whether the read reached back to it."""
-        max_lines = MAX_CATCH_UP_LINES if self._is_loaded else MAX_LOADED_LINES
+        max_lines = MAX_CATCH_UP_LINES if self._is_loaded else self._request.max_lines or MAX_LOADED_LINES
         has_clock_step = position.shows_clock_step(self._get_host_time())
         windows = [self._make_window(position, max_lines)]
         if has_clock_step or (stream.is_file and position.at is not None):
@@ -189,7 +191,9 @@ class HostLogReader:
         if range_start <= stream.started_at:
             return True
         try:  # A log that was merely quiet has older lines.
-            lines = transport.read(stream, LogWindow(count + OLDER_LINE_COUNT)).lines
+            lines = transport.read(
+                stream, LogWindow(count + OLDER_LINE_COUNT, searched_lines=self._searched_lines)
+            ).lines
         except EtcdTuiError:
             return True
         times = (parse_prefix_time(line, first_time) for line in lines)
@@ -235,7 +239,9 @@ class HostLogReader:
     def _make_window(self, position: ReadPosition, max_lines: int) -> LogWindow:
         if position.at is not None:
             return LogWindow(max_lines, since=position.at - CLOCK_TOLERANCE_SECONDS, resume_at=position.at)
-        return LogWindow(max_lines, self._request.span_seconds, self._request.since)
+        return LogWindow(
+            max_lines, self._request.span_seconds, self._request.since, searched_lines=self._searched_lines
+        )
 
     def _select_in_range(self, entries: list[LogEntry]) -> list[LogEntry]:
         start_time = self._request.get_start_time(self._get_host_time())

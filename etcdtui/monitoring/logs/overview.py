@@ -1,15 +1,20 @@
-"""Summarizes the recent logs of a cluster within a time limit, for an incident report."""
+"""Summarizes the recent logs of a cluster within a time limit, for a report and for the recent events."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
 from dataclasses import replace
 
+from etcdtui.etcd.logs.review import review_log
+from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS, LogReview
 from etcdtui.model.logs.request import LogNotice, LogRequest, NoticeKind
 from etcdtui.model.logs.rows import LogFilter
 from etcdtui.monitoring.logs.collector import LogCollector, LogReader
 from etcdtui.monitoring.logs.session import LogSnapshot, SnapshotBuilder
 
 OVERVIEW_TIMEOUT = 10.0  # seconds
+REVIEW_TIMEOUT = 20.0
+MAX_REVIEWED_LINES = 10_000  # of each container; nobody has asked for this read, so it must be cheap
 
 
 def read_log_overview(
@@ -21,8 +26,27 @@ def read_log_overview(
     collector.loaded.wait(timeout)
     snapshot = SnapshotBuilder(collector).build(LogFilter(), with_digest=True)
     collector.stop()
-    late_notices = [
+    return replace(
+        snapshot, notices=[*_report_late_hosts(snapshot.pending_hosts, timeout), *snapshot.notices]
+    )
+
+
+def read_log_review(reader: LogReader, timeout: float = REVIEW_TIMEOUT) -> LogReview:
+    """Judge the last hours of live logs, or the whole of saved ones. Failures become gaps."""
+    span_seconds = RECENT_SECONDS if reader.is_live else None
+    collector = LogCollector(LogRequest(span_seconds=span_seconds, max_lines=MAX_REVIEWED_LINES))
+    collector.start(reader)
+    collector.loaded.wait(timeout if reader.is_live else None)
+    notices = _report_late_hosts(sorted(collector.pending_hosts), timeout)
+    notices += [notice for notice in collector.list_notices() if notice.kind is not NoticeKind.CLOCK_SKEW]
+    with collector.lock:
+        entries = collector.store.take_entries()
+    collector.stop()
+    return review_log(entries, collector.names_by_id, (notice.message for notice in notices))
+
+
+def _report_late_hosts(hosts: Iterable[str], timeout: float) -> list[LogNotice]:
+    return [
         LogNotice(NoticeKind.UNREADABLE, host, f"The etcd log of {host} was not read within {timeout:g} s.")
-        for host in snapshot.pending_hosts
+        for host in hosts
     ]
-    return replace(snapshot, notices=[*late_notices, *snapshot.notices])

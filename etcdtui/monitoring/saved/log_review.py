@@ -8,12 +8,9 @@ from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from etcdtui.etcd.logs.graph_points import build_logged_history, states_database_size
-from etcdtui.etcd.logs.timeline import build_log_timeline
-from etcdtui.model.cluster.measurements.log_review import LoggedHarm, LogReview
+from etcdtui.etcd.logs.review import review_log
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.logs import warning_codes
 from etcdtui.model.logs.entries import LogEntry
-from etcdtui.model.logs.episodes import LogEpisode
 from etcdtui.model.logs.request import LogSource
 from etcdtui.monitoring.logs.saved_file import READ_ERRORS, SavedFileParser
 from etcdtui.openshift.logs.saved_layout import SavedLog
@@ -30,21 +27,20 @@ def add_log_review(
     etcd_logs = sorted((log for log in logs if log.belongs_to(LogSource.ETCD)), key=_rank_by_age)
     hosts = dict.fromkeys(log.host for log in etcd_logs)
     entries: list[LogEntry] = []
+    gaps: list[str] = []
     for host in hosts:
         own_logs = [log for log in etcd_logs if log.host == host]
-        entries += _read_telling_entries(own_logs, view.now, MAX_REVIEWED_BYTES // len(hosts), on_problem)
-    times = [entry.at for entry in entries if entry.has_own_time]
-    if not times:
+        entries += _read_telling_entries(own_logs, view.now, MAX_REVIEWED_BYTES // len(hosts), gaps.append)
+    for gap in gaps:
+        on_problem(gap)
+    if not any(entry.has_own_time for entry in entries):
         return view
     members = view.members.value.members if view.members.value else ()
     names_by_id = {member.hex_id: member.name for member in members if member.listed and member.name}
-    harms = tuple(map(_convert_episode, build_log_timeline(entries, names_by_id).episodes))
-    history = build_logged_history(entries, names_by_id)
-    return replace(
-        view,
-        log_review=LogReview(min(times), harms, tuple(dict.fromkeys(entry.host for entry in entries))),
-        history=history,
-    )
+    unlogged = set(names_by_id.values()) - {entry.host for entry in entries}
+    gaps += [f"No log of {name} was found." for name in sorted(unlogged)]
+    review = review_log(entries, names_by_id, gaps)
+    return replace(view, log_review=review, history=build_logged_history(entries, names_by_id))
 
 
 def _rank_by_age(log: SavedLog) -> tuple[bool, bool, str]:
@@ -82,17 +78,4 @@ def _is_telling(entry: LogEntry) -> bool:
     kind = entry.kind
     return bool(
         kind.is_problem or kind.event or kind.delay or kind.is_sign_of_life or states_database_size(entry)
-    )
-
-
-def _convert_episode(episode: LogEpisode) -> LoggedHarm:
-    shows_slow_disk = bool(episode.counts_by_code.get(warning_codes.SLOW_FSYNC))
-    return LoggedHarm(
-        episode.host,
-        episode.kind,
-        episode.start,
-        episode.end,
-        episode.describe(),
-        episode.is_severe,
-        shows_slow_disk,
     )

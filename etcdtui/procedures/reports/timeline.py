@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from etcdtui.model.advice.cleared_findings import SourceKey, is_fault_solved, list_silent_sources
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding
 
 MAX_TIMELINE_EVENTS = 1000
@@ -54,10 +57,17 @@ class Timeline:
         silent_before, self._silent_sources = self._silent_sources, list_silent_sources(view, health)
         has_lost_source = not self._silent_sources <= silent_before
         for key, finding in self._active_findings.items():
-            if key not in current:
-                del self._recorded_causes[key]
-                is_solved = not has_lost_source and is_fault_solved(view, health, finding, current.values())
-                self._add_event(FindingEvent(view.now, appeared=False, finding=finding, is_solved=is_solved))
+            if key in current:
+                continue
+            fault = finding
+            if node := _find_failed_node(view, finding):
+                if node.row is None or not node.row.is_healthy:
+                    current[key] = finding  # It outlasts its finding, as when a restore drops the member.
+                    continue
+                fault = replace(finding, member_id=node.row.member.id)  # which may be a new member
+            del self._recorded_causes[key]
+            is_solved = not has_lost_source and is_fault_solved(view, health, fault, current.values())
+            self._add_event(FindingEvent(view.now, appeared=False, finding=finding, is_solved=is_solved))
         for key, finding in current.items():
             previous = self._active_findings.get(key)
             if previous is None:
@@ -72,3 +82,13 @@ class Timeline:
         if len(self._events) == self._events.maxlen:
             self.dropped_count += 1
         self._events.append(event)
+
+
+def _find_failed_node(view: ClusterView, finding: Finding) -> ClusterNode | None:
+    """Return the present state of the node whose member the finding reported as failed."""
+    if finding.code is not FindingCode.MEMBER_FAILED:
+        return None
+    nodes = assess_cluster(view).nodes
+    by_id = [node for node in nodes if node.row and node.row.member.id == finding.member_id]
+    by_name = [node for node in nodes if node.name and node.name == finding.subject]
+    return next(iter(by_id or by_name), None)

@@ -8,15 +8,18 @@ from functools import lru_cache
 from textual.content import Content
 from textual.style import Style
 
-from etcdtui.ui.dashboard.layout import PANE_TITLES
+from etcdtui.ui.dashboard.layout import EVENTS, PANE_TITLES
 from etcdtui.ui.widgets.footer import KeyHint
+
+_TAB_TITLES = {**PANE_TITLES, EVENTS: "6 Events"}  # All of them must fit into 80 columns.
 
 
 def make_title_with_tabs(pane: int, hidden_panes: Collection[int]) -> Content:
     """Return a pane's title among those of the hidden panes, which a click opens."""
     titles = []
     for number in sorted({pane, *hidden_panes}):
-        title = Content(PANE_TITLES[number])
+        is_brief = number != pane or len(hidden_panes) == len(PANE_TITLES) - 1
+        title = Content(_TAB_TITLES[number] if is_brief else PANE_TITLES[number])
         if number != pane:
             title = title.stylize(Style(bold=False, dim=True) + _make_click_style(f"app.go_to({number})"))
         elif hidden_panes:

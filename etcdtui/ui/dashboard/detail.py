@@ -1,4 +1,4 @@
-"""Pane that explains the row under the cursor, with the recent events below."""
+"""Pane that explains the row under the cursor."""
 
 from __future__ import annotations
 
@@ -44,14 +44,16 @@ class DetailPane(WrappedView, can_focus=False):
         if self._latest is None:
             return [(0, muted_line("Waiting for the first responses."))]
         # The diagnosis rules are not needed for the first frame.
-        from etcdtui.ui.dashboard.detail_text import describe_selection, render_detail
+        from etcdtui.ui.dashboard.detail_text import describe_selection, render_detail, shorten_detail_names
 
         state, selection, visible = self._latest
         if self._detail is None:
-            self._detail = describe_selection(state, selection, visible)
+            self._detail = shorten_detail_names(
+                describe_selection(state, selection, visible), state.short_names
+            )
         title = fit_name_to_width(self._detail.title, width - TITLE_MARGIN_COLUMNS).rstrip()
         if title != self._title:
             self._title = title
             self.border_title = Content(self._title)  # a string would be read as markup
             self.scroll_home(animate=False)
-        return [(0, line) for line in render_detail(self._detail, state, visible, width, self.size.height)]
+        return [(0, line) for line in render_detail(self._detail, width, self.size.height)]

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
 from etcdtui.model.backups.locations import Backup
@@ -14,7 +14,6 @@ from etcdtui.text import sanitize
 from etcdtui.ui.backups.backup_text import render_summary
 from etcdtui.ui.backups.symbols import format_backup_time
 from etcdtui.ui.dashboard.backups import UnavailableLocation
-from etcdtui.ui.dashboard.events import list_recent_events, render_event
 from etcdtui.ui.dashboard.layout import LATENCY
 from etcdtui.ui.dashboard.selection import Selection
 from etcdtui.ui.finding_text import render_finding_evidence, render_full_finding
@@ -29,11 +28,10 @@ from etcdtui.ui.members.summary import (
 )
 from etcdtui.ui.rendering.document_rows import render_error
 from etcdtui.ui.rendering.latency_bars import ETCDCTL_LATENCY_NOTE
+from etcdtui.ui.rendering.long_names import replace_names
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, truncate_lines, wrap_line
 from etcdtui.ui.rendering.symbols import explain_etcdctl_fallback
 from etcdtui.ui.screen_state import ScreenState
-
-MIN_EVENT_LINES = 2  # the checks are condensed to leave this many
 
 MIN_HANGING_COLUMNS = 24  # a narrower text starts its next lines below its label
 NARROW_INDENT = 2
@@ -88,25 +86,27 @@ def describe_selection(state: ScreenState, selection: Selection, visible: Sequen
     return _describe_cluster_checks(state)
 
 
-def render_detail(
-    detail: Detail, state: ScreenState, visible: Sequence[Finding], width: int, height: int
-) -> list[Line]:
-    """Render the detail as fully as ``height`` allows, and fill the remaining lines with events."""
-    heading: list[Line] = [(), (("Recent events", Role.STRONG),)]
+def render_detail(detail: Detail, width: int, height: int) -> list[Line]:
+    """Render the detail as fully as ``height`` allows."""
     lines = _wrap(detail.paragraphs, width)
     if detail.checks:
-        available_lines = height - len(lines) - 1 - len(heading) - MIN_EVENT_LINES
-        lines += [(), *_fit_checks(detail, width, available_lines)]
-    event_count = height - len(lines) - len(heading)
-    if event_count < 1:
-        if len(lines) <= height:
-            return lines  # a scrollbar only for the events is not worth its width
-        event_count = MIN_EVENT_LINES
-    event_lines: list[Line] = []
-    for event in list_recent_events(state, event_count, {finding.key for finding in visible}):
-        if free_lines := event_count - len(event_lines):
-            event_lines += render_event(event, state.view.now, width, min(free_lines, event.max_lines))
-    return [*lines, *heading, *event_lines] if event_lines else lines
+        lines += [(), *_fit_checks(detail, width, height - len(lines) - 1)]
+    return lines
+
+
+def shorten_detail_names(detail: Detail, short_names: Mapping[str, str]) -> Detail:
+    """Shorten the names in the title and the checks. The text may hold a command."""
+
+    def shorten(checks: Sequence[Paragraph]) -> list[Paragraph]:
+        return [
+            Paragraph(
+                tuple((replace_names(text, short_names), role) for text, role in check.line), check.indent
+            )
+            for check in checks
+        ]
+
+    title = replace_names(detail.title, short_names)
+    return Detail(title, detail.paragraphs, shorten(detail.checks), shorten(detail.condensed_checks))
 
 
 def _fit_checks(detail: Detail, width: int, max_lines: int) -> list[Line]:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import replace
 from functools import lru_cache
 from typing import ClassVar
@@ -18,6 +18,7 @@ from etcdtui.ui import keys
 from etcdtui.ui.dashboard.header import list_findings_outside_banner, needs_banner
 from etcdtui.ui.finding_text import make_finding_entry
 from etcdtui.ui.messages import FindingChosen
+from etcdtui.ui.rendering.long_names import replace_names
 from etcdtui.ui.rendering.styled_text import Line, Role, wrap_line
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
 from etcdtui.ui.screen_state import ScreenState
@@ -35,6 +36,7 @@ class FindingsPane(ItemList):
     def __init__(self) -> None:
         super().__init__(id="findings", classes="pane", empty=CONNECTING_TEXT, stick_to_top=True)
         self._findings: tuple[Finding, ...] = ()
+        self.short_names: Mapping[str, str] = {}
 
     @property
     def selected_finding(self) -> Finding | None:
@@ -43,13 +45,18 @@ class FindingsPane(ItemList):
     def show_findings(self, findings: Sequence[Finding], empty_text: str = NO_FINDINGS_TEXT) -> None:
         self._findings = tuple(findings)
         self.set_empty_text(empty_text)
-        self.set_items([make_finding_entry(finding) for finding in findings])
+        self.set_items([make_finding_entry(self._shorten_names(finding)) for finding in findings])
+
+    def _shorten_names(self, finding: Finding) -> Finding:
+        """The next step keeps the full names, because it may be a command."""
+        summary = replace_names(finding.summary, self.short_names)
+        return finding if summary == finding.summary else replace(finding, summary=summary)
 
     def list_visible_findings(self, width: int, height: int) -> list[Finding]:
         """Return the findings that can be read in full without scrolling."""
         visible, top = [], -self.scroll_offset.y
         for finding in self._findings:
-            bottom = top + _count_finding_lines(finding, width)
+            bottom = top + _count_finding_lines(self._shorten_names(finding), width)
             if top >= 0 and bottom <= height:
                 visible.append(finding)
             top = bottom
@@ -57,14 +64,17 @@ class FindingsPane(ItemList):
 
     def count_lines(self, width: int) -> int:
         """Return the number of lines that all findings need at this width."""
-        return sum(_count_finding_lines(finding, width) for finding in self._findings)
+        return sum(_count_finding_lines(self._shorten_names(finding), width) for finding in self._findings)
 
     def count_urgent_lines(self, width: int) -> int:
         """Return the lines that critical findings and warnings need, or else those of the first finding."""
         urgent = [
             finding for finding in self._findings if finding.severity in (Severity.CRITICAL, Severity.WARNING)
         ]
-        return sum(_count_finding_lines(finding, width) for finding in urgent or self._findings[:1])
+        return sum(
+            _count_finding_lines(self._shorten_names(finding), width)
+            for finding in urgent or self._findings[:1]
+        )
 
     @on(ItemList.Chosen)
     def _open_selected_finding(self, event: ItemList.Chosen) -> None:

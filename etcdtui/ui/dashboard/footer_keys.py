@@ -12,7 +12,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import NO_HOSTS_FINDING_KEY, Finding
 from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.ui import keys
-from etcdtui.ui.dashboard.layout import BACKUPS, GRAPHS, LATENCY, MEMBERS
+from etcdtui.ui.dashboard.layout import BACKUPS, EVENTS, GRAPHS, LATENCY, MEMBERS
 from etcdtui.ui.dashboard.selection import Selection
 from etcdtui.ui.members.marks import conflicts_with_marks
 from etcdtui.ui.members.node_ref import (
@@ -154,6 +154,8 @@ def _list_row_keys(state: ScreenState | None, selection: Selection, recommended_
             for binding in keys.GRAPHS
             if binding.show
         ]
+    if selection.pane == EVENTS:
+        return [KeyHint("enter", "⏎", "Logs", "Open the logs at this moment"), _make_hint("y", "Copy", 6)]
     if selection.pane == LATENCY:
         return [
             KeyHint("enter", "⏎", "Details", "Show all latencies of the selected member"),

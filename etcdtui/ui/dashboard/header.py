@@ -21,6 +21,7 @@ from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.readiness import are_members_queried, is_verdict_awaiting_login, is_view_complete
 from etcdtui.text import format_duration, sanitize
 from etcdtui.ui.read_only import READ_ONLY_BADGE, SAVED_FILES_BADGE
+from etcdtui.ui.rendering.long_names import replace_names
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, wrap_line
 from etcdtui.ui.rendering.symbols import LEVEL_SYMBOLS, format_api_age_if_stale
 from etcdtui.ui.screen_state import ScreenState
@@ -204,7 +205,8 @@ def render_banner(state: ScreenState, width: int) -> list[Line]:
     worst = state.findings[0]
     critical_count = sum(1 for finding in state.findings if finding.severity is Severity.CRITICAL)
     more_note = f"  (+{critical_count - 1} more)" if critical_count > 1 else ""
-    first_line: Line = ((" ✗ ", Role.BAD), (sanitize(worst.summary), Role.BAD), (more_note, Role.PLAIN))
+    summary = replace_names(sanitize(worst.summary), state.short_names)
+    first_line: Line = ((" ✗ ", Role.BAD), (summary, Role.BAD), (more_note, Role.PLAIN))
     lines = wrap_line(first_line, width - 1, 3)
     if worst.next_step:
         lines += _render_next_step(worst, width - 1)

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import NamedTuple
 
-MEMBERS, LATENCY, BACKUPS, FINDINGS, GRAPHS, DETAIL = 1, 2, 3, 4, 5, 6
+MEMBERS, LATENCY, BACKUPS, FINDINGS, GRAPHS, EVENTS, DETAIL = 1, 2, 3, 4, 5, 6, 7
 STACKED_PANES = (LATENCY, BACKUPS, FINDINGS)  # from top to bottom, to the left of the detail pane
 PANE_TITLES = {
     MEMBERS: "1 Members",
@@ -17,6 +17,7 @@ PANE_TITLES = {
     BACKUPS: "3 Backups",
     FINDINGS: "4 Findings",
     GRAPHS: "5 Graphs",
+    EVENTS: "6 Recent events",
 }
 
 STANDARD_SCREEN_COLUMNS = 80  # beside the detail pane, the backups can always have this many
@@ -30,7 +31,8 @@ BORDER_LINES = 2
 TABLE_FRAME_LINES = BORDER_LINES + 1  # with the column titles
 MIN_PANE_LINES = 5
 MIN_GRAPH_LINES, PREFERRED_GRAPH_LINES = 8, 12
-PREFERRED_DETAIL_LINES = 22  # a diagnosis with all layers, and some events
+PREFERRED_DETAIL_LINES = 14  # the checks of a healthy member
+MIN_EVENT_LINES, FAULT_EVENT_LINES, PREFERRED_EVENT_LINES = 2, 6, 12
 MIN_BACKUP_ROWS, PREFERRED_BACKUP_ROWS = 3, 10
 MIN_FINDING_LINES = 1
 MAX_RESERVED_FINDING_LINES = 8  # more urgent lines than these push out the graphs, but no other pane
@@ -59,9 +61,11 @@ class PaneContents:
     backup_rows: int = MIN_BACKUP_ROWS
     finding_lines: int = 2
     urgent_lines: int = 0
+    event_lines: int = 1
     backup_columns: int = 0
     empty_panes: tuple[int, ...] = ()  # shown only while they are selected
     has_failed_member: bool = False  # the findings and the detail then matter more than the graphs
+    has_past_fault: bool = False  # the events then matter more than the latencies and the backups
 
 
 def calculate_stack_width(screen_width: int, backup_columns: int = 0) -> int:
@@ -111,7 +115,7 @@ def arrange_panes(
     heights = _share_spare_lines(heights, height, contents, selected, has_detail=has_detail)
     areas = {MEMBERS: PaneArea(0, 0, width, heights[MEMBERS])}
     stack_top = y = heights[MEMBERS]
-    for pane in STACKED_PANES:
+    for pane in (*STACKED_PANES, EVENTS):
         if pane in heights:
             areas[pane] = PaneArea(0, y, stack_width, heights[pane])
             y += heights[pane]
@@ -133,17 +137,16 @@ def _admit_panes(height: int, contents: PaneContents, selected: int) -> dict[int
     max_members_height = max(height - MIN_PANE_LINES, height // 2)
     members_height = min(max(contents.member_lines, 1) + TABLE_FRAME_LINES, max_members_height)
     heights = {MEMBERS: members_height, selected: min(min_heights[selected], height - members_height)}
-    requests = [
-        *(
-            (pane, min_heights[pane])
-            for pane in (LATENCY, FINDINGS, BACKUPS)
-            if pane not in contents.empty_panes
-        ),
-        (FINDINGS, urgent_lines + BORDER_LINES),
-    ]
-    if GRAPHS not in contents.empty_panes:
-        requests.append((GRAPHS, MIN_GRAPH_LINES))
+    # The lines of the events depend on the width, so they must not decide whether that pane fits.
+    min_heights[EVENTS] = MIN_EVENT_LINES + BORDER_LINES
+    requests = [(pane, min_heights[pane]) for pane in (LATENCY, FINDINGS, EVENTS, BACKUPS)]
+    if contents.has_past_fault:
+        latency, findings, events, backups = requests
+        requests = [findings, events, (EVENTS, FAULT_EVENT_LINES + BORDER_LINES), latency, backups]
+    requests += [(FINDINGS, urgent_lines + BORDER_LINES), (GRAPHS, MIN_GRAPH_LINES)]
     for pane, lines in requests:
+        if pane in contents.empty_panes:
+            continue
         if sum({**heights, pane: lines}.values()) > height:
             break
         heights[pane] = lines
@@ -167,14 +170,20 @@ def _share_spare_lines(
     if selected == BACKUPS:
         grow(BACKUPS, backups_height)
     grow(FINDINGS, findings_height)
+    events_height = min(contents.event_lines, PREFERRED_EVENT_LINES) + BORDER_LINES
+    if contents.has_past_fault:
+        grow(EVENTS, events_height)
     if GRAPHS not in heights:
         grow(BACKUPS, contents.backup_rows + TABLE_FRAME_LINES)
         grow(max(heights), height)  # the lowest pane
         return heights
     grow(GRAPHS, PREFERRED_GRAPH_LINES)
     grow(BACKUPS, backups_height)
+    grow(EVENTS, events_height)
+    lowest = EVENTS if EVENTS in heights else FINDINGS
     if has_detail:
-        grow(FINDINGS, PREFERRED_DETAIL_LINES - heights.get(LATENCY, 0) - heights.get(BACKUPS, 0))
-    grow(FINDINGS if contents.has_failed_member and has_detail else GRAPHS, height)
+        lines_above = sum(heights.get(pane, 0) for pane in STACKED_PANES if pane != lowest)
+        grow(lowest, PREFERRED_DETAIL_LINES - lines_above)
+    grow(lowest if contents.has_failed_member and has_detail else GRAPHS, height)
     grow(GRAPHS, height)
     return heights

@@ -26,6 +26,8 @@ from etcdtui.ui.base import BaseScreen
 from etcdtui.ui.dashboard.backups import BackupsPane
 from etcdtui.ui.dashboard.borders import make_key_buttons, make_title_with_tabs
 from etcdtui.ui.dashboard.detail import DetailPane
+from etcdtui.ui.dashboard.events import describe_log_verdict, render_event
+from etcdtui.ui.dashboard.events_pane import EventsPane
 from etcdtui.ui.dashboard.findings import (
     FindingsPane,
     choose_empty_text,
@@ -39,6 +41,7 @@ from etcdtui.ui.dashboard.layout import (
     BACKUPS,
     BORDER_LINES,
     DETAIL,
+    EVENTS,
     FINDINGS,
     GRAPHS,
     LATENCY,
@@ -53,10 +56,11 @@ from etcdtui.ui.dashboard.layout import (
     calculate_stack_width,
 )
 from etcdtui.ui.dashboard.members import MembersPane
+from etcdtui.ui.dashboard.past import PastReader
 from etcdtui.ui.dashboard.selection import Selection
 from etcdtui.ui.graphs.pane import GraphsPane
 from etcdtui.ui.messages import FindingChosen, ViewChanged
-from etcdtui.ui.rendering.styled_text import Line, to_plain_text, wrap_line
+from etcdtui.ui.rendering.styled_text import Line, fit_to_width, to_plain_text, wrap_line
 from etcdtui.ui.rendering.symbols import describe_query_host
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.textual_private import CachedWidget
@@ -70,6 +74,8 @@ TABLE_MARGIN_COLUMNS = 3  # the borders and a scrollbar
 TEXT_MARGIN_COLUMNS = 4  # the borders and the padding
 SUBTITLE_MARGIN_COLUMNS = 8
 MAX_WORST_FINDING_LINES = 2
+FRESH_FAULT_SECONDS = 3600.0  # after this, its event no longer displaces other panes
+FULL_SIZE_PANES = (GRAPHS, EVENTS)  # their keys maximise them
 MAX_RUN_LINES = 3
 TICK_JITTER_SECONDS = 0.2  # an update that is this much early counts as on time
 DETAIL_KEYS = ("enter", "l", "c")  # shown below the detail, after the recommended key
@@ -103,8 +109,12 @@ class DashboardScreen(BaseScreen, CachedWidget):
             id="filter", compact=True, placeholder="filter (Enter to keep, Esc to clear)"
         )
         self.graphs = GraphsPane()
+        self.events_pane = EventsPane()
+        self.past_reader = PastReader()
         self.panes: dict[int, Widget] = dict(
-            enumerate((self.members, self.latency, self.backups, self.findings, self.graphs), 1)
+            enumerate(
+                (self.members, self.latency, self.backups, self.findings, self.graphs, self.events_pane), 1
+            )
         )
         self.graphs.border_title = PANE_TITLES[GRAPHS]  # until it has something to draw
         self.detail = DetailPane()
@@ -149,8 +159,14 @@ class DashboardScreen(BaseScreen, CachedWidget):
         self.backups.show_view(state.view)
         # While keys act on the selected finding, a worse one must not take the cursor from it.
         self.findings.stick_to_top = self._get_focused_pane_number() != FINDINGS
+        self.findings.short_names = state.short_names
         self.findings.show_findings(list_pane_findings(state), choose_empty_text(state))
         self.latency.show_latencies(state.health, state.view.now, is_measured=state.view.host_gap is None)
+        self.events_pane.stick_to_top = self._get_focused_pane_number() != EVENTS
+        if not state.is_connecting:
+            self.events_pane.show_events(
+                state, {finding.key for finding in self._list_visible_findings(state)}
+            )
         self._rearrange_panes()
         self._follow_selection()
         self._update_graphs(state)
@@ -244,7 +260,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
         """Update the detail pane, the footer and the borders for the selected row."""
         state, selection = self._state, self.selection
         if state is not None and self._is_verdict_drawn:
-            has_detail = selection.pane != GRAPHS
+            has_detail = selection.pane not in FULL_SIZE_PANES
             self.detail.show_selection(
                 state,
                 selection if has_detail else Selection(MEMBERS, self.members.current),
@@ -282,9 +298,11 @@ class DashboardScreen(BaseScreen, CachedWidget):
         return [*keys.DASHBOARD, *(keys.MEMBERS if has_member_keys else ())]
 
     def action_pane(self, number: int) -> None:
-        """Focus a pane. The graphs open at full size, and the next number key restores the other panes."""
-        stays_maximised = self._maximised_pane not in (0, GRAPHS)  # the user had maximised a pane
-        self._maximised_pane = number if number == GRAPHS or stays_maximised else 0
+        """Focus a pane. Some open at full size, and the next number key restores the other panes."""
+        stays_maximised = self._maximised_pane not in (0, *FULL_SIZE_PANES)  # the user had maximised a pane
+        self._maximised_pane = number if number in FULL_SIZE_PANES or stays_maximised else 0
+        if number == EVENTS:
+            self.past_reader.request_read(self.app)
         if number in STACKED_PANES:
             self._selected_pane = number
         self._focus_pane(number)
@@ -326,7 +344,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
     def action_copy(self) -> None:
         pane = self.panes[self._get_focused_pane_number()]
         text = pane.text if isinstance(pane, LatencyPane | GraphsPane) else ""
-        if isinstance(pane, SortableTable | FindingsPane):
+        if isinstance(pane, SortableTable | FindingsPane | EventsPane):
             text = pane.get_selected_text()
         copy_text(self, text)
 
@@ -381,14 +399,15 @@ class DashboardScreen(BaseScreen, CachedWidget):
             finding_lines = self.findings.count_lines(findings_area.width - TEXT_MARGIN_COLUMNS)
             if finding_lines > findings_area.height - BORDER_LINES:
                 findings_subtitle = format_count(len(self.findings.items), "finding")
-            elif DETAIL not in self._areas:  # which lists all events
-                findings_subtitle = self._describe_last_ended_fault(findings_area.width)
+            elif EVENTS not in self._areas:
+                findings_subtitle = self._describe_last_fault(findings_area.width)
         detail_keys = [hint for hint in self._footer_keys if hint.is_recommended or hint.key in DETAIL_KEYS]
         has_keys = self.selection.row is not None and not self.filter_input.display
         subtitles: dict[Widget, Content] = {
             self.members: Content("  ".join(part for part in members_parts if part)),
             self.backups: Content(backups_subtitle),
             self.findings: Content(findings_subtitle),
+            self.events_pane: Content(describe_log_verdict(self._state) if self._state else ""),
             self.detail: make_key_buttons(tuple(detail_keys) if has_keys else ()),
         }
         if overflow_keys := self._list_overflow_keys():
@@ -402,16 +421,14 @@ class DashboardScreen(BaseScreen, CachedWidget):
                 pane.border_subtitle = subtitle if subtitle.plain else None
         self._subtitles = subtitles
 
-    def _describe_last_ended_fault(self, pane_width: int) -> str:
-        if self._state is None or not self._is_verdict_drawn:
+    def _describe_last_fault(self, pane_width: int) -> str:
+        event = next(
+            (event for event in self.events_pane.events if event.ends_fault or event.is_past_fault), None
+        )
+        if self._state is None or event is None:
             return ""
-        from etcdtui.ui.dashboard.events import find_last_ended_fault, render_event  # not for the first frame
-
-        event = find_last_ended_fault(self._state)
-        if event is None:
-            return ""
-        (line,) = render_event(event, self._state.view.now, pane_width - SUBTITLE_MARGIN_COLUMNS)
-        return to_plain_text(line)
+        text = to_plain_text(render_event(event, self._state.view.now).line)
+        return fit_to_width(text, pane_width - SUBTITLE_MARGIN_COLUMNS).rstrip()
 
     def _list_overflow_keys(self) -> list[KeyHint]:
         return [hint for hint in self._footer.dropped_keys if hint.key in OVERFLOW_KEYS]
@@ -434,7 +451,12 @@ class DashboardScreen(BaseScreen, CachedWidget):
             finding_lines=self.findings.count_lines(stack_width - TEXT_MARGIN_COLUMNS),
             urgent_lines=self.findings.count_urgent_lines(guaranteed_width),
             backup_columns=backup_columns,
-            empty_panes=_list_empty_panes(self._state),
+            empty_panes=_list_empty_panes(self._state) + (() if self.events_pane.items else (EVENTS,)),
+            event_lines=self.events_pane.measure_height(stack_width - TEXT_MARGIN_COLUMNS),
+            has_past_fault=any(
+                event.is_past_fault and self._state.view.now - event.at < FRESH_FAULT_SECONDS
+                for event in self.events_pane.events
+            ),
             has_failed_member=bool(list_failed_members(self._state.health)),
         )
 

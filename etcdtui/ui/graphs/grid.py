@@ -66,28 +66,39 @@ class GraphOptions:
     highlighted_member: str = ""
 
 
-def choose_grid_size(width: int, height: int) -> tuple[int, int]:
+def list_metrics(state: ScreenState) -> tuple[GraphMetric, ...]:
+    """Return the metrics that have a graph. One that saved files lack will never get any data."""
+    view = state.view
+    if view.origin is None:
+        return METRICS
+    histories = filter(None, (view.history, view.prometheus.get_history(HOUR).value))
+    recorded = {metric for history in histories for metric, _ in history.series}
+    return tuple(metric for metric in METRICS if metric in recorded) or METRICS
+
+
+def choose_grid_size(width: int, height: int, graph_count: int) -> tuple[int, int]:
     """Return the columns and rows of graphs that fit."""
-    columns = max(1, min(3, (width + GRAPH_GAP) // (PREFERRED_GRAPH_WIDTH + GRAPH_GAP)))
+    columns = max(1, min(3, graph_count, (width + GRAPH_GAP) // (PREFERRED_GRAPH_WIDTH + GRAPH_GAP)))
     rows = max(1, (height - 2) // PREFERRED_GRAPH_HEIGHT)  # without the events and the notes
-    if columns == 3 and rows > 3:
-        return 2, 3  # wide graphs show more than tall ones
-    return columns, min(rows, len(METRICS) // columns)
+    if columns == 3 and rows > 3 and graph_count % 2 == 0:
+        columns = 2  # wide graphs show more than tall ones
+    return columns, min(rows, graph_count // columns)
 
 
-def list_page_metrics(metric: GraphMetric, width: int, height: int) -> tuple[GraphMetric, ...]:
+def list_page_metrics(
+    metric: GraphMetric, width: int, height: int, metrics: tuple[GraphMetric, ...] = METRICS
+) -> tuple[GraphMetric, ...]:
     """Return the metrics on the page of graphs that includes ``metric``. The last page is also full."""
-    columns, rows = choose_grid_size(width, height)
+    columns, rows = choose_grid_size(width, height, len(metrics))
     page_size = columns * rows
-    page_start = min(METRICS.index(metric) // page_size * page_size, len(METRICS) - page_size)
-    return METRICS[page_start : page_start + page_size]
+    page_start = min(metrics.index(metric) // page_size * page_size, len(metrics) - page_size)
+    return metrics[page_start : page_start + page_size]
 
 
 def choose_first_metric(state: ScreenState) -> GraphMetric:
     """Return the metric of the first page. Prometheus has no history of read latencies."""
-    if state.view.log_review is not None:
-        recorded = {metric for metric, _ in state.view.history.series}
-        return next((metric for metric in METRICS if metric in recorded), GraphMetric.READ)
+    if state.view.origin is not None:
+        return list_metrics(state)[0]
     return GraphMetric.FSYNC if state.view.prometheus.get_history(HOUR).value else GraphMetric.READ
 
 
@@ -142,8 +153,8 @@ def render_graphs(state: ScreenState, options: GraphOptions, width: int, height:
     alerts = tuple(alert.since for alert in firing_alerts if start <= alert.since <= end)
     use_braille = options.colour and len(names) <= len(LINE_ROLES)
     highlighted = names.index(options.highlighted_member) if options.highlighted_member in names else None
-    graphs = []
-    for metric in list_page_metrics(options.metric, width, height):
+    graphs, metrics = [], list_metrics(state)
+    for metric in list_page_metrics(options.metric, width, height, metrics):
         own_lines, prometheus_lines = (
             tuple((names.index(name), series) for name, series in source.select_series(metric, start).items())
             for source in (history, prometheus_history)
@@ -169,7 +180,7 @@ def render_graphs(state: ScreenState, options: GraphOptions, width: int, height:
     marker_legend = _render_marker_legend(named_events, any(map(_has_failed_reads, graphs)))
     if marker_legend and height >= MIN_HEIGHT_FOR_EVENTS:
         notes = truncate_lines(wrap_line(marker_legend, width), 1, width) + notes
-    columns, rows = choose_grid_size(width, height)
+    columns, rows = choose_grid_size(width, height, len(metrics))
     graph_width = (width - GRAPH_GAP * (columns - 1)) // columns
     lines: list[Line] = []
     for row in range(rows):
@@ -249,7 +260,7 @@ def _render_graph(state: ScreenState, graph: Graph, labels: list[str], width: in
         )
         reason = "Not measured: etcd is queried via etcdctl." if uses_etcdctl else "No samples yet."
         if is_from_log:
-            reason = "None was logged." if graph.metric in LOGGED_METRIC_TITLES else "etcd does not log this."
+            reason = "None was logged in this range."
         lines += wrap_line(muted_line(reason), width)
     elif width >= MIN_PLOT_WIDTH and height - len(lines) >= MIN_PLOT_HEIGHT:
         lines += draw_graph(_drop_newest_points(graph, state.view.now), width, height - len(lines))
@@ -269,6 +280,9 @@ def _render_latest_value(state: ScreenState, graph: Graph, member_index: int) ->
     text = format_metric_value(graph.metric, value)
     if value == FAILED_READ:
         return text, Role.BAD
+    review = state.view.log_review
+    if graph.metric is GraphMetric.READ and review is not None and not review.harms:
+        return text, Role.PLAIN  # etcd logs only the requests that are above the limit
     if value is not None and graph.lowest_limit is not None and value > graph.lowest_limit:
         return f"▲{text}", Role.WARN
     return text, Role.PLAIN

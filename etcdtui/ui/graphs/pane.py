@@ -16,10 +16,10 @@ from etcdtui.model.cluster.measurements.prometheus_data import HOUR
 from etcdtui.text import format_duration
 from etcdtui.ui import keys
 from etcdtui.ui.graphs.grid import (
-    METRICS,
     GraphOptions,
     choose_first_metric,
     choose_span,
+    list_metrics,
     list_page_metrics,
     list_spans,
     render_graphs,
@@ -106,10 +106,13 @@ class GraphsPane(CachedWidget, can_focus=True):
     def action_turn_page(self, direction: int, wrap: bool = True) -> None:
         if self._state is None:
             return
-        visible_metrics = list_page_metrics(self._metric or choose_first_metric(self._state), *self.size)
-        index = METRICS.index(visible_metrics[-1 if direction > 0 else 0]) + direction
-        if wrap or 0 <= index < len(METRICS):
-            self._metric = METRICS[index % len(METRICS)]
+        metrics = list_metrics(self._state)
+        visible_metrics = list_page_metrics(
+            self._metric or choose_first_metric(self._state), self.size.width, self.size.height, metrics
+        )
+        index = metrics.index(visible_metrics[-1 if direction > 0 else 0]) + direction
+        if wrap or 0 <= index < len(metrics):
+            self._metric = metrics[index % len(metrics)]
             self._draw_graphs()
 
     def action_cycle_span(self) -> None:
@@ -140,26 +143,29 @@ class GraphsPane(CachedWidget, can_focus=True):
         self._lines = render_graphs(self._state, options, width, height)
         line_pairs = enumerate(zip_longest(old_lines, self._lines))
         self.refresh_rows([row for row, (before, after) in line_pairs if before != after])
-        visible_metrics = list_page_metrics(metric, width, height)
+        metrics = list_metrics(self._state)
+        visible_metrics = list_page_metrics(metric, width, height, metrics)
         border_inputs = (span, visible_metrics, get_palette(self))
         if border_inputs != self._border_inputs:  # setting the titles repaints everything
             self._border_inputs = border_inputs
             range_text = (f"last {format_duration(span)}", Style.from_meta({"span": span}))
             self.border_title = Content.assemble("5 Graphs · ", range_text)
-            self.border_subtitle = _render_tabs(visible_metrics, get_palette(self))
+            self.border_subtitle = _render_tabs(metrics, visible_metrics, get_palette(self))
 
     def render_line(self, y: int) -> Strip:
         line = self._lines[y] if y < len(self._lines) else ()
         return to_strip(line, self.size.width, get_palette(self), self.rich_style)
 
 
-def _render_tabs(visible_metrics: tuple[GraphMetric, ...], palette: Palette) -> Content:
+def _render_tabs(
+    metrics: tuple[GraphMetric, ...], visible_metrics: tuple[GraphMetric, ...], palette: Palette
+) -> Content:
     """Render a tab for each graph and highlight the visible ones. There are no tabs if all are visible."""
-    if visible_metrics == METRICS:
+    if visible_metrics == metrics:
         return Content()
     tabs = []
-    for metric, label in TAB_LABELS.items():
+    for metric in metrics:
         look = palette[Role.ACTIVE_TAB if metric in visible_metrics else Role.MUTED]
         style = Style.from_rich_style(look) + Style.from_meta({"metric": metric.value})
-        tabs.append(Content.assemble((f" {label} ", style)))
+        tabs.append(Content.assemble((f" {TAB_LABELS[metric]} ", style)))
     return Content.assemble(("│", Style.from_rich_style(palette[Role.GRID]))).join(tabs)

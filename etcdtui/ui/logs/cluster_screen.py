@@ -35,12 +35,19 @@ class ClusterLogScreen(LogScreen):
 
     BINDINGS: ClassVar[list[BindingType]] = [*keys.MEMBER_IN_LOGS, *keys.NEXT_STEP_KEYS]
 
-    def __init__(self, app: BaseApp, host: str = "", signatures: tuple[LogSignature, ...] = ()) -> None:
+    def __init__(
+        self,
+        app: BaseApp,
+        host: str = "",
+        signatures: tuple[LogSignature, ...] = (),
+        moment: float | None = None,
+    ) -> None:
         def list_marks() -> list[LogEntry]:
             return list_procedure_marks(app.procedures.list_runs())
 
         now = app.cluster.view().now
-        ages = [now - signature.at + _CITED_MARGIN_SECONDS for signature in signatures if signature.at]
+        times = (moment, *(signature.at for signature in signatures))
+        ages = [now - at + _CITED_MARGIN_SECONDS for at in times if at]
         span_seconds = max((DEFAULT_SPAN_SECONDS, *ages))
         reader = app.cluster.make_log_reader()
         super().__init__(
@@ -53,6 +60,7 @@ class ClusterLogScreen(LogScreen):
             LogFilter(host=host),
             list_marks=list_marks,
             cited_lines=CitedLines(host, signatures) if signatures else None,
+            moment=moment,
         )
 
     @property

@@ -21,6 +21,7 @@ from etcdtui.model.logs.rows import LogRow
 from etcdtui.monitoring.logs.session import LogSnapshot
 from etcdtui.text import sanitize, sanitize_lines
 from etcdtui.ui.rendering.host_roots import strip_host_roots
+from etcdtui.ui.rendering.long_names import shorten_names
 from etcdtui.ui.rendering.styled_text import (
     LINE_ROLES,
     Line,
@@ -88,15 +89,8 @@ def make_row_layout(snapshot: LogSnapshot, width: int) -> RowLayout:
 
 
 def _shorten_labels(hosts: Sequence[str], max_chars: int) -> dict[str, str]:
-    """Drop the common domain. Of a name that is still too long, keep the part in which the names differ."""
     labels = {host: sanitize(label, 100) for host, label in shorten_host_names(hosts).items()}
-    columns = zip(*labels.values(), strict=False)
-    common_length = next((index for index, column in enumerate(columns) if len(set(column)) > 1), 0)
-    for host, label in labels.items():
-        if len(label) > max_chars:
-            start = min(common_length, len(label) - max_chars + 1)
-            labels[host] = fit_to_width(f"…{label[start:]}" if start else label, max_chars)
-    return labels
+    return dict(zip(labels, shorten_names(tuple(labels.values()), max_chars), strict=True))
 
 
 def get_level_role(entry: LogEntry) -> Role:

@@ -34,7 +34,7 @@ _TALL_LINES = 36  # From this height on, the histogram, the notices and the prev
 
 
 class LogScreen(BasePage, CachedWidget):
-    """Reads logs while it is open. With ``cited_lines``, it opens on the lines that a diagnosis relies on."""
+    """Reads logs while it is open. It opens at a diagnosis's ``cited_lines``, a ``moment`` or the end."""
 
     CSS_PATH = "../styles/logs.tcss"
     AUTO_FOCUS = "LogRowList"
@@ -51,6 +51,7 @@ class LogScreen(BasePage, CachedWidget):
         *,
         list_marks: MarkLister = tuple,
         cited_lines: CitedLines | None = None,
+        moment: float | None = None,
     ) -> None:
         super().__init__()
         self.request, self.filter = request, log_filter
@@ -60,6 +61,7 @@ class LogScreen(BasePage, CachedWidget):
         self._session: LogSession | None = None
         self._is_update_posted = False
         self._has_shown_cited_lines = False
+        self._pending_moment = moment
         self._previewed_row: LogRow | None = None
         self._row_layout = row_text.make_row_layout(self.snapshot, self.app.size.width)
         self.row_list = LogRowList()
@@ -132,8 +134,15 @@ class LogScreen(BasePage, CachedWidget):
             self.call_after_refresh(
                 lambda: self.row_list.move_to(self.row_list.rows.find_row(first_cited), centre=True)
             )
+        if self._pending_moment is not None and snapshot.rows.rows:
+            self.call_after_refresh(self._go_to_moment, self._pending_moment)
+            if not snapshot.is_loading:  # until then, another host may have a closer line
+                self._pending_moment = None
         self._show_title()
         self._show_cursor_details()
+
+    def _go_to_moment(self, at: float) -> None:
+        self.row_list.move_to(self.snapshot.rows.find_time(at), centre=True)
 
     def on_resize(self, event: events.Resize) -> None:
         self._show_snapshot()
@@ -294,7 +303,7 @@ class LogScreen(BasePage, CachedWidget):
         region = self.histogram.content_region
         histogram = header_text.make_histogram(self.snapshot, region.width)
         at = header_text.find_time_at(histogram, event.screen_x - region.x, region.width)
-        self.row_list.move_to(self.snapshot.rows.find_time(at), centre=True)
+        self._go_to_moment(at)
 
     # pages
 

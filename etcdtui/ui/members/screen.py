@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from dataclasses import replace
 from enum import Enum
 from typing import ClassVar
 
@@ -32,6 +33,7 @@ from etcdtui.ui.members.diagnosis_text import (
     render_other_problems,
 )
 from etcdtui.ui.messages import ReplaceRequested
+from etcdtui.ui.rendering.long_names import replace_names
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.clipboard import copy_text
@@ -267,7 +269,12 @@ class MemberScreen(DocumentScreen):
         return Document((*title, (f"  {self._describe_progress()}", Role.MUTED)), tuple(paragraphs))
 
     def _render_diagnosis(self, state: ScreenState, diagnosis: DiagnosisReport) -> list[Paragraph]:
-        next_step = self._choose_next_step(state)
+        next_step, names = self._choose_next_step(state), state.short_names
+        # The title has the full name, and so has the step, which may be a command.
+        layers = tuple(
+            replace(layer, summary=replace_names(layer.summary, names)) for layer in diagnosis.layers
+        )
+        diagnosis = replace(diagnosis, headline=replace_names(diagnosis.headline, names), layers=layers)
         paragraphs = [
             *self._render_error(),
             *render_other_problems(state.assessment.problems, diagnosis),

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import re
+from collections.abc import Iterator, Mapping
 from functools import lru_cache
 from string import digits
 
@@ -11,6 +12,31 @@ from rich.cells import cell_len, set_cell_size
 from etcdtui.ui.rendering.styled_text import fit_to_width
 
 MIN_CUT_WIDTH = 3  # cells for a start, an ellipsis and an end
+MAX_WHOLE_NAME_LENGTH = 18  # Names up to this length keep their prefix.
+
+
+@lru_cache(maxsize=64)
+def find_shared_prefix(names: tuple[str, ...]) -> str:
+    """Return the words that long names can lose. One shared word stays: prod-x7k2p-master-0 is master-0."""
+    hosts = {re.split(r"[. ]", name)[0] for name in names}
+    if len(hosts) < 2 or max(map(len, hosts)) <= MAX_WHOLE_NAME_LENGTH:
+        return ""
+    prefix = shared = ""
+    for words in zip(*(host.split("-") for host in hosts), strict=False):
+        if len({word.rstrip(digits) for word in words}) == 1 and words[0].rstrip(digits).isalpha():
+            prefix = shared
+        if len(set(words)) > 1:
+            break
+        shared += f"{words[0]}-"
+    return prefix
+
+
+def replace_names(text: str, short_names: Mapping[str, str]) -> str:
+    """Shorten the names in a sentence, except within paths and other names. Never pass a command."""
+    for name, short_name in short_names.items():
+        if name != short_name and name in text:
+            text = short_name.join(re.split(rf"(?<![\w./@=-]){re.escape(name)}(?![\w/-]|\.\w)", text))
+    return text
 
 
 def cut_middle(text: str, width: int, start_width: int) -> str:

@@ -13,6 +13,7 @@ from etcdtui.model.cluster.view import ClusterView, EndpointTransport
 from etcdtui.model.findings.finding import Severity
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.states import Ending, StepState
+from etcdtui.ui.rendering.long_names import find_shared_prefix
 from etcdtui.ui.rendering.styled_text import Role
 
 if TYPE_CHECKING:
@@ -109,6 +110,13 @@ def format_age_if_stale(reading: Reading[Any], now: float, max_age: float) -> st
 
 
 def shorten_host_names(names: Sequence[str]) -> dict[str, str]:
+    """Map each name to its form without the domain and the long prefix that all share."""
+    labels = _drop_shared_domain(names)
+    prefix = find_shared_prefix(tuple(labels.values()))
+    return {name: label.removeprefix(prefix) for name, label in labels.items()}
+
+
+def _drop_shared_domain(names: Sequence[str]) -> dict[str, str]:
     """Map each name to its form without the common domain: master-0.ocp4.example.com becomes master-0.
 
     An address after a name, which distinguishes members of the same name, is kept.

@@ -8,7 +8,7 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.restore.options import BackupOption, RestoreOptions, list_host_options
 from etcdtui.text import sanitize
 from etcdtui.ui.backups.backup_text import render_details
-from etcdtui.ui.dashboard.events import list_recent_events, render_event
+from etcdtui.ui.dashboard.events import list_recent_events, render_event, render_log_gaps
 from etcdtui.ui.finding_text import render_finding_facts
 from etcdtui.ui.procedure.steps import describe_user_input
 from etcdtui.ui.rendering.document_rows import make_heading
@@ -17,8 +17,6 @@ from etcdtui.ui.restore.text import render_host_offer
 from etcdtui.ui.screen_state import ScreenState
 
 MAX_EVENTS = 12
-MAX_EVENT_WIDTH = 300  # cells; the pane wraps them
-EVENT_INDENT = 11  # cells: the time and the symbol
 
 
 def render_findings(state: ScreenState) -> list[Paragraph]:
@@ -29,10 +27,8 @@ def render_findings(state: ScreenState) -> list[Paragraph]:
 
 def render_recent_events(state: ScreenState) -> list[Paragraph]:
     """Render faults and backups in the order of time, which shows the backups from before a fault."""
-    return [
-        Paragraph(render_event(event, state.view.now, MAX_EVENT_WIDTH)[0], EVENT_INDENT)
-        for event in list_recent_events(state, MAX_EVENTS)
-    ]
+    events = [render_event(event, state.view.now) for event in list_recent_events(state, MAX_EVENTS)]
+    return [*events, *render_log_gaps(state)]
 
 
 def render_backup_details(offer: RestoreOptions, backup_offer: BackupOption) -> list[Paragraph]:

@@ -440,3 +440,11 @@ def test_password_in_etcds_log_is_not_quoted(gather, tmp_path, capsys, message, 
     output = capsys.readouterr().out
     assert "https://…@192.0.2.3" in output.replace("\\u2026", "…")
     assert "hunter2" not in output + repr(load_saved_cluster([path]).view)
+
+
+def test_status_gives_the_verdict_and_the_events_of_the_logs(gather, tmp_path, capsys):
+    gather.crash("cp-c", **WAL_ERROR)
+    main(["status", "--from", str(gather.pack(tmp_path / "must-gather.tar.gz"))])
+    output = capsys.readouterr().out
+    assert "UTC: 1 warning, not from routine work." in output
+    assert "cp-c crashed: failed to read WAL, cannot be repaired (wal: crc mismatch)" in output

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+RECENT_SECONDS = 6 * 3600.0  # how far back the events of a live cluster go
+
 
 class EpisodeKind(StrEnum):
     """The values appear in JSON output."""
@@ -34,9 +36,24 @@ class LoggedHarm:
 
 
 @dataclass(frozen=True, slots=True)
+class LoggedEvent:
+    """One line in the list of what happened. ``text`` is not sanitized."""
+
+    start: float
+    end: float
+    text: str
+    is_routine: bool = False
+    is_election: bool = False
+    is_severe: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class LogReview:
-    """``start`` is the time of the oldest line. The harms are sorted oldest first."""
+    """``start`` is the time of the oldest line, or 0 without any. The harms are sorted oldest first."""
 
     start: float
     harms: tuple[LoggedHarm, ...] = ()
     members: tuple[str, ...] = ()  # whose logs had any lines
+    events: tuple[LoggedEvent, ...] = ()
+    verdict: str = ""  # a sentence about the warnings
+    gaps: tuple[str, ...] = ()  # a sentence for each part that was not read

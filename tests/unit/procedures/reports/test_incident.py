@@ -105,11 +105,12 @@ def test_finding_that_is_listed_under_its_cause_has_neither_ended_nor_begun_agai
 
 def test_report_does_not_call_a_fault_cleared_when_the_cluster_drops_out_of_sight():
     timeline = Timeline()
-    record_findings(timeline, NOW - 9, [DOWN])
+    record_findings(timeline, NOW - 9, [DOWN, SLOW])
     outdated = replace(make_healthy_view(), now=NOW + 3600)
     timeline.update(outdated, assess_cluster_health(outdated), [])
     text = format_markdown(make_incident(None, timeline), ())
-    assert "no longer reported: masternode3 is down." in text and "cleared" not in text
+    assert f"no longer reported: {SLOW.summary}" in text and "cleared" not in text
+    assert "no longer reported: masternode3 is down." not in text
 
 
 @pytest.mark.parametrize("code", [FindingCode.ALERT_FIRING, FindingCode.HOST_SHARED, FindingCode.ROLLOUT_DUE])
@@ -136,7 +137,7 @@ def test_finding_is_recorded_again_when_its_severity_increases():
 def test_timeline_is_bounded_and_the_report_counts_dropped_events():
     timeline = Timeline(max_events=4)
     for n in range(6):
-        record_findings(timeline, NOW + n, [DOWN] if n % 2 == 0 else [])
+        record_findings(timeline, NOW + n, [SLOW] if n % 2 == 0 else [])
     assert len(timeline.events) == 4
     assert timeline.dropped_count == 2
     assert "2 older lines dropped" in format_markdown(make_incident(None, timeline), ())
