@@ -274,11 +274,16 @@ class MemberScreen(DocumentScreen):
         layers = tuple(
             replace(layer, summary=replace_names(layer.summary, names)) for layer in diagnosis.layers
         )
-        diagnosis = replace(diagnosis, headline=replace_names(diagnosis.headline, names), layers=layers)
+        headline, *rest = render_diagnosis(
+            replace(diagnosis, layers=layers), next_step, read_only=self.app.cluster.read_only
+        )
         paragraphs = [
             *self._render_error(),
             *render_other_problems(state.assessment.problems, diagnosis),
-            *render_diagnosis(diagnosis, next_step, read_only=self.app.cluster.read_only),
+            Paragraph(
+                tuple((replace_names(text, names), role) for text, role in headline.line), headline.indent
+            ),
+            *rest,
         ]
         member_findings = (finding for finding in state.findings if finding.member_id == self.member_id)
         alerts = render_evidence(
