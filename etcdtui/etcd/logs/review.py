@@ -9,6 +9,7 @@ from operator import attrgetter
 
 from etcdtui.etcd.logs.entry_text import describe_entry
 from etcdtui.etcd.logs.graph_points import find_elections
+from etcdtui.etcd.logs.quotes import quote_log_text
 from etcdtui.etcd.logs.timeline import build_log_timeline
 from etcdtui.model.cluster.measurements.log_review import EpisodeKind, LoggedEvent, LoggedHarm, LogReview
 from etcdtui.model.logs import warning_codes
@@ -107,7 +108,9 @@ def _list_episodes(episodes: Iterable[LogEpisode], names_by_id: Mapping[str, str
         text = f"{episode.host}{verb} {episode.describe()}"
         if episode.kind is EpisodeKind.CRASHES:
             line = describe_entry(episode.entry, names_by_id)
-            text += f": {line.message}" + (f" ({error})" if (error := line.fields.get("error")) else "")
+            text += f": {quote_log_text(line.logged_message)}"
+            if error := line.fields.get("error"):
+                text += f" ({quote_log_text(str(error))})"
         yield LoggedEvent(episode.start, episode.end, text, is_severe=episode.is_severe)
 
 

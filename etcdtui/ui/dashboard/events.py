@@ -10,7 +10,6 @@ from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS, Logged
 from etcdtui.model.cluster.measurements.metric_display import describe_event
 from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding, Severity
 from etcdtui.model.sources.unknown import get_seen
@@ -133,6 +132,8 @@ def _list_platform_events(view: ClusterView) -> Iterator[RecentEvent]:
 
 def _name_cause(finding: Finding) -> str:
     """Name a fault in a few words, for when its finding is on the screen."""
+    from etcdtui.model.diagnosis.causes import Cause  # not for the first frame
+
     name = finding.code.replace("-", " ")
     if finding.cause and finding.cause is not Cause.UNKNOWN:
         name = finding.cause.label
