@@ -184,7 +184,7 @@ async def test_ctrl_c_in_a_field_asks_and_quitting_prints_the_step(
         await driver.emit(fakes.make_events_until_gate())
         await driver.press("ctrl+c")
         assert "Stay  esc" in driver.text
-        await driver.press("escape", "ctrl+c", "q")
+        await driver.press("escape", "ctrl+c", "Q")
         assert driver.app._exit
     report_unfinished_run(driver.app)
     output = capsys.readouterr().out
@@ -208,3 +208,47 @@ async def test_run_that_cannot_be_resumed_says_why_and_can_be_abandoned() -> Non
         await driver.wait_for_text("It is not possible.")
         await driver.press("a", *"old", "enter")
         await driver.wait_until(lambda: procedures.abandoned)
+
+
+async def test_second_enter_after_a_command_does_not_start_the_plan_behind_it() -> None:
+    async with drive_app() as driver:
+        await driver.open_plan()
+        await driver.press("colon")
+        send_key_burst(driver.app, "refresh\r\r")
+        await driver.wait_for_screen("ProcedureScreen")
+        await driver.settle()
+        assert not driver.procedures.started
+
+
+@pytest.mark.parametrize(("key", "burst"), [("ctrl+c", "\r\r"), ("question_mark", "V\r")])
+async def test_second_key_does_not_confirm_a_question_that_was_covered(key: str, burst: str) -> None:
+    async with drive_app() as driver:
+        await driver.start_plan()
+        await driver.press(key)
+        await driver.emit(fakes.make_events_until_gate())
+        driver.time[0] += 1
+        send_key_burst(driver.app, burst)
+        await driver.wait_for_screen("ProcedureScreen")
+        await driver.settle()
+        assert not driver.answers
+
+
+async def test_enter_held_on_a_result_does_not_start_the_next_plan() -> None:
+    async with drive_app(make_view_without_member()) as driver:
+        await driver.start_plan()
+        await driver.emit(fakes.make_success_events())
+        for delay in (1, 0.66, 0.1, 0.1, 0.1):  # a keyboard waits before it repeats
+            driver.time[0] += delay
+            await driver.press("enter")
+            await driver.settle()
+        assert len(driver.procedures.started) == 1
+        driver.time[0] += 1
+        await driver.press("enter")
+        await driver.wait_until(lambda: len(driver.procedures.started) == 2)
+
+
+async def test_repeating_the_back_key_does_not_quit_during_a_run() -> None:
+    async with drive_app() as driver:
+        await driver.start_plan()
+        await driver.press("q", "q", "q")
+        assert not driver.app._exit

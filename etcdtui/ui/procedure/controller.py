@@ -236,7 +236,8 @@ class ProcedureController:
                 ("Commands on the hosts keep running. You can resume the next time you start etcdtui.",),
                 (
                     AnswerOption("stay", "esc", "Stay", former_key="s"),
-                    AnswerOption("leave", "q", "Quit anyway", dangerous=True, former_key="l"),
+                    # Not q, which people repeat to go back.
+                    AnswerOption("leave", "Q", "Quit anyway", dangerous=True, former_key="l"),
                 ),
                 title=QUIT_TITLE,
             ),

@@ -57,6 +57,7 @@ CHOICES_WITH_REASON = (UserChoice.SKIP, UserChoice.BREAK_LOCK)
 MAX_BAR_ROWS = 200  # in effect unlimited: the height of the terminal decides
 MIN_BANNER_ROWS = 6  # kept for a long message, however long the facts are
 INPUT_ROWS = 2
+KEY_REPEAT_DELAY_SECONDS = 0.8  # a held key starts to repeat within this time
 
 
 class ProcedureScreen(BasePage):
@@ -105,6 +106,11 @@ class ProcedureScreen(BasePage):
         self._read_earlier_durations()
         self.show_run()
         self.set_interval(1.0, self.show_run)
+
+    def on_screen_resume(self) -> None:
+        """Restart the pause, because the plan or the question was covered until now."""
+        self.app.discard_earlier_input()
+        self._shown_at = self._pause_started_at = self.run.clock()
 
     def _read_earlier_durations(self) -> None:
         """Read from the journal how long the same steps took before. Without it, no time is expected."""
@@ -328,16 +334,20 @@ class ProcedureScreen(BasePage):
 
     def on_key(self) -> None:
         """Keep ignoring keys that were meant for the previous screen until the user pauses typing."""
-        now = self.run.clock()
-        if now - self._shown_at < DEBOUNCE_SECONDS:
-            self._shown_at = now
+        if self._is_plan_too_new():
+            self._shown_at = self.run.clock()
+
+    def _is_plan_too_new(self) -> bool:
+        """The Enter that has opened a plan from a result may still be held down."""
+        pause = DEBOUNCE_SECONDS if self.run.previous_result is None else KEY_REPEAT_DELAY_SECONDS
+        return self.run.clock() - self._shown_at < pause
 
     def action_proceed(self) -> None:
         """Start the plan or confirm the current step, unless it is too early or a phrase must be typed."""
         if not self.run.has_started:
             # A key meant for the previous screen must not start a plan or confirm
             # a question that has just appeared.
-            if self.run.clock() - self._shown_at >= DEBOUNCE_SECONDS:
+            if not self._is_plan_too_new():
                 self._error_message = ""
                 self.run.confirmed_with_plan = self._find_fully_shown_step()
                 self.app.controller.start(self.run)
