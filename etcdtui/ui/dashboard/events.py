@@ -52,7 +52,7 @@ def list_recent_events(
     logged = state.past.events if state.past else ()
     finding_events = _list_finding_events(state, visible_keys)
     events = [*reversed(finding_events[-limit:]), *_list_backup_events(state)]
-    events += map(_convert_logged_event, reversed(logged[-limit:]))
+    events += map(_convert_logged_event, reversed(sorted(logged, key=lambda event: event.start)[-limit:]))
     since = min(view.now - RECENT_SECONDS, (state.past and state.past.start) or view.now)
     events += [event for event in _list_platform_events(view) if since <= event.at <= view.now]
     for event in view.history.events[-limit:] if view.log_review is None else ():
