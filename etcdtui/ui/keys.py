@@ -193,6 +193,7 @@ PROCEED = Binding(
 )
 PROCEDURE = [
     PROCEED,
+    Binding("r", "resume", "Resume", show=True, tooltip="Continue an interrupted run"),
     Binding("r", "choose('retry')", "Retry", show=True, tooltip="Run the step again"),
     Binding("w", "choose('keep waiting')", "Wait", show=True, tooltip="Keep waiting for the step"),
     Binding("x", "choose('skip')", "Skip…", show=True, tooltip="Skip the step; asks for a reason"),

@@ -405,7 +405,7 @@ async def test_screen_of_a_failed_procedure_stays_open() -> None:
 
 
 @pytest.mark.tier("quick")
-async def test_startup_opens_an_interrupted_run_with_its_completed_steps_and_waits_for_enter() -> None:
+async def test_startup_opens_an_interrupted_run_with_its_completed_steps_and_waits_for_r() -> None:
     done = [
         StepChanged("check", StepState.DONE, "All members are healthy."),
         StepChanged("take", StepState.DONE, "Taken."),
@@ -418,11 +418,13 @@ async def test_startup_opens_an_interrupted_run_with_its_completed_steps_and_wai
         await driver.wait_for_screen("ProcedureScreen")
         assert "interrupted 14 min ago at step 2 of 3" in driver.text and "Current state:" in driver.text
         assert_frame(driver.app, "procedure-interrupted-80x24")
-        await driver.press("r")  # earlier releases asked for it first
+        await driver.press("enter")  # which has always left it for later
         assert "✓  1" in driver.text and "✓  2" in driver.text and "✓  3" not in driver.text
-        assert not procedures.started, "and it still waits for enter"
+        assert not procedures.started and "Press r to resume" in driver.text
         assert "You type" not in driver.text
         assert "othing has" not in driver.text and "Completed steps are kept" in driver.words
+        await driver.press("r")
+        assert procedures.started
 
 
 async def test_last_known_state_of_an_interrupted_procedure_is_not_presented_as_current() -> None:

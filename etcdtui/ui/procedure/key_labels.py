@@ -12,7 +12,7 @@ def make_key_labels(run: DisplayedRun, confirmed_step: Step | None, *, asks_reas
     labels = {"c": f"Stop the {run.procedure.noun}…"}
     if not run.has_started:
         if run.resumed:
-            labels["enter"] = "Resume"
+            labels["enter"] = ""  # not shown
         elif run.procedure.warning:
             labels["enter"] = f"{run.procedure.action} anyway…"
         elif confirmed_step is not None:

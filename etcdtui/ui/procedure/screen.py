@@ -51,6 +51,7 @@ from etcdtui.ui.widgets.size_warning import is_below_minimum_size, update_size_w
 
 NEW_PLAN_MESSAGE = "This plan has only just appeared. Read it, then press Enter."
 NEW_QUESTION_MESSAGE = "The checks have just finished. Read the results, then press Enter."
+RESUME_KEY_MESSAGE = "Press r to resume this run, or Esc to decide later."
 MOVED_ON_MESSAGE = "The run was not stopped, because it had already moved on."
 STOP_HERE_CONSEQUENCE = "The remaining steps do not run. The changes made so far are kept."
 CHOICES_WITH_REASON = (UserChoice.SKIP, UserChoice.BREAK_LOCK)
@@ -301,8 +302,8 @@ class ProcedureScreen(BasePage):
         if self.answer_input.has_focus:
             labels["tab"] = "Other keys"
         for key, label in labels.items():
-            if key in bindings and label:
-                binding = replace(bindings[key].binding, description=label, show=True)
+            if key in bindings:
+                binding = replace(bindings[key].binding, description=label, show=bool(label))
                 bindings[key] = bindings[key]._replace(binding=binding)
         return bindings
 
@@ -325,7 +326,7 @@ class ProcedureScreen(BasePage):
         if action == "choose":
             choice = UserChoice(str(parameters[0]))
             return choice in run.list_choices() or (choice is UserChoice.NO and run.upcoming_gate.optional)
-        if action in ("abandon", "undo", "decide_later"):
+        if action in ("resume", "abandon", "undo", "decide_later"):
             interruption = None if run.has_started else run.interruption
             return interruption is not None and (action != "undo" or interruption.can_undo)
         if action == "stop_run":
@@ -344,7 +345,9 @@ class ProcedureScreen(BasePage):
 
     def action_proceed(self) -> None:
         """Start the plan or confirm the current step, unless it is too early or a phrase must be typed."""
-        if not self.run.has_started:
+        if not self.run.has_started and self.run.interruption is not None:
+            self._explain_ignored_key(RESUME_KEY_MESSAGE)  # this page opens by itself, so Enter is not enough
+        elif not self.run.has_started:
             # A key meant for the previous screen must not start a plan or confirm
             # a question that has just appeared.
             if not self._is_plan_too_new():
@@ -427,6 +430,13 @@ class ProcedureScreen(BasePage):
             ),
             handle_choice,
         )
+
+    def action_resume(self) -> None:
+        if self._is_plan_too_new():
+            self._explain_ignored_key(RESUME_KEY_MESSAGE)
+        else:
+            self._error_message = ""
+            self.app.controller.start(self.run)
 
     def action_abandon(self) -> None:
         if self.run.interruption is not None:
