@@ -276,7 +276,8 @@ class EndpointWatcher(Watcher):
         now = time.monotonic()
         requests = [gateway_api.make_serializable_read_request(), gateway_api.make_status_request()]
         serializable_index, status_index, member_list_index = 0, 1, 2  # positions in ``requests``
-        include_member_list = now >= self._next_member_list_at
+        # A procedure requests a poll before its checks, which must see a change of a moment ago.
+        include_member_list = self.poll_was_requested or now >= self._next_member_list_at
         if include_member_list:
             requests.append(gateway_api.make_member_list_request())
         # A linearizable read that is known to hang would only hide the member's own data.
