@@ -7,6 +7,7 @@ from dataclasses import dataclass
 
 from etcdtui.drill.definitions import Drill, Mistake
 from etcdtui.drill.facts import RESTORE_KINDS, DrillFacts, ProcedureSummary
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.text import format_count, format_duration, join_with_and, sanitize
 
 _DISRUPTIVE_KINDS = RESTORE_KINDS | {"replace", "restore-undone", "leadership"}
@@ -76,7 +77,7 @@ def _describe_diagnoses(drill: Drill, facts: DrillFacts) -> Iterator[str]:
                 f"You found the cause after {format_duration(correct.timestamp - facts.started_at)}: "
                 f"{member}, {correct.cause.label}."
             )
-        elif diagnoses:
+        elif any(diagnosis.cause is not Cause.HEALTHY for diagnosis in diagnoses):  # not only after the cure
             first_diagnosis = diagnoses[0]
             diagnosed_as = first_diagnosis.cause.label
             elapsed = format_duration(first_diagnosis.timestamp - facts.started_at)

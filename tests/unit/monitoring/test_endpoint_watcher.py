@@ -194,14 +194,10 @@ class BusyPipe:
         self._due.clear()
 
 
-@pytest.mark.parametrize(("own", "quorum"), [(1.4, 1.4), (0.001, 1.4)], ids=["member", "quorum"])
-def test_consistently_slow_member_is_not_repeatedly_reported_as_down(monkeypatch, own, quorum):
-    """On busy control plane nodes, that would look like a lost quorum."""
-    state, released = make_single_endpoint_state(), threading.Event()
-    monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", lambda *_: BusyPipe(own, quorum, released))
+def make_selector():
     access = SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
     query_host = SimpleNamespace(host="m1", generation=1, access=access)
-    selector = cast(
+    return cast(
         Any,
         SimpleNamespace(
             get_selected_host=lambda: query_host,
@@ -209,7 +205,25 @@ def test_consistently_slow_member_is_not_repeatedly_reported_as_down(monkeypatch
             find_own_host=lambda url: None,
         ),
     )
-    watcher = EndpointWatcher(URL, state, selector, lambda *_: None, lambda _: True)
+
+
+def test_requested_poll_reads_the_member_list_before_it_is_due(monkeypatch):
+    monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", lambda *_: BusyPipe(0, 0, threading.Event()))
+    monkeypatch.setattr(endpoint_watcher, "MEMBER_LIST_INTERVAL", 3600.0)
+    state, lists = make_single_endpoint_state(), []
+    watcher = EndpointWatcher(URL, state, make_selector(), lambda *args: lists.append(args), lambda _: True)
+    for is_requested, count in ((False, 1), (False, 1), (True, 2)):
+        watcher.poll_was_requested = is_requested
+        watcher.poll()
+        assert len(lists) == count
+
+
+@pytest.mark.parametrize(("own", "quorum"), [(1.4, 1.4), (0.001, 1.4)], ids=["member", "quorum"])
+def test_consistently_slow_member_is_not_repeatedly_reported_as_down(monkeypatch, own, quorum):
+    """On busy control plane nodes, that would look like a lost quorum."""
+    state, released = make_single_endpoint_state(), threading.Event()
+    monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", lambda *_: BusyPipe(own, quorum, released))
+    watcher = EndpointWatcher(URL, state, make_selector(), lambda *_: None, lambda _: True)
 
     def poll_finds_problem() -> bool:
         released.clear()
