@@ -83,6 +83,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(LogReview, "events", []),
         Added(LogReview, "verdict", ""),
         Added(LogReview, "gaps", []),
+        Added(LogReview, "read_at", None),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

@@ -86,7 +86,15 @@ def describe_log_verdict(state: ScreenState) -> str:
     if not past.start:
         return "No log lines were read."
     subject = "Incomplete logs" if past.gaps else "Logs"
-    return f"{subject} since {_format_moment(past.start, state.view.now)}: {past.verdict}"
+    start = _format_moment(past.start, state.view.now)
+    if past.read_at is None:
+        return f"{subject} since {start}: {past.verdict}"
+    if any(
+        event.appeared and event.at > past.read_at and event.finding.severity is Severity.CRITICAL
+        for event in state.finding_events
+    ):
+        return "Press 6 to read the logs again."  # their verdict is from before that fault
+    return f"{subject} {start} to {_format_moment(past.read_at, state.view.now)}: {past.verdict}"
 
 
 def _format_moment(at: float, now: float) -> str:

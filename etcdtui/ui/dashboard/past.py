@@ -52,7 +52,8 @@ def _read_past(app: BaseApp) -> LogReview:
     from etcdtui.monitoring.logs.overview import read_log_review
     from etcdtui.procedures.states import Ending
 
-    review, view = read_log_review(app.cluster.make_log_reader()), app.cluster.view()
+    view = app.cluster.view()
+    review = replace(read_log_review(app.cluster.make_log_reader()), read_at=view.now)
     try:
         runs = app.procedures.list_runs()
     except EtcdTuiError as error:

@@ -8,7 +8,12 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.restore.options import BackupOption, RestoreOptions, list_host_options
 from etcdtui.text import sanitize
 from etcdtui.ui.backups.backup_text import render_details
-from etcdtui.ui.dashboard.events import list_recent_events, render_event, render_log_gaps
+from etcdtui.ui.dashboard.events import (
+    describe_log_verdict,
+    list_recent_events,
+    render_event,
+    render_log_gaps,
+)
 from etcdtui.ui.finding_text import render_finding_facts
 from etcdtui.ui.procedure.steps import describe_user_input
 from etcdtui.ui.rendering.document_rows import make_heading
@@ -28,6 +33,8 @@ def render_findings(state: ScreenState) -> list[Paragraph]:
 def render_recent_events(state: ScreenState) -> list[Paragraph]:
     """Render faults and backups in the order of time, which shows the backups from before a fault."""
     events = [render_event(event, state.view.now) for event in list_recent_events(state, MAX_EVENTS)]
+    if state.past is None:
+        events.append(Paragraph(((describe_log_verdict(state), Role.MUTED),)))
     return [*events, *render_log_gaps(state)]
 
 

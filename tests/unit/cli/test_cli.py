@@ -203,6 +203,7 @@ def test_crashed_dashboard_exits_with_70(tmp_path, monkeypatch):
     (tmp_path / "clusters.toml").write_text(CONFIG.format(directory=tmp_path / "backups"))
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
     screen = type("Screen", (), {"run": lambda self, mouse: None, "return_code": 1, "failure": None})
+    screen.controller = type("Controller", (), {"run": None})
     cluster = clusters.load_config(tmp_path / "clusters.toml").get_cluster(None)
     assert open_dashboard(cluster, lambda *parts: screen(), mouse=False) == 70
     screen.return_code = 0

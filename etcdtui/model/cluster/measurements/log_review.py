@@ -57,3 +57,4 @@ class LogReview:
     events: tuple[LoggedEvent, ...] = ()
     verdict: str = ""  # a sentence about the warnings
     gaps: tuple[str, ...] = ()  # a sentence for each part that was not read
+    read_at: float | None = None  # on a live cluster, whose logs go on
