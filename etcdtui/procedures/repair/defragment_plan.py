@@ -241,9 +241,8 @@ def _make_conditions(decision: DefragmentDecision, steps: tuple[Step, ...]) -> t
 def _check_undisturbed(context: StepContext, decision: DefragmentDecision) -> CheckResult:
     unread_parts = {part for part, _ in context.view().platform.iter_unknown_parts()}
     is_expected = bool(unread_parts) and unread_parts.issubset(decision.unread_parts)
-    result = check_no_new_risk(_INTENT, decision.accept, expects_api=decision.has_api and not is_expected)(
-        context
-    )
+    expects_api = decision.has_api and not is_expected
+    result = check_no_new_risk(_INTENT, decision.accept, expects_api=expects_api)(context)
     if result.code is not Refusal.NO_API:
         return result
     return replace(

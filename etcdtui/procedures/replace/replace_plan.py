@@ -5,14 +5,11 @@
 
 from __future__ import annotations
 
-import time
 from collections.abc import Collection, Mapping, Sequence
-from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
-from etcdtui.errors import ConfigError, EtcdTuiError, NotAllowed
-from etcdtui.etcd.commands import ClientAccess, make_member_add_command, make_member_remove_command
+from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key_hint
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.guidance.refusals import Refusal
@@ -20,16 +17,10 @@ from etcdtui.model.advice.member_removal import find_addition_blocker
 from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.etcd_versions import parse_version
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.operators.open_items import find_restore_pods
-from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
-from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView, HostView
-from etcdtui.model.membership.members import Member
-from etcdtui.model.obstacles.obstacle import Action
-from etcdtui.model.sources.unknown import get_seen
-from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.openshift.bare_metal.fields import is_same_bmc
 from etcdtui.openshift.json_values import text_at
 from etcdtui.procedures.backup import backup_plan
@@ -37,12 +28,9 @@ from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps, list_reachable_hosts
 from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
-    KubernetesApi,
     Procedure,
 )
-from etcdtui.procedures.move_aside import can_move_data_out, is_data_mount_unknown
 from etcdtui.procedures.obstacle_checks import (
-    Intent,
     add_probes,
     name_missing_probes,
     probe_members,
@@ -54,17 +42,13 @@ from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerReq
 from etcdtui.procedures.replace.checks import make_risk_intent
 from etcdtui.procedures.replace.conditions import make_conditions
 from etcdtui.procedures.replace.decision import (
-    MANIFEST,
-    NO_MEMBER_ID,
     MachineReplacement,
-    PlannedCommand,
     PlatformDecision,
     ReplaceDecision,
     Replacement,
-    ReplacementCase,
 )
-from etcdtui.procedures.replace.inventory import NodeInventory
 from etcdtui.procedures.replace.judgement import RemovalJudgement, RemovalStatus
+from etcdtui.procedures.replace.member_decision import build_decision
 from etcdtui.procedures.replace.reasons import (
     build_summary,
     describe_possible_successor,
@@ -74,14 +58,10 @@ from etcdtui.procedures.replace.reasons import (
 from etcdtui.procedures.replace.step_order import list_steps
 from etcdtui.procedures.replace.steps import node_steps
 from etcdtui.procedures.replace.steps.backup_steps import describe_endangered_backup
-from etcdtui.procedures.replace.steps.operator_steps import fetch_uid
-from etcdtui.procedures.replace.steps.stop_etcd import find_alias
-from etcdtui.procedures.replace.survey import determine_case, fetch_secret_uids, survey_platform
 from etcdtui.procedures.replace.verdict import judge_exchange, judge_node, judge_removal, refuse_retirement
 from etcdtui.text import join_with_and, sanitize
 
 KIND = "replace"
-LEARNERS_SINCE = (3, 4, 0)  # the first etcd version with learners
 LATE_API_TIMEOUT = 15.0
 
 
@@ -158,7 +138,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         row = _find_node(request, view).row
         request = replace(request, exchange=row is not None and row.is_healthy)
     node, judgement = _require_replaceable_node(request, context)
-    first = _build_decision(request, context, node, judgement)
+    first = build_decision(request, context, node, judgement)
     decisions, other_judgements = _include_other_failed_members(request, context, first)
     decisions = _include_other_lost_machines(context, decisions)
     backup_decision, backup_obstacles = _plan_backup(view, cluster, procedure_id, now)
@@ -243,10 +223,8 @@ def _require_replaceable_node(
             probe = context.cluster.probe_member(member.id, lambda progress: None)
             judgement = judge_removal(view, member.id, request.marked, now=now, probe=probe)
     if not judgement.allowed:
-        hint, step = (
-            judgement.hint or judgement.quorum_after,
-            _find_earlier_step(context, node, judgement.code),
-        )
+        hint = judgement.hint or judgement.quorum_after
+        step = _find_earlier_step(context, node, judgement.code)
         raise NotAllowed(judgement.message, hint, code=judgement.code, next_step=step)
     return node, judgement
 
@@ -413,13 +391,13 @@ def _build_further_decision(
     judgement: RemovalJudgement,
     earlier: Sequence[ReplaceDecision],
 ) -> ReplaceDecision:
-    """Decide like ``_build_decision``, but without the Machines and servers of the ``earlier`` members."""
+    """Decide like ``build_decision``, but without the Machines and servers of the ``earlier`` members."""
     platforms = [decision.platform for decision in earlier]
     hosts = [p.bare_metal.new_host for p in platforms if p.bare_metal and p.bare_metal.new_host]
     claimed = [p.existing_host or text_at(p.successor, "metadata", "name") for p in platforms]
     claimed += [name for p in platforms for name in p.failed_machines]
     try:
-        decision = _build_decision(
+        decision = build_decision(
             request, context, node, judgement, [*claimed, *(host.name for host in hosts)]
         )
     except ServerRequired as question:
@@ -436,153 +414,6 @@ def _build_further_decision(
             code=Refusal.BAD_REQUEST,
         )
     return decision
-
-
-def _build_decision(
-    request: ReplaceRequest,
-    context: PlanContext,
-    node: ClusterNode,
-    judgement: RemovalJudgement,
-    claimed: Collection[str] = (),
-) -> ReplaceDecision:
-    """Decide how to remove or replace one node: the case, the platform's part, and the etcdctl commands."""
-    view, cluster, now = context.view, context.cluster, context.now
-    member_list = view.members.value
-    assert member_list is not None
-    target = node.row.member if node.row else Member(NO_MEMBER_ID, node.name)
-    case = _choose_case(request, view, node, judgement)
-    if case in (ReplacementCase.SURPLUS, ReplacementCase.SUPERSEDED, ReplacementCase.UNSTARTED):
-        platform = PlatformDecision(operator=view.last_platform.has_etcd_operator is True)
-        if (
-            platform.operator
-            and case is ReplacementCase.UNSTARTED
-            and node.api_node
-            and node.api_node.is_kubelet_silent
-        ):
-            # The operator goes by the last status of that node's pod, and would add the member again.
-            uid = fetch_uid(cluster.get_api_client(), f"{NODES_PATH}/{node.name}")
-            platform = replace(platform, blocking_nodes={node.name: uid})
-        if platform.operator and case is ReplacementCase.SURPLUS and not target.apart:
-            with suppress(EtcdTuiError):  # the removal matters more than the secrets of its former node
-                platform = replace(platform, secrets=fetch_secret_uids(cluster.get_api_client(), target.name))
-    else:
-        platform, inventory = survey_platform(
-            _connect_to_api(cluster), view, target, case, claimed, request.server, retire=request.retire
-        )
-        if inventory and not inventory.needs_successor and not inventory.is_exchange:
-            case = ReplacementCase.UNNEEDED
-        if inventory and not inventory.has_member:
-            target = _describe_removed_member(inventory)
-    failed_ids = _list_failed_peers(view, target)
-    if failed_ids and case in (ReplacementCase.SURPLUS, ReplacementCase.UNNEEDED):
-        platform = replace(platform, secrets={}, kept_secrets=tuple(platform.secrets))
-    other_members = [other for other in assess_cluster(view).health.members if other.member.id != target.id]
-    urls = [
-        other.member.client_urls[0] for other in other_members if other.is_voting and other.member.client_urls
-    ]
-    etcdctl_host, access = _choose_etcdctl_host(view, cluster, target)
-    host = node.row.host if node.row else view.find_host(target.name)
-    if host:
-        member_host = host.name
-    elif judgement.is_removal_only:
-        member_host = ""
-    else:
-        member_host = target.name
-    add = PlannedCommand("", ())
-    # Use a learner unless some member is too old for that. An unknown version counts as new enough.
-    learner = all(
-        (parse_version(other.status.version) or LEARNERS_SINCE) >= LEARNERS_SINCE
-        for other in other_members
-        if other.status
-    )
-    if not platform.operator and not judgement.is_removal_only:
-        argv = make_member_add_command(access, target.name, target.peer_urls, learner=learner, endpoints=urls)
-        add = PlannedCommand(etcdctl_host, argv)
-    return ReplaceDecision(
-        cluster_id=member_list.cluster_id,
-        target=target,
-        members=member_list.members,
-        case=case,
-        stamp=time.strftime("%Y-%m-%d_%H%M%S", time.localtime(now)),
-        host=member_host,
-        layout=cluster.get_layout(member_host),
-        remove=PlannedCommand(etcdctl_host, make_member_remove_command(access, target.id, urls)),
-        platform=platform,
-        add=add,
-        learner=learner,
-        ailing=failed_ids,
-        deletes_secrets_last=case is ReplacementCase.UNNEEDED,
-        beside=can_move_data_out(view, member_host),
-        is_mount_unknown=is_data_mount_unknown(view, member_host),
-        hostname=find_alias(view, member_host, target.name),
-        has_stopped_pod=case is ReplacementCase.REMOVED
-        and platform.rebuild is MachineReplacement.NONE
-        and _lacks_manifest(view, host),
-    )
-
-
-def _list_failed_peers(view: ClusterView, target: Member) -> tuple[int, ...]:
-    obstacles = Intent(Action.ROLL_OUT, excused=(target.id,)).list_obstacles(view)
-    return tuple(id_ for obstacle in obstacles if obstacle.is_blocking for id_ in obstacle.member_ids)
-
-
-def _choose_case(
-    request: ReplaceRequest, view: ClusterView, node: ClusterNode, judgement: RemovalJudgement
-) -> ReplacementCase:
-    if node.row is None:
-        return ReplacementCase.REMOVED
-    member = node.row.member
-    if request.exchange:
-        return ReplacementCase.EXCHANGE
-    if not judgement.is_removal_only:
-        return determine_case(view, member)
-    if (
-        member.started
-        and (node.machine or node.api_node)
-        and view.last_platform.has_etcd_operator is not False
-    ):
-        return determine_case(view, member)  # its objects have to go, too
-    if is_surplus_member(view, member):
-        return ReplacementCase.SURPLUS
-    return ReplacementCase.SUPERSEDED if member.started else ReplacementCase.UNSTARTED
-
-
-def _describe_removed_member(inventory: NodeInventory) -> Member:
-    """Return a stand-in with the name and address by which a new member on that host is recognised."""
-    node = inventory.old.node or (inventory.new.node if inventory.new.name == inventory.name else None)
-    if node is None or not node.address:
-        return Member(NO_MEMBER_ID, inventory.name)
-    address = f"[{node.address}]" if ":" in node.address else node.address
-    return Member(NO_MEMBER_ID, inventory.name, (f"https://{address}:2380",))
-
-
-def _lacks_manifest(view: ClusterView, host: HostView | None) -> bool:
-    """Return whether the host is seen to have no manifest for etcd, so that its old data can be moved."""
-    facts = get_seen(view.observe_host_files(host), None) if host else None
-    return facts is not None and facts.has_backup_script and MANIFEST not in facts.manifests
-
-
-def _choose_etcdctl_host(
-    view: ClusterView, cluster: ClusterAccess, target: Member
-) -> tuple[str, ClientAccess]:
-    """Choose a host for etcdctl other than the member's own. Raises NotAllowed."""
-    member_host = view.find_member_host(target)
-    try:
-        return cluster.find_etcdctl(member_host.name if member_host else "")
-    except EtcdTuiError as exc:
-        raise NotAllowed(
-            f"No host can run the removal of {target.label}: {exc.message}", exc.hint, code=Refusal.NO_HOST
-        ) from exc
-
-
-def _connect_to_api(cluster: ClusterAccess) -> KubernetesApi | None:
-    """Return the Kubernetes API, or None if none is configured. Raises NotAllowed if it cannot be reached."""
-    try:
-        return cluster.get_api_client()
-    except ConfigError:
-        return None
-    except EtcdTuiError as exc:
-        raise NotAllowed(f"Planning requires the API: {exc.message}", exc.hint, code=Refusal.NO_API) from exc
 
 
 def _plan_backup(

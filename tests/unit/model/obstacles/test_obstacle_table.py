@@ -38,7 +38,7 @@ OTHER_PURPOSES = {
         "probe_voters",
         "is_member_listed",
         "_read_alarms_by_member",
-        "_build_decision",
+        "build_decision",
     },
     "describe": {
         "assess_member_removal",
