@@ -3,6 +3,7 @@
 import pytest
 
 from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.lab.object_store import PODS
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.monitoring.diagnoses import diagnose_members
@@ -64,6 +65,8 @@ def test_run_that_is_killed_after_routine_work_is_a_fault(simulate, work, reason
     host = work(cluster)
     wait_for_next_run(cluster, host)
     end_run(host, 137, reason)
+    cluster.advance_until(lambda: "CrashLoopBackOff" in str(cluster.store.find(PODS, f"etcd-{host.name}")))
+    etcdtui.monitor.refresh_view(10)
     problem = find_problem(etcdtui, host)
     assert problem.cause is cause and problem.step.kind is not NextStepKind.WAIT
 

@@ -13,6 +13,7 @@ from etcdtui.model.cluster.operators.operator_progress import count_pod_unready_
 from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate
 from etcdtui.model.cluster.platform_facts import ApiPart, EtcdOperatorFacts, PlatformFacts
 from etcdtui.model.cluster.probes.probe import StartupPhase
+from etcdtui.model.cluster.probes.restart_loop import CLEAN_EXIT_CODES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Diagnosis
 from etcdtui.model.diagnosis.evidence import Evidence
@@ -25,7 +26,6 @@ from etcdtui.text import format_duration
 SHUTDOWN_SECONDS = 60.0  # etcd closes its ports first, and the kubelet kills it 30 s later
 BOOT_SECONDS = 300.0  # until a host has started its container runtime and its kubelet
 _TIME_PRECISION_SECONDS = 1.0  # a start this close to a new manifest may still be that of the old pod
-_CLEAN_EXIT_CODES = (0, 143)  # after SIGTERM
 _REBOOT_EXIT_CODE = 255  # what the runtime reports for a container that was running before the boot
 
 # What the other rules conclude during a restart of etcd, and during a reboot.
@@ -128,7 +128,7 @@ def _has_failed_within(evidence: Evidence, seconds: float) -> bool:
     work_started_at = evidence.probe.started_at + (evidence.clock_offset or 0.0) - seconds
     if exited.finished < work_started_at:
         return False
-    tolerance = _TIME_PRECISION_SECONDS if exited.exit_code in _CLEAN_EXIT_CODES else 0.0
+    tolerance = _TIME_PRECISION_SECONDS if exited.exit_code in CLEAN_EXIT_CODES else 0.0
     if exited.started is not None and exited.started > work_started_at + tolerance:
         return True
     was_stopped = exited.was_killed or exited.exit_code in (None, _REBOOT_EXIT_CODE)
