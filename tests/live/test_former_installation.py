@@ -69,5 +69,5 @@ def test_backup_of_a_former_installation_is_not_restored_even_without_the_api(tm
             monitor = LabMonitor(lab, cluster, tmp_path / "down")
             monitor.wait_until(lambda observed: observed.view.openshift == identity)
             find_backup(monitor, STAMP)
-            with pytest.raises(NotAllowed, match="is from another cluster"):
+            with pytest.raises(NotAllowed, match="from another cluster"):
                 plan_lab_restore(monitor, backup=STAMP)
