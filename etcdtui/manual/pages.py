@@ -6,6 +6,7 @@ import difflib
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
+from functools import cache
 from itertools import dropwhile, takewhile
 from pathlib import Path
 
@@ -96,6 +97,16 @@ class ManualPage:
         return "".join(section.text for section in (first, *subsections)).rstrip() + "\n"
 
     @property
+    def opening_text(self) -> str:
+        """The start of ``section_text``, up to the first heading that follows any text."""
+        opening = ""
+        for section in split_sections(self.section_text):
+            opening += section.text
+            if section.text.partition("\n")[2].strip():
+                break
+        return opening
+
+    @property
     def label(self) -> str:
         """The heading at which the page opens, as plain text."""
         return (self.section or self.title).replace("`", "")
@@ -115,6 +126,7 @@ def make_anchor(heading: str) -> str:
     return re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-")
 
 
+@cache
 def read_page(topic: str) -> ManualPage:
     """Read the page for a topic in ``TOPIC_GROUPS``."""
     return ManualPage(topic, (PAGES_DIRECTORY / f"{topic}.md").read_text(encoding="utf-8"))

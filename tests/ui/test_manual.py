@@ -182,3 +182,12 @@ async def test_manual_command_with_a_word_scrolls_to_its_best_match(word: str, s
         await driver.run_command(f"manual {word}")
         await driver.wait_for_text(shown)
         assert driver.screen_name == "ManualPageScreen"
+
+
+@pytest.mark.tier("ci")
+async def test_search_previews_only_the_opening_of_a_matching_page() -> None:
+    async with drive_app(size=(160, 50)) as driver:
+        await driver.run_command("manual")
+        await driver.press("slash", *"doctor")
+        await driver.wait_for_text("Follow the advice under each failed check")
+        assert "passes when" not in driver.text

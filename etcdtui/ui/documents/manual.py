@@ -188,7 +188,8 @@ class ManualSearchScreen(BaseManualScreen):
 
     @on(ItemList.Moved)
     def _preview_selected_hit(self) -> None:
-        markdown = self._hits[self._results.cursor].page.section_text if self._hits else ""
+        # This runs for every typed letter, and a whole page takes too long to lay out.
+        markdown = self._hits[self._results.cursor].page.opening_text if self._hits else ""
         self.query_one(PageText).show_markdown(markdown, self.search_text)
         self.query_one(VerticalScroll).scroll_home(animate=False)
 

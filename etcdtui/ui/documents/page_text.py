@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import lru_cache
 from itertools import zip_longest
 from typing import ClassVar
 
@@ -97,7 +98,7 @@ class PageLayout(Visual):
     """Blocks with an empty line between them, laid out again when the width changes."""
 
     def __init__(self, markdown: str, highlight: Highlight, query: str = "") -> None:
-        self._blocks = _parse_blocks(markdown)
+        self._markdown = markdown  # parsed at the first layout, which a hidden preview never gets
         self.match_pattern = compile_query(query)
         self._highlight = highlight
         self._width, self._text = 0, Content()
@@ -108,7 +109,7 @@ class PageLayout(Visual):
         if width != self._width:
             lines: list[Content] = []
             self.sections = {}
-            for block in self._blocks:
+            for block in _parse_blocks(self._markdown):
                 if block.type == "heading":
                     self.sections.setdefault(make_anchor(_render_inline(block).plain), len(lines))
                 lines += [*_render_block(block, max(width, MIN_PAGE_WIDTH), self._highlight), Content()]
@@ -148,8 +149,9 @@ def _format_ansi(line: Content) -> str:
     return "".join(style.rich_style.render(text) for text, style in parts)
 
 
-def _parse_blocks(markdown: str) -> list[SyntaxTreeNode]:
-    return SyntaxTreeNode(MarkdownIt().enable("table").parse(markdown)).children
+@lru_cache(maxsize=8)  # the next letter of a search usually finds the same section
+def _parse_blocks(markdown: str) -> tuple[SyntaxTreeNode, ...]:
+    return tuple(SyntaxTreeNode(MarkdownIt().enable("table").parse(markdown)).children)
 
 
 def _render_block(block: SyntaxTreeNode, width: int, highlight: Highlight) -> list[Content]:

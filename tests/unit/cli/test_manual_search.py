@@ -55,6 +55,11 @@ def test_section_includes_its_subsections_and_code_comments():
     assert ManualPage("a", f"# A\n\n{section}\n## D\n", "B").section_text == section
 
 
+@pytest.mark.parametrize(("section", "opening"), [("", "# A\n\n## B\n\nb\n\n"), ("C", "### C\n\nc\n")])
+def test_opening_ends_at_the_first_heading_after_any_text(section, opening):
+    assert ManualPage("a", "# A\n\n## B\n\nb\n\n### C\n\nc\n", section).opening_text == opening
+
+
 @pytest.mark.parametrize("topic", JOB_TOPICS)
 def test_page_of_a_job_quotes_only_lines_of_stored_screens(topic):
     (excerpt,) = re.findall(r"```screen\n(.*?)```", read_page(topic).text, re.DOTALL)
