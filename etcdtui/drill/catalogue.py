@@ -298,7 +298,7 @@ DRILLS: tuple[Drill, ...] = (
         solution="Two of three members were lost for good, so no member could be removed or added. "
         "masternode1 still had the orders, which the backup lacks. Press R, then Enter, to continue from its "
         "data. Then press X on each lost node, and rebuild its host when the plan asks for that (lab action: "
-        "build-node). Skip the backup while none can be taken.",
+        "build-node).",
         mistakes={
             Mistake.DATA_LOST: "the backup lacks the orders that came in overnight, and masternode1 has them",
             Mistake.CHECK_SKIPPED: _SKIPPED_CHECK_REASON,

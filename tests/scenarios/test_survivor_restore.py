@@ -258,9 +258,14 @@ def test_undo_returns_to_the_survivors_data_without_a_failed_step(simulate, unti
     assert not any(state is StepState.FAILED for _, state in etcdtui.user.states)
 
 
-@ALL
-def test_replacement_after_the_restore_says_that_its_backup_can_only_be_skipped(simulate):
-    _, etcdtui = simulate(lose_two_hosts, release="4.16", delays=SHORT_DELAYS)
+@pytest.mark.parametrize("release", [pytest.param("4.16", marks=CI), pytest.param("4.19", marks=ALL)])
+def test_replacement_after_the_restore_asks_once_to_go_on_without_a_backup(simulate, release):
+    _, etcdtui = simulate(lose_two_hosts, release=release, delays=SHORT_DELAYS)
     etcdtui.complete(etcdtui.plan_quorum_restore())
     plan = etcdtui.plan(ReplaceRequest(node=NODE_2))
-    assert plan.get_step("backup").skippable and "skip this step" in plan.get_step("backup").explanation
+    assert dict(plan.summary)["Backup"] == "not possible now; take one when a second member has joined"
+    etcdtui.complete(plan)
+    (question,) = (asked for asked in etcdtui.user.questions if "backup" in asked.message.lower())
+    assert question.gate.action == "Continue without"
+    etcdtui.wait(60)
+    assert dict(etcdtui.plan(ReplaceRequest(node=NODE_3)).summary)["Backup"] == "offered first"

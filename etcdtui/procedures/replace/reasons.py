@@ -6,7 +6,6 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from etcdtui.model.advice.member_removal import assess_member_removal
-from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.control_plane_size import decide_size, find_newer_voter
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
@@ -15,11 +14,11 @@ from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.accept_steps import summarise_risks
 from etcdtui.procedures.engine.procedure import LabelledLines
 from etcdtui.procedures.replace import checks
-from etcdtui.procedures.replace.decision import ReplaceDecision, ReplacementCase
+from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement, ReplacementCase
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
 from etcdtui.procedures.replace.inventory import count_node_members
 from etcdtui.procedures.replace.providers import get_provider
-from etcdtui.procedures.replace.steps.backup_steps import BACKUP_OFFER_SUMMARY, describe_reused_backup
+from etcdtui.procedures.replace.steps.backup_steps import summarize_backup
 from etcdtui.text import format_count, join_with_and, sanitize
 
 _CAUSE_SUMMARIES = {
@@ -33,15 +32,10 @@ _CAUSE_SUMMARIES = {
 _KEPT_SECRETS_SUMMARY = "kept: deleting them restarts all members, and not all are healthy"
 
 
-def build_summary(
-    view: ClusterView,
-    decisions: Sequence[ReplaceDecision],
-    offers_backup: bool,
-    risks: Sequence[AcceptableRisk],
-) -> LabelledLines:
+def build_summary(view: ClusterView, replacement: Replacement) -> LabelledLines:
     """Return the plan's summary: why each member is replaced, and the effect on quorum, host and backup."""
+    decisions = replacement.members
     first = decisions[0]
-    new_backup = BACKUP_OFFER_SUMMARY if offers_backup else "not possible from here (press d on step 2)"
     lines = (
         *(
             (
@@ -53,11 +47,11 @@ def build_summary(
         ("Done", ", ".join(first.platform.done) if len(decisions) == 1 else ""),
         ("Quorum", _summarize_quorum(view, decisions)),
         ("Size", _summarize_size(view, first)),
-        *summarise_risks(risks),
+        *summarise_risks(replacement.accept),
         ("Host", get_provider(first).summarize()),
         ("Address", _summarize_address(view, first)),
         ("Secrets", _KEPT_SECRETS_SUMMARY if first.platform.kept_secrets else ""),
-        ("Backup", describe_reused_backup(view) or new_backup),
+        ("Backup", summarize_backup(view, replacement)),
     )
     return tuple((label, text) for label, text in lines if text)
 

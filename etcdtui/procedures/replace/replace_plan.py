@@ -57,7 +57,10 @@ from etcdtui.procedures.replace.reasons import (
 )
 from etcdtui.procedures.replace.step_order import list_steps
 from etcdtui.procedures.replace.steps import node_steps
-from etcdtui.procedures.replace.steps.backup_steps import describe_endangered_backup
+from etcdtui.procedures.replace.steps.backup_steps import (
+    describe_endangered_backup,
+    is_backup_worth_waiting_for,
+)
 from etcdtui.procedures.replace.verdict import judge_exchange, judge_node, judge_removal, refuse_retirement
 from etcdtui.text import join_with_and, sanitize
 
@@ -154,7 +157,9 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         *backup_obstacles,
     )
     decisions = tuple(replace(decision, merges_questions=True) for decision in decisions)
-    procedure = build(procedure_id, view.name, Replacement(decisions, backup_decision, risks), reasons)
+    omits_backup = backup_decision is None and not is_backup_worth_waiting_for(view)
+    replacement = Replacement(decisions, backup_decision, risks, omits_backup)
+    procedure = build(procedure_id, view.name, replacement, reasons)
     for decision in decisions:
         server = request.further_servers.get(decision.target.name, request.server)
         procedure = supply_secrets(procedure, decision, server)
@@ -169,7 +174,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         name_missing_probes(procedure, obstacles),
         warning=" ".join(filter(None, warnings)),
         alternative_command=judgement.better_command,
-        summary=build_summary(view, decisions, bool(backup_decision), risks),
+        summary=build_summary(view, replacement),
     )
 
 

@@ -58,7 +58,7 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
     first, last = decisions[0], decisions[-1]
     steps = [
         _make_quorum_check_step(first),
-        *backup_steps.make_backup_steps(procedure_id, cluster, replacement.backup),
+        *backup_steps.make_backup_steps(procedure_id, cluster, replacement),
         *map(make_accept_risk_step, replacement.accept),
     ]
     for decision in decisions:

@@ -13,6 +13,7 @@ from etcdtui.model.cluster.storage.backup_inventory import (
     find_newest_backup_if_only_on,
 )
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import Unknown
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.recent_backup import MAX_BACKUP_AGE_SECONDS, check_fresh_backup
@@ -28,6 +29,7 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.replace.decision import Replacement
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration, join_with_and
 
@@ -58,11 +60,31 @@ def describe_endangered_backup(view: ClusterView, hosts: Sequence[str]) -> str:
     )
 
 
-def make_backup_steps(procedure_id: str, cluster: str, decision: BackupDecision | None) -> tuple[Step, ...]:
+def is_backup_worth_waiting_for(view: ClusterView) -> bool:
+    """Return False for a lone member without a recent backup, as after a restore.
+
+    What prevents its backup, a rollout or the restore pod, may last until a second member has joined.
+    """
+    member_list = view.member_list
+    is_alone = not isinstance(member_list, Unknown) and len(member_list.members) == 1
+    return not is_alone or bool(describe_reused_backup(view))
+
+
+def summarize_backup(view: ClusterView, replacement: Replacement) -> str:
+    if replacement.omits_backup:
+        return "not possible now; take one when a second member has joined"
+    new_backup = BACKUP_OFFER_SUMMARY if replacement.backup else "not possible from here (press d on step 2)"
+    return describe_reused_backup(view) or new_backup
+
+
+def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement) -> tuple[Step, ...]:
     """Build the optional steps that take a backup, followed by the step that requires a fresh one.
 
-    Without ``decision`` no backup can be taken from here, and only the last step is built.
+    If no backup can be taken from here, only the last step is built.
     """
+    if replacement.omits_backup:
+        return (_make_no_backup_step(),)
+    decision = replacement.backup
     prompt = "Take a backup first? Without one, a failed replacement cannot be undone."
     optional_steps: tuple[Step, ...] = ()
     if decision:
@@ -140,7 +162,7 @@ def _skip_unless_backup_taken(step: Step) -> Step:
 
 def _make_fresh_backup_step(*, is_possible: bool) -> Step:
     explanation = "The next steps cannot be undone. They require a verified backup from the last hour."
-    if not is_possible:  # as after a restore, until the other members have joined
+    if not is_possible:
         explanation += f" {_SKIP_ADVICE}"
     return Step(
         key="backup",
@@ -151,6 +173,22 @@ def _make_fresh_backup_step(*, is_possible: bool) -> Step:
         already_done=check_fresh_backup,
         may_need_no_input=True,
         goal=Goal(check_fresh_backup if is_possible else _check_backup_or_advise_skipping, REMINDER_INTERVAL),
+    )
+
+
+def _make_no_backup_step() -> Step:
+    title = "Continue without a fresh backup"
+    prompt = (
+        "No backup can be taken now, and that may last until a second member joins. Continue without one?"
+    )
+    risk = ("Risk", "Until then, recent writes exist only on the remaining member.")
+    return Step(
+        key="without backup",
+        title=title,
+        explanation=prompt,
+        phase=title,
+        gate=Gate(GateKind.CONFIRM, prompt=prompt, facts=(risk,), action="Continue without"),
+        skippable=False,
     )
 
 
