@@ -98,6 +98,7 @@ def open_dashboard(config: ClusterConfig, make_app: MakeApp, *, mouse: bool) -> 
 
 def _run_app(cluster: Cluster, make_app: MakeApp, *, mouse: bool) -> EtcdTui:
     """Run the app until it exits, close the cluster, and return the app."""
+    cluster.expect_start()  # keys that were typed early act before the app starts it
     cluster.start_diagnosing()
     cluster.set_history_span(0)  # until the graphs are shown
     cluster.start_prometheus_polling()

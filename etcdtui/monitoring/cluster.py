@@ -105,6 +105,10 @@ class Cluster:
         self._router_lock = threading.Lock()
         self._router: ApiRouter | None = None
 
+    def expect_start(self) -> None:
+        """Make calls that need the hosts wait for ``start``, instead of finding none."""
+        self._watchers.expect_start()
+
     def start(self, on_change: Callable[[], None] | None = None) -> None:
         """Start monitoring and return immediately. ``on_change`` is called from other threads."""
         self._state.set_listener(on_change or (lambda: None))

@@ -92,12 +92,15 @@ class WatchList:
         self._names_known = threading.Event()  # set once the hosts are known by name
         self._names_known.set()  # nothing to wait for before ``start``
 
+    def expect_start(self) -> None:
+        self._names_known.clear()
+
     def start(self, drawing_seconds: float = 0.0) -> None:
         """Start the watchers in the background, and return immediately.
 
         ``drawing_seconds`` is the time that a screen gets to draw the first verdict before the API is loaded.
         """
-        self._names_known.clear()
+        self.expect_start()
         threading.Thread(
             target=self._start_initial_watchers, args=(drawing_seconds,), name="begin", daemon=True
         ).start()

@@ -53,6 +53,7 @@ MIN_UPDATE_INTERVAL = 0.25  # minimum seconds between two updates of the screen
 CONNECTING_UPDATE_INTERVAL = 0.5  # the same before the first verdict, which drawing would delay
 # The check loads many modules, so this must be longer than it usually takes to log in and get a verdict.
 MAX_JOURNAL_CHECK_DELAY_SECONDS = 3.0
+TYPED_AHEAD_TIMEOUT = 0.3  # seconds for which keys that were typed during the start may delay monitoring
 CLOSE_TIMEOUT = 0.8  # seconds to wait for connections to close on exit
 GC_FREEZE_DELAY_SECONDS = 8.0  # by then, all required modules are loaded
 GC_THRESHOLD_OBJECTS = 10_000  # the objects of a refresh are freed before a collection would scan them
@@ -103,12 +104,12 @@ class EtcdTui(AppActions, TerminalApp):
 
     def on_mount(self) -> None:
         self.theme_changed_signal.subscribe(self, lambda _: self._repaint_all())
-        self.call_after_refresh(self._start_monitoring)
+        self.call_after_refresh(self._input_queue.call_when_idle, self._start_monitoring, TYPED_AHEAD_TIMEOUT)
 
     def _start_monitoring(self) -> None:
         """Start the monitors and timers.
 
-        This is called after the first frame is drawn, because imports and connections are slow.
+        This is called after the first frame and the first keys, which its imports would delay.
         """
         self.cluster.start(self._post_view_changed)
         self.update_state()

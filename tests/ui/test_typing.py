@@ -2,13 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
+
 import pytest
 from textual import events
+from textual._context import active_app
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.backups.locations import Backup
+from etcdtui.ui.app import EtcdTui
 from etcdtui.ui.backups.compare_dialog import CompareWithScreen
+from etcdtui.ui.commands import COMMANDS
 from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
+from etcdtui.ui.widgets.input_queue import InputQueue
 from etcdtui.ui.widgets.key_debounce import DEBOUNCE_SECONDS
 from tests.support.ui import fakes
 from tests.support.ui.driver import AppDriver, drive_app, in_tier, send_key_burst
@@ -125,3 +131,38 @@ async def test_small_screen_shows_every_answer_to_a_long_question() -> None:
         driver.app.push_screen(QuestionScreen("Sure?", ["A sentence. " * 60], answers))
         await driver.wait_for_screen("QuestionScreen")
         await driver.wait_until(lambda: all(answer.label in driver.text for answer in answers))
+
+
+@pytest.mark.tier("ci")
+async def test_monitoring_starts_after_the_keys_that_were_typed_during_the_start(monkeypatch) -> None:
+    typed_at_start = []
+    monkeypatch.setattr("etcdtui.ui.app.TYPED_AHEAD_TIMEOUT", 3600)
+    monkeypatch.setattr(EtcdTui, "on_load", lambda app: send_key_burst(app, ":logs"), raising=False)
+    monkeypatch.setattr(
+        fakes.FakeCluster, "start", lambda *_: typed_at_start.append(active_app.get().focused.value)
+    )
+    async with drive_app() as driver:
+        await driver.wait_until(lambda: typed_at_start)
+    assert typed_at_start == ["logs"]
+
+
+@pytest.mark.tier("ci")
+async def test_monitoring_starts_even_if_a_key_of_the_start_hangs(monkeypatch) -> None:
+    monkeypatch.setattr(EtcdTui, "on_load", lambda app: send_key_burst(app, "jj"), raising=False)
+    monkeypatch.setattr(InputQueue, "_wait_for_effect", lambda _: asyncio.Event().wait())
+    async with drive_app() as driver:
+        await driver.wait_until(lambda: "start" in driver.app.cluster.calls)
+        assert driver.app.cluster.calls.count("start") == 1
+
+
+@pytest.mark.tier("all")
+@pytest.mark.parametrize("name", [command.name for command in COMMANDS if command.action != "quit"])
+async def test_command_that_is_typed_during_the_start_does_not_end_the_app(monkeypatch, name) -> None:
+    monkeypatch.setattr("etcdtui.ui.app.TYPED_AHEAD_TIMEOUT", 3600)
+    monkeypatch.setattr(EtcdTui, "on_load", lambda app: send_key_burst(app, f":{name}\r"), raising=False)
+    procedures = fakes.FakeProcedures()
+    procedures.survey_result = EtcdTuiError("No host has answered.")
+    async with drive_app(procedures=procedures) as driver:
+        await driver.wait_until(lambda: "start" in driver.app.cluster.calls)
+        await driver.settle()
+        assert driver.app.is_running and driver.screen_name != "CommandLineScreen"

@@ -31,6 +31,7 @@ class InputQueue:
         self._arrived = asyncio.Event()
         self._settling: asyncio.Task[None] | None = None
         self._discarded_before = float("-inf")
+        self._idle_callbacks: list[Callable[[], None]] = []
 
     async def add(self, event: UserInput) -> None:
         if event.time >= self._discarded_before:
@@ -47,11 +48,35 @@ class InputQueue:
         self._waiting.clear()
         self._discarded_before = Message().time
 
+    def call_when_idle(self, callback: Callable[[], None], timeout: float) -> None:
+        """Call back once all input has taken effect, or after ``timeout`` seconds."""
+        if self._settling is None:
+            callback()
+            return
+        self._idle_callbacks.append(callback)
+        asyncio.get_running_loop().call_later(timeout, self._app.call_later, self._run_idle_callbacks)
+
+    def _run_idle_callbacks(self) -> None:
+        while self._idle_callbacks:
+            self._idle_callbacks.pop(0)()
+
     async def _deliver_next(self) -> None:
         self._settling = None
-        if self._waiting:
+        if not self._waiting:
+            self._run_idle_callbacks()
+            return
+        is_text = self._is_text_for_field(self._waiting[0])
+        await self._deliver(self._waiting.popleft())
+        # Characters for a field do not move the focus, so they need not wait for each other.
+        while is_text and self._waiting and self._is_text_for_field(self._waiting[0]):
             await self._deliver(self._waiting.popleft())
-            self._settling = asyncio.create_task(self._wait_for_effect())
+        self._settling = asyncio.create_task(self._wait_for_effect())
+
+    def _is_text_for_field(self, event: UserInput) -> bool:
+        focused = self._app.focused if self._app.screen_stack else None
+        if focused is None or not isinstance(event, events.Key):
+            return False
+        return event.is_printable and focused.check_consume_key(event.key, event.character)
 
     async def _wait_for_effect(self) -> None:
         """Follow the event from the focused widget up to the app, until the focus stays where it is."""
