@@ -126,10 +126,10 @@ def start_work(cluster, work):
             pytest.param(work, read_dashboard, marks=ci)
             for work in (update_nodes, reboot_by_hand, defragment, exchange_node)
         ),
-        *(pytest.param(work, run_status, marks=ci) for work in (roll_out, defragment)),
+        *(pytest.param(work, run_status, marks=ci) for work in (roll_out, reboot_by_hand, defragment)),
         *(
             pytest.param(work, run_status, marks=pytest.mark.tier("all"))
-            for work in (update_nodes, reboot_by_hand, exchange_node)
+            for work in (update_nodes, exchange_node)
         ),
     ],
 )
@@ -180,6 +180,14 @@ def stay_off_when_cordoned(cluster):
     inject(cluster, "off", NODE_3)
 
 
+def boot_without_ssh_and_kubelet(cluster):
+    stay_off_when_cordoned(cluster)
+    cluster.advance(POWER_OFF_SECONDS)
+    host = cluster.hosts[NODE_3]
+    host.power_on()
+    host.kubelet, host.is_runtime_up, host.ssh_fault = "inactive", False, "refused"
+
+
 def defragment_forever(cluster):
     inject(cluster, "defragmenting", NODE_3, settle_seconds=10)
 
@@ -188,7 +196,14 @@ def defragment_forever(cluster):
 @pytest.mark.parametrize("read", [read_dashboard, run_status])
 @pytest.mark.parametrize(
     "get_stuck",
-    [hang_in_rollout, stay_off_in_update, stay_off_when_cordoned, defragment_forever, start_exchange],
+    [
+        hang_in_rollout,
+        stay_off_in_update,
+        stay_off_when_cordoned,
+        boot_without_ssh_and_kubelet,
+        defragment_forever,
+        start_exchange,
+    ],
 )
 def test_routine_work_needs_action_once_its_wait_is_over(simulate, get_stuck, read):
     cluster, etcdtui = simulate(take_backup)

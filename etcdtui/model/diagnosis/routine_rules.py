@@ -93,9 +93,8 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
     if (node.update is NodeUpdate.RUNNING or node.cordoned) and node.update is not NodeUpdate.FAILED:
         # While the Node is Ready, only the pod records since when the member has been away.
         seconds_waited = max(seconds_away, count_pod_unready_seconds(evidence.view, node.name))
-        is_booting = (evidence.host_evidence.uptime or BOOT_SECONDS) < BOOT_SECONDS
         if apparent_cause in (*_SERVICE_CAUSES, Cause.HUNG):
-            is_expected = is_booting or seconds_waited < SHUTDOWN_SECONDS
+            is_expected = _may_be_booting(evidence) or seconds_waited < SHUTDOWN_SECONDS
         else:
             is_expected = apparent_cause in _REBOOT_CAUSES
         # A failure comes a little before the moment at which the member is seen to be away.
@@ -117,6 +116,13 @@ def diagnose_routine_work(evidence: Evidence, apparent_cause: Cause = Cause.UNKN
             Cause.ROLLOUT, f"etcd on {name} is restarting in a rollout", make_rows("Rollout", reason)
         )
     return None
+
+
+def _may_be_booting(evidence: Evidence) -> bool:
+    """Without SSH, the uptime is unknown until the kubelet has started."""
+    if not evidence.host_was_inspected:
+        return bool(evidence.kubelet_problem)
+    return (evidence.host_evidence.uptime or BOOT_SECONDS) < BOOT_SECONDS
 
 
 def _has_failed_within(evidence: Evidence, seconds: float) -> bool:
