@@ -5,6 +5,7 @@ from __future__ import annotations
 import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
+from contextlib import closing
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -86,6 +87,23 @@ def start_cluster(tmp_path: Path) -> Iterator[StartCluster]:
 def wait_for_hosts(cluster: Cluster, count: int) -> dict[str, str]:
     view = cluster.wait(lambda v: len(v.hosts) >= count, WAIT_TIMEOUT)
     return {host.name: host.address for host in view.hosts}
+
+
+def test_call_before_an_expected_start_waits_for_the_hosts(tmp_path):
+    config = clusters.make_config_from_ssh("core@192.168.50.10").get_cluster(None)
+    with closing(Cluster(config, tmp_path, connect=lambda host, _: RefusingRunner(host))) as cluster:
+        cluster.expect_start()
+        names_known = cluster._watchers._names_known
+
+        def start_during_the_wait(_):
+            del names_known.wait
+            assert not names_known.is_set()
+            cluster.start()
+            names_known.wait(WAIT_TIMEOUT)
+
+        names_known.wait = start_during_the_wait
+        cluster.runner("192.168.50.10")
+        assert [host.name for host in cluster.view().hosts] == ["192.168.50.10"]
 
 
 def test_other_hosts_are_discovered_from_the_member_list(start_cluster):
