@@ -85,7 +85,7 @@ def get_seen(fact: T | Unknown, default: D) -> T | D:
 
 
 def is_absent(fact: object) -> bool:
-    """Return whether the source has said that there is none. Otherwise the fact is seen, or unknown."""
+    """Return whether the source has reported that there is none. Otherwise the fact is seen, or unknown."""
     return fact is None
 
 

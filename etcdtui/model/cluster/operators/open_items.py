@@ -91,11 +91,16 @@ def is_revision_pending(view: ClusterView, revision_voters: frozenset[int] | Non
 def is_rollout_due(view: ClusterView) -> bool | Unknown:
     """Return whether the etcd operator has a revision to roll out, or has yet to make one."""
     facts = view.platform
-    if facts.seen_etcd_operator.nodes_behind or is_revision_pending(
-        view, get_seen(facts.revision_voters, None)
-    ):
+    voters = get_seen(facts.revision_voters, None)
+    if facts.seen_etcd_operator.nodes_behind or is_revision_pending(view, voters):
         return True
-    return next(iter(list_unknown(facts.etcd_operator, facts.revision_voters)), False)
+    sources: list[object] = [facts.etcd_operator, facts.revision_voters]
+    if voters is not None:
+        sources += [
+            view.member_list,
+            view.members.find_gap("the member list", view.now, ETCDCTL_MAX_AGE_SECONDS),
+        ]
+    return next(iter(list_unknown(*sources)), False)
 
 
 def is_guard_blocking(report: OperatorReport, health: ClusterHealth) -> bool:

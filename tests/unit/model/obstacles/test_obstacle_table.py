@@ -9,6 +9,7 @@ import pytest
 
 from etcdtui.model.advice.node_maintenance import check_take_down
 from etcdtui.model.cluster.nodes import find_member_node
+from etcdtui.model.cluster.operators.open_items import is_rollout_due
 from etcdtui.model.cluster.platform import PoolFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
@@ -148,3 +149,11 @@ def test_pending_revision_refuses_maintenance_even_if_the_operator_is_unread():
 def test_updating_pool_that_counts_a_deleted_node_refuses_maintenance(updated):
     view = with_facts(make_maintenance_ready_view(), pools=(PoolFacts("master", 4, updated, updating=True),))
     assert find_blocker(ask(view, Action.TAKE_DOWN)).code == "update-running"
+
+
+def test_due_rollout_is_unknown_once_the_member_list_is_outdated():
+    view = make_maintenance_ready_view()
+    view = with_facts(view, revision_voters=frozenset(member.id for member in view.member_list.members))
+    assert is_rollout_due(view) is False
+    outdated = replace(view, members=replace(view.members, read_at=view.now - 600))
+    assert is_rollout_due(outdated).subject == "the member list"
