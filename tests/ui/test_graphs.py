@@ -259,3 +259,32 @@ async def test_dashboard_graphs_span_an_hour_only_while_an_alert_fires() -> None
         assert "last 2 min " in driver.text
         await driver.press("5")
         assert "last 1 h " in driver.text
+
+
+def keep_metrics(view: ClusterView, *metrics: GraphMetric, seconds: float = 100) -> ClusterView:
+    series = {
+        key: series.slice_from(view.now - seconds)
+        for key, series in view.history.series.items()
+        if key[0] in metrics
+    }
+    return replace(view, history=MetricHistory(series))
+
+
+@pytest.mark.parametrize("size", [(156, 46), (196, 30)])
+@pytest.mark.parametrize("count", range(1, 6))
+def test_graphs_with_data_share_the_room_of_those_without(size: Size, count: int) -> None:
+    view = keep_metrics(make_view(), *tuple(GraphMetric)[-count:])
+    lines = draw_graphs(view, GraphOptions(GraphMetric.READ, 120, colour=True), *size)
+    assert "".join(lines).count("└") == count and "No samples" not in "".join(lines)
+    assert all(size[0] - 4 <= len(line) <= size[0] for line in lines if "└" in line)
+
+
+async def test_empty_graph_keeps_its_place_only_during_the_first_minute() -> None:
+    metrics = (GraphMetric.READ, GraphMetric.DATABASE)
+    async with drive_app(keep_metrics(make_view(), *metrics, seconds=50)) as driver:
+        await driver.press("5", "right")
+        assert "No samples yet." in driver.text
+        await driver.show_view(keep_metrics(make_view(), *metrics))
+        assert "Read │ Size" in driver.text
+        await driver.press("right")
+        assert METRIC_TITLES[GraphMetric.DATABASE] in driver.text

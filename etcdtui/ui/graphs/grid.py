@@ -54,6 +54,7 @@ MIN_HEIGHT_FOR_EVENTS, MIN_HEIGHT_FOR_NOTES = 8, 11  # a lower pane gives all it
 MIN_HEIGHT_FOR_LONG_LEGEND = 10  # of a graph whose legend may take two lines
 MIN_HEIGHT_FOR_ROW_GAP = 12  # of a graph that has a blank line above it
 GRAPH_GAP = 3
+WARM_UP_SECONDS = 60  # a rate or a percentile needs several readings for its first point
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,11 +68,12 @@ class GraphOptions:
 
 
 def list_metrics(state: ScreenState) -> tuple[GraphMetric, ...]:
-    """Return the metrics that have a graph. One that saved files lack will never get any data."""
+    """Return the metrics that have data. At the start all keep their place, because they arrive in turn."""
     view = state.view
-    if view.origin is None:
+    if view.origin is None and view.now - (view.history.start_time or view.started) < WARM_UP_SECONDS:
         return METRICS
-    histories = filter(None, (view.history, view.prometheus.get_history(HOUR).value))
+    prometheus_histories = (view.prometheus.get_history(span).value for span in STEP_SECONDS_BY_SPAN)
+    histories = filter(None, (view.history, *prometheus_histories))
     recorded = {metric for history in histories for metric, _ in history.series}
     return tuple(metric for metric in METRICS if metric in recorded) or METRICS
 
@@ -82,7 +84,8 @@ def choose_grid_size(width: int, height: int, graph_count: int) -> tuple[int, in
     rows = max(1, (height - 2) // PREFERRED_GRAPH_HEIGHT)  # without the events and the notes
     if columns == 3 and rows > 3 and graph_count % 2 == 0:
         columns = 2  # wide graphs show more than tall ones
-    return columns, min(rows, graph_count // columns)
+    rows = min(rows, ceil(graph_count / columns))
+    return min(columns, ceil(graph_count / rows)), rows
 
 
 def list_page_metrics(
@@ -90,8 +93,9 @@ def list_page_metrics(
 ) -> tuple[GraphMetric, ...]:
     """Return the metrics on the page of graphs that includes ``metric``. The last page is also full."""
     columns, rows = choose_grid_size(width, height, len(metrics))
-    page_size = columns * rows
-    page_start = min(metrics.index(metric) // page_size * page_size, len(metrics) - page_size)
+    page_size = min(columns * rows, len(metrics))
+    index = metrics.index(metric) if metric in metrics else 0  # the chosen graph may have no data
+    page_start = min(index // page_size * page_size, len(metrics) - page_size)
     return metrics[page_start : page_start + page_size]
 
 
@@ -181,16 +185,14 @@ def render_graphs(state: ScreenState, options: GraphOptions, width: int, height:
     if marker_legend and height >= MIN_HEIGHT_FOR_EVENTS:
         notes = truncate_lines(wrap_line(marker_legend, width), 1, width) + notes
     columns, rows = choose_grid_size(width, height, len(metrics))
-    graph_width = (width - GRAPH_GAP * (columns - 1)) // columns
     lines: list[Line] = []
     for row in range(rows):
         if row and (height - len(notes)) // rows > MIN_HEIGHT_FOR_ROW_GAP:
             lines.append(())
         graph_height = max(1, (height - len(notes) - len(lines)) // (rows - row))
-        blocks = [
-            _render_graph(state, graph, labels, graph_width, graph_height)
-            for graph in graphs[row * columns : (row + 1) * columns]
-        ]
+        row_graphs = graphs[row * columns : (row + 1) * columns]
+        graph_width = (width + GRAPH_GAP) // len(row_graphs) - GRAPH_GAP
+        blocks = [_render_graph(state, graph, labels, graph_width, graph_height) for graph in row_graphs]
         for *left_parts, last_part in zip(*blocks, strict=True):
             padded = (span for part in left_parts for span in _pad_line(part, graph_width + GRAPH_GAP))
             lines.append((*padded, *last_part))

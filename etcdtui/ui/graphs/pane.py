@@ -54,7 +54,7 @@ class GraphsPane(CachedWidget, can_focus=True):
         self._span: float | None = None  # None lets the span grow with the history
         self._highlighted_member = ""
         self._lines: list[Line] = []
-        self._border_inputs: tuple[float, tuple[GraphMetric, ...], Palette] | None = None
+        self._border_inputs: object = None
 
     @property
     def text(self) -> str:
@@ -145,7 +145,7 @@ class GraphsPane(CachedWidget, can_focus=True):
         self.refresh_rows([row for row, (before, after) in line_pairs if before != after])
         metrics = list_metrics(self._state)
         visible_metrics = list_page_metrics(metric, width, height, metrics)
-        border_inputs = (span, visible_metrics, get_palette(self))
+        border_inputs = (span, metrics, visible_metrics, get_palette(self))
         if border_inputs != self._border_inputs:  # setting the titles repaints everything
             self._border_inputs = border_inputs
             range_text = (f"last {format_duration(span)}", Style.from_meta({"span": span}))
