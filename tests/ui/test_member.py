@@ -11,8 +11,12 @@ import pytest
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd.log_signatures import find_signatures
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.sources.evidence_rows import make_latency_row
 from etcdtui.procedures.repair.member_plan import RepairRequest
+from etcdtui.ui.members.diagnosis_text import render_conclusion
 from etcdtui.ui.members.screen import STALE_DIAGNOSIS_SECONDS
+from etcdtui.ui.rendering.styled_text import to_plain_text
 from tests.support.logs.sample_lines import make_line
 from tests.support.ui.driver import AppDriver, Size, drive_app, in_tier
 from tests.support.ui.fake_probes import (
@@ -208,3 +212,25 @@ async def test_y_copies_only_the_suggested_command() -> None:
         await driver.wait_for_text("$ sudo crictl stop c0ffee    on masternode3")
         await driver.press("y")
         assert driver.app.clipboard == "sudo crictl stop c0ffee"
+
+
+@pytest.mark.parametrize("is_narrow", [False, True])
+def test_conclusion_shows_the_deciding_measurement_and_those_furthest_above_their_limits(
+    is_narrow: bool,
+) -> None:
+    measurements = [
+        ("Deciding", 0.02, 0.01),
+        *[("Mild", 2.0, 1.0)] * 3,
+        ("Within", 4.0, 5.0),
+        ("Bad", 0.5, 0.05),
+        ("Worst", 0.3, 0.01),
+    ]
+    diagnosis = replace(
+        assess_cluster(make_reported_member_down_view()).diagnose(0xA3, WIPED_PROBE),
+        reasons=tuple(make_latency_row(*measurement) for measurement in measurements),
+    )
+    lines = [
+        to_plain_text(row.line) for row in render_conclusion(diagnosis, None, False, is_narrow=is_narrow)
+    ]
+    expected = ["Deciding", "Mild", "Worst", "Bad", "Mild"] if is_narrow else ["Deciding", "Bad", "Worst"]
+    assert [line.split()[0] for line in lines if " limit " in line] == expected

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from etcdtui.text import format_milliseconds, sanitize
@@ -23,6 +23,7 @@ class EvidenceRow:
     value: str
     limit: str = ""
     is_over_limit: bool = False
+    limit_ratio: float = field(default=1.0, compare=False)  # value / limit, to rank measurements
 
     def __str__(self) -> str:
         limit = f" (limit {self.limit})" if self.limit else ""
@@ -50,7 +51,9 @@ def make_latency_row(
     label: str, seconds: float, limit_seconds: float, *, is_lower_bound: bool = False
 ) -> EvidenceRow:
     value = f"{'>' if is_lower_bound else ''}{format_milliseconds(seconds)} ms"
-    return EvidenceRow(label, value, f"{limit_seconds * 1000:.0f} ms", seconds > limit_seconds)
+    return EvidenceRow(
+        label, value, f"{limit_seconds * 1000:.0f} ms", seconds > limit_seconds, seconds / limit_seconds
+    )
 
 
 def lay_out_evidence(rows: Sequence[EvidenceRow]) -> Iterator[EvidenceLine]:

@@ -155,13 +155,21 @@ def render_conclusion(
 
 
 def _list_further_measurements(diagnosis: DiagnosisReport) -> EvidenceRows:
-    """Return the measurements after the deciding ones, which would push the checks off the page."""
-    return tuple(row for row in diagnosis.evidence if row.limit)[MAX_MAIN_MEASUREMENTS:]
+    """Return all but the worst measurements. The deciding row always stays, because it shows the cause."""
+    deciding, others = diagnosis.evidence[:1], diagnosis.evidence[1:]
+    return (*_rank_measurements(deciding), *_rank_measurements(others))[MAX_MAIN_MEASUREMENTS:]
+
+
+def _rank_measurements(rows: EvidenceRows) -> list[EvidenceRow]:
+    """Return the rows that have a limit, starting with the one that is furthest above it."""
+    return sorted(
+        (row for row in rows if row.limit), key=lambda row: (not row.is_over_limit, -row.limit_ratio)
+    )
 
 
 def _select_main_reasons(reasons: EvidenceRows) -> EvidenceRows:
     """Return the deciding rows, and the further measurements, which take only a line each."""
-    measurements = (row for row in reasons[MAIN_REASON_COUNT:] if row.limit)
+    measurements = _rank_measurements(reasons[MAIN_REASON_COUNT:])
     return (*reasons[:MAIN_REASON_COUNT], *measurements)[:MAX_NARROW_REASONS]
 
 

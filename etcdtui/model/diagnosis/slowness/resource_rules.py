@@ -97,7 +97,7 @@ def diagnose_snapshot(member: ProfiledMember, sender: ProfiledMember) -> Diagnos
 
 
 def _make_share_row(label: str, fraction: float, limit: float) -> EvidenceRow:
-    return EvidenceRow(label, f"{fraction:.0%}", f"{limit:.0%}", fraction >= limit)
+    return EvidenceRow(label, f"{fraction:.0%}", f"{limit:.0%}", fraction >= limit, fraction / limit)
 
 
 def _list_own_periods(member: ProfiledMember, activity: Activity) -> list[ActivityPeriod]:
@@ -165,7 +165,11 @@ def _diagnose_memory_shortage(member: ProfiledMember) -> Diagnosis | None:
         return None
     reasons = (
         EvidenceRow(
-            "Page faults", f"{etcd.faults:.0f}/s", f"{HIGH_PAGE_FAULTS_PER_SECOND:.0f}/s", is_over_limit=True
+            "Page faults",
+            f"{etcd.faults:.0f}/s",
+            f"{HIGH_PAGE_FAULTS_PER_SECOND:.0f}/s",
+            is_over_limit=True,
+            limit_ratio=etcd.faults / HIGH_PAGE_FAULTS_PER_SECOND,
         ),
         _make_share_row("Memory in use", 1 - host.memory_free, 1 - LOW_MEMORY_FRACTION),
     )
@@ -212,7 +216,13 @@ def _diagnose_cpu_shortage(member: ProfiledMember) -> Diagnosis | None:
     if etcd is None or etcd.waiting < (wait_limit := max(HIGH_CPU_WAIT_RATIO, 3 * etcd.running)):
         return None
     reasons = (
-        EvidenceRow("Wait for CPU", f"{etcd.waiting:.2f} s/s", f"{wait_limit:.2f} s/s", is_over_limit=True),
+        EvidenceRow(
+            "Wait for CPU",
+            f"{etcd.waiting:.2f} s/s",
+            f"{wait_limit:.2f} s/s",
+            is_over_limit=True,
+            limit_ratio=etcd.waiting / wait_limit,
+        ),
         *delay_reasons,
         EvidenceRow("etcd's CPU", f"{etcd.running:.2f} cores"),
         EvidenceRow("Host idle", f"{host.idle:.0%}"),
