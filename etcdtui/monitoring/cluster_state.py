@@ -258,10 +258,12 @@ class ClusterState:
                 self._hosts[name] = replace(host, link=host.link.with_value(seconds, now))
         self._notify(is_significant)
 
-    def record_host_failure(self, name: str, problem: Problem) -> None:
+    def record_host_failure(self, name: str, problem: Problem, ssh_fault: Fault | None = None) -> None:
         """Record that the host did not respond to a ping."""
         now = self.clock()
-        self.update_host(name, lambda host: replace(host, link=host.link.with_problem(problem, now)))
+        self.update_host(
+            name, lambda host: replace(host, link=host.link.with_problem(problem, now), ssh_fault=ssh_fault)
+        )
 
     def update_endpoint(self, url: str, update: Callable[[EndpointView], EndpointView]) -> None:
         """Apply ``update`` to an endpoint, log any change in its problem, and record its metrics."""

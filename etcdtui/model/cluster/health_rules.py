@@ -222,7 +222,7 @@ def _explain_unknown_health(view: ClusterView) -> str:
         return f"Not in this cluster: {manager.reason}."
     link_problems = [host.link.problem for host in view.hosts if host.link.problem]
     if view.hosts and len(link_problems) == len(view.hosts):
-        return f"No host is reachable {view.hosts[0].access_method.via_phrase}: {link_problems[0].message}"
+        return f"No host is reachable {view.hosts[0].failed_access_phrase}: {link_problems[0].message}"
     # Without a query host, explain why a host that is reachable cannot serve as one.
     unusable_hosts = [
         host

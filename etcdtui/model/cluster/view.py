@@ -118,6 +118,13 @@ class HostView:
     # The used bytes of the data disk with their times, oldest first.
     disk_history: tuple[tuple[float, int], ...] = ()
     offers_api: bool | None = None  # whether it has oc and a kubeconfig; None until it is polled
+    ssh_fault: Fault | None = None  # how SSH failed too, when ``link`` last failed through the API
+
+    @property
+    def failed_access_phrase(self) -> str:
+        """The ways that were tried, to follow "not reachable"."""
+        ssh_phrase = f"over SSH ({self.ssh_fault}) or " if self.ssh_fault else ""
+        return ssh_phrase + self.access_method.via_phrase
 
     @property
     def can_serve_api(self) -> bool:

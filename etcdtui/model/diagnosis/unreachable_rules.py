@@ -65,7 +65,8 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
         # The API may have failed by itself. The message starts with the error of SSH, if that was tried.
         access_reason = EvidenceRow("Host", link_problem.message)
     elif evidence.is_accessed_via_api:
-        access_reason = EvidenceRow("Host", f"{evidence.host_name} is not reachable through the API")
+        ways = evidence.row.host.failed_access_phrase if evidence.row.host else "through the API"
+        access_reason = EvidenceRow("Host", f"{evidence.host_name} is not reachable {ways}")
     else:
         access_reason = EvidenceRow("Host", f"SSH to {evidence.host_name} fails")
     reasons = [access_reason, *describe_connection_errors(evidence)]

@@ -198,7 +198,7 @@ def _make_unreachable_finding(view: ClusterView, health: ClusterHealth, host: Ho
         FindingCode.HOST_UNREACHABLE,
         f"host-{host.name}",
         Severity.CRITICAL if problem.fault in HOST_KEY_FAULTS else Severity.WARNING,
-        f"{host.name}: not reachable {host.access_method.via_phrase} ({problem.fault}).",
+        f"{host.name}: not reachable {host.failed_access_phrase} ({problem.fault}).",
         evidence,
         make_manual_step(
             problem.hint or view.hints.choose_wording("Press Enter for details.", ""), changes_nothing=True

@@ -84,6 +84,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(LogReview, "verdict", ""),
         Added(LogReview, "gaps", []),
         Added(LogReview, "read_at", None),
+        Added(HostView, "ssh_fault", None),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

@@ -77,6 +77,7 @@ class HostTransport:
         self._attempts: dict[AccessMethod, _ConnectAttempt] = {}
         self._pinger: Ping | None = None
         self._ssh_has_worked = False
+        self.ssh_error: EtcdTuiError | None = None  # set while a failed ping is attributed to the API
         self._is_retrying_ssh = False  # its last attempt has failed
         self._reconnect_requested = False
         self._needs_new_pinger = False
@@ -279,6 +280,8 @@ class HostTransport:
         api_is_down = api_did_not_answer and not isinstance(api_error, RequestTimedOut)
         prefer_ssh = self._ssh_has_worked or api_is_down or not (ssh_error or api_error)
         self._active_method = AccessMethod.SSH if prefer_ssh else AccessMethod.API
+        timeout_error = TimedOut(f"{self.host} is not responding over SSH or through the API.")
+        self.ssh_error = None if prefer_ssh else ssh_error or timeout_error
         if (
             not prefer_ssh
             and ssh_error is not None
@@ -291,7 +294,6 @@ class HostTransport:
         if not prefer_ssh and isinstance(ssh_error, TimedOut) and type(api_error) is Unreachable:
             # The API server failed by itself, so only SSH says anything about the host.
             return Unreachable(f"{ssh_error.message} {api_error.message}", ssh_error.hint)
-        timeout_error = TimedOut(f"{self.host} is not responding over SSH or through the API.")
         return (ssh_error if prefer_ssh else api_error) or timeout_error
 
     def _get_or_start_attempt(self, method: AccessMethod) -> _ConnectAttempt:
@@ -320,7 +322,7 @@ class HostTransport:
         log.info(
             "connected to %s %s%s", self.host, method.via_phrase, fallback_note, extra={"about": self.host}
         )
-        self._active_method = method
+        self._active_method, self.ssh_error = method, None
         if method is AccessMethod.SSH:
             self._ssh_has_worked, self._is_retrying_ssh = True, False
             self._drop_finished_attempts()

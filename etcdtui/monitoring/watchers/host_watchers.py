@@ -91,7 +91,9 @@ class LinkWatcher(Watcher):
         if key:
             self._on_host_key(self._host.name, key)
         self._publish_access_method(self._transport.access_method, awaits_ssh=False)
-        self.state.record_host_failure(self._host.name, make_problem(error))
+        ssh_error = self._transport.ssh_error
+        ssh_fault = make_problem(ssh_error).fault if ssh_error else None
+        self.state.record_host_failure(self._host.name, make_problem(error), ssh_fault)
 
     def _publish_access_method(self, access_method: AccessMethod, awaits_ssh: bool) -> None:
         # Update the view only on a change, because this runs every second.

@@ -21,7 +21,9 @@ from etcdtui.errors import (
     Unreachable,
 )
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform import HostFacts
+from etcdtui.model.findings.hosts import check_hosts
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog
 from etcdtui.monitoring.hosts import host_transport
@@ -29,7 +31,7 @@ from etcdtui.monitoring.hosts.connections import SharedApiClient
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.hosts.transport_pool import TransportPool
-from etcdtui.monitoring.watchers.host_watchers import HostWatcher
+from etcdtui.monitoring.watchers.host_watchers import HostWatcher, LinkWatcher
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.kubernetes.api_client import ApiClient
@@ -332,3 +334,25 @@ def test_slow_first_login_outlasts_the_ping_timeout_while_the_api_is_down(monkey
     transport = HostTransport(LAYOUT, lambda: "etcd-masternode1", ssh, api, logins=Mock(login_allowance=60.0))
     transport.ping(0.01)
     assert transport.access_method is AccessMethod.SSH
+
+
+@pytest.mark.parametrize(
+    ("ssh_error", "ssh_phrase"),
+    [
+        (TimedOut("No SSH."), "over SSH (no answer) or "),
+        (AuthFailed("No key."), "over SSH (login) or "),
+        (None, ""),
+    ],
+)
+def test_unreachable_host_finding_names_the_failure_of_ssh_first_if_it_was_tried(ssh_error, ssh_phrase):
+    transport = make_transport(ssh_error and FakeRunner(ssh_error), FakeRunner(Unreachable("Status 500.")))
+    host = ConfiguredHost("masternode1", "masternode1")
+    state = ClusterState(ClusterSettings("prod", False, False))
+    state.add_host("masternode1", "10.0.0.1")
+    with pytest.raises(Unreachable) as caught:
+        transport.ping(WAIT_TIMEOUT)
+    LinkWatcher(host, transport, state, Mock(), Mock(), Mock()).record_error(caught.value)
+    view = make_healthy_view(hosts=state.view().hosts)
+    (finding,) = check_hosts(view, assess_cluster_health(view))
+    assert finding.summary == f"masternode1: not reachable {ssh_phrase}through the API (unreachable)."
+    assert view.hosts[0].access_method is AccessMethod.API
