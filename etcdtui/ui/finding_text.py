@@ -2,14 +2,29 @@
 
 from __future__ import annotations
 
+from collections.abc import Mapping
+from dataclasses import replace
 from functools import lru_cache
 
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.sources.evidence_rows import EvidenceRows, lay_out_evidence
 from etcdtui.text import sanitize
+from etcdtui.ui.rendering.long_names import replace_names
+from etcdtui.ui.rendering.prose import shorten_prose
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
 from etcdtui.ui.widgets.item_list import ListEntry
+
+
+def shorten_finding(finding: Finding, short_names: Mapping[str, str]) -> Finding:
+    """Return the finding with short names in its summary and in the prose of its step."""
+    step = finding.step
+    return replace(
+        finding,
+        summary=replace_names(finding.summary, short_names),
+        caution=shorten_prose(finding.caution, short_names),
+        step=step and replace(step, message=shorten_prose(step.message, short_names)),
+    )
 
 
 @lru_cache(maxsize=128)

@@ -16,7 +16,7 @@ from etcdtui.ui.backups.symbols import format_backup_time
 from etcdtui.ui.dashboard.backups import UnavailableLocation
 from etcdtui.ui.dashboard.layout import LATENCY
 from etcdtui.ui.dashboard.selection import Selection
-from etcdtui.ui.finding_text import render_finding_evidence, render_full_finding
+from etcdtui.ui.finding_text import render_finding_evidence, render_full_finding, shorten_finding
 from etcdtui.ui.members.node_ref import (
     format_node_label,
 )
@@ -148,7 +148,7 @@ def _describe_finding(state: ScreenState, finding: Finding, visible: Sequence[Fi
     title = f"Finding · {sanitize(finding.subject, 200)}" if finding.subject else "Finding"
     row = state.health.find_member(finding.member_id) if finding.member_id is not None else None
     evidence = render_finding_evidence(finding) if finding in visible else []
-    paragraphs = evidence or render_full_finding(finding)
+    paragraphs = evidence or render_full_finding(shorten_finding(finding, state.short_names))
     if row is None:
         return Detail(title, paragraphs)
     return Detail(title, paragraphs, *render_member_layers(state, row))

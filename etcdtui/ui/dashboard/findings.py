@@ -16,9 +16,8 @@ from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_
 from etcdtui.text import sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.dashboard.header import list_findings_outside_banner, needs_banner
-from etcdtui.ui.finding_text import make_finding_entry
+from etcdtui.ui.finding_text import make_finding_entry, shorten_finding
 from etcdtui.ui.messages import FindingChosen
-from etcdtui.ui.rendering.long_names import replace_names
 from etcdtui.ui.rendering.styled_text import Line, Role, wrap_line
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
 from etcdtui.ui.screen_state import ScreenState
@@ -48,9 +47,7 @@ class FindingsPane(ItemList):
         self.set_items([make_finding_entry(self._shorten_names(finding)) for finding in findings])
 
     def _shorten_names(self, finding: Finding) -> Finding:
-        """The next step keeps the full names, because it may be a command."""
-        summary = replace_names(finding.summary, self.short_names)
-        return finding if summary == finding.summary else replace(finding, summary=summary)
+        return shorten_finding(finding, self.short_names)
 
     def list_visible_findings(self, width: int, height: int) -> list[Finding]:
         """Return the findings that can be read in full without scrolling."""

@@ -20,8 +20,8 @@ from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.readiness import are_members_queried, is_verdict_awaiting_login, is_view_complete
 from etcdtui.text import format_duration, sanitize
+from etcdtui.ui.finding_text import shorten_finding
 from etcdtui.ui.read_only import READ_ONLY_BADGE, SAVED_FILES_BADGE
-from etcdtui.ui.rendering.long_names import replace_names
 from etcdtui.ui.rendering.styled_text import Line, Role, Span, align_left_and_right, wrap_line
 from etcdtui.ui.rendering.symbols import LEVEL_SYMBOLS, format_api_age_if_stale
 from etcdtui.ui.screen_state import ScreenState
@@ -202,10 +202,10 @@ def render_banner(state: ScreenState, width: int) -> list[Line]:
     """Render the first critical finding, its next step, and the number of other critical findings."""
     if not needs_banner(state):
         return []
-    worst = state.findings[0]
+    worst = shorten_finding(state.findings[0], state.short_names)
     critical_count = sum(1 for finding in state.findings if finding.severity is Severity.CRITICAL)
     more_note = f"  (+{critical_count - 1} more)" if critical_count > 1 else ""
-    summary = replace_names(sanitize(worst.summary), state.short_names)
+    summary = sanitize(worst.summary)
     first_line: Line = ((" ✗ ", Role.BAD), (summary, Role.BAD), (more_note, Role.PLAIN))
     lines = wrap_line(first_line, width - 1, 3)
     if worst.next_step:

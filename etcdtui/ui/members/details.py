@@ -36,6 +36,7 @@ from etcdtui.ui.rendering.document_rows import (
     render_error,
 )
 from etcdtui.ui.rendering.latency_bars import render_sparkline
+from etcdtui.ui.rendering.long_names import replace_names
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, Span, fit_to_width
 from etcdtui.ui.rendering.symbols import (
     MEMBER_STATE_SYMBOLS,
@@ -60,8 +61,10 @@ def make_member_document(state: ScreenState, member_id: int) -> Document | None:
     min_duration = ""
     if row.predates_monitoring:
         min_duration = f" {row.format_problem_duration(state.view.now)}".rstrip()
+    name = sanitize(row.member.label, 200)
+    short_name = state.short_names.get(name, name)
     title: Line = (
-        (sanitize(row.member.label, 200), Role.STRONG),
+        (short_name, Role.STRONG),
         (f"  {symbol} {describe_member_state(row, state.view.now)}{min_duration}", role),
         (f"  {row.role}" if row.role else "", Role.PLAIN),
     )
@@ -71,6 +74,7 @@ def make_member_document(state: ScreenState, member_id: int) -> Document | None:
     )
     paragraphs = [
         *error_paragraphs,
+        *([make_titled_row("Name", name)] if name != short_name else ()),
         *_render_identity(row),
         *_render_status(row, state),
     ]
@@ -154,7 +158,7 @@ def _render_status(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
     free_share = 1 - status.db_in_use / status.db_size if status.db_size else 0.0
     rows = [
         make_titled_row("Version", sanitize(status.version)),
-        make_titled_row("Leader", f"{status.leader_id:x}" if status.leader_id else "none known"),
+        make_titled_row("Leader", _name_leader(state, status.leader_id)),
         make_titled_row(
             "Database",
             f"{text.format_size(status.db_size)}, in use {text.format_size(status.db_in_use)} "
@@ -176,6 +180,15 @@ def _render_status(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
         rows += make_titled_rows("Errors", status.errors)
     transport_row = make_titled_row("Queried via", _describe_transport(row.endpoint, state.view))
     return [*make_heading("Status", note, role), *_mute_if_stale(rows, not row.is_current), transport_row]
+
+
+def _name_leader(state: ScreenState, leader_id: int) -> str:
+    if not leader_id:
+        return "none known"
+    leader = state.health.find_member(leader_id)
+    return (
+        replace_names(sanitize(leader.member.label, 200), state.short_names) if leader else f"{leader_id:x}"
+    )
 
 
 def _render_size_charts(view: ClusterView, size: int, quota: int | None) -> Iterable[Paragraph]:

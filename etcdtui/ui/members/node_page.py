@@ -43,4 +43,5 @@ class NodeScreen(DocumentScreen):
         if node is None:
             return None
         paragraphs = (*render_node_verdict(state, node), Paragraph(()), *render_node_parts(state, node))
-        return Document(((format_node_label(node), Role.STRONG),), paragraphs, shows_members=True)
+        name = format_node_label(node)
+        return Document(((state.short_names.get(name, name), Role.STRONG),), paragraphs, shows_members=True)

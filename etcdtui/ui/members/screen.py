@@ -34,6 +34,7 @@ from etcdtui.ui.members.diagnosis_text import (
 )
 from etcdtui.ui.messages import ReplaceRequested
 from etcdtui.ui.rendering.long_names import replace_names
+from etcdtui.ui.rendering.prose import shorten_prose
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.clipboard import copy_text
@@ -270,12 +271,13 @@ class MemberScreen(DocumentScreen):
 
     def _render_diagnosis(self, state: ScreenState, diagnosis: DiagnosisReport) -> list[Paragraph]:
         next_step, names = self._choose_next_step(state), state.short_names
-        # The title has the full name, and so has the step, which may be a command.
         layers = tuple(
             replace(layer, summary=replace_names(layer.summary, names)) for layer in diagnosis.layers
         )
         headline, *rest = render_diagnosis(
-            replace(diagnosis, layers=layers), next_step, read_only=self.app.cluster.read_only
+            replace(diagnosis, layers=layers, step=shorten_prose(diagnosis.step, names)),
+            next_step,
+            read_only=self.app.cluster.read_only,
         )
         paragraphs = [
             *self._render_error(),

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.cluster.health import MemberHealth, MemberState
@@ -13,11 +14,17 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, make_slow_member_key
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import format_duration, sanitize
-from etcdtui.ui.finding_text import make_finding_entry, render_evidence, render_finding_evidence
+from etcdtui.ui.finding_text import (
+    make_finding_entry,
+    render_evidence,
+    render_finding_evidence,
+    shorten_finding,
+)
 from etcdtui.ui.members.diagnosis_text import apply_next_step, render_conclusion, render_layers
 from etcdtui.ui.members.node_ref import (
     format_node_label,
 )
+from etcdtui.ui.rendering.prose import shorten_prose
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.rendering.symbols import MEMBER_STATE_SYMBOLS, SEVERITY_SYMBOLS, describe_member_state
 from etcdtui.ui.screen_state import ScreenState
@@ -42,8 +49,9 @@ def render_member_verdict(
         is_stated = stating is not None
         # Without quorum, the banner has the one step for all members.
         has_banner_step = any(finding.code is FindingCode.QUORUM_LOST for finding in visible)
+        advised = apply_next_step(diagnosis, next_step)
         headline, *rest = render_conclusion(
-            apply_next_step(diagnosis, next_step),
+            replace(advised, step=shorten_prose(advised.step, state.short_names)),
             next_step,
             state.read_only,
             is_narrow=True,
@@ -65,7 +73,7 @@ def render_member_verdict(
     if finding is not None:
         if any(other.key == finding.key for other in visible):
             return [*paragraphs, *render_finding_evidence(finding)]
-        return list(make_finding_entry(finding).paragraphs)
+        return list(make_finding_entry(shorten_finding(finding, state.short_names)).paragraphs)
     if row.problem is not None:
         paragraphs.append(Paragraph(((f"  {sanitize(row.problem.message, 1000)}", Role.PLAIN),), 2))
     purpose = "see the evidence" if state.view.origin else "check it from every host"
@@ -107,7 +115,8 @@ def render_node_verdict(
     if problem is None:
         return [Paragraph(((f"{format_node_label(node)} has no member", Role.STRONG),))]
     symbol = ("… ", Role.WARN) if problem.step.kind is NextStepKind.WAIT else ("✗ ", Role.BAD)
-    step = Paragraph((("  → ", Role.KEY), (sanitize(problem.step.message, 1000), Role.PLAIN)), 4)
+    message = shorten_prose(problem.step.message, state.short_names)
+    step = Paragraph((("  → ", Role.KEY), (sanitize(message, 1000), Role.PLAIN)), 4)
     reasons = problem.diagnosis.reasons if problem.diagnosis else ()
     return [
         Paragraph((symbol, (sanitize(problem.summary, 1000), Role.STRONG)), 2),

@@ -29,7 +29,9 @@ def render_activity(run: DisplayedRun) -> list[Paragraph]:
 def _render_step(run: DisplayedRun, step: Step, *, is_current: bool) -> list[Paragraph]:
     record = run.records[step.key]
     symbol, role = choose_step_symbol(run, step)
-    paragraphs = [Paragraph(((f"{symbol} ", role), (sanitize(step.title, 200), Role.STRONG)), 2)]
+    paragraphs = [
+        Paragraph(((f"{symbol} ", role), (run.format_step_title(step.title, step), Role.STRONG)), 2)
+    ]
     # While a command runs, it is shown above the panes.
     is_shown_above = record.state is StepState.RUNNING and run.is_running
     if record.has_run and isinstance(step.action, HostCommand | HostJob) and not is_shown_above:
@@ -40,7 +42,7 @@ def _render_step(run: DisplayedRun, step: Step, *, is_current: bool) -> list[Par
     is_in_banner = is_current and run.finished is not None and record.message in run.finished.message
     if record.state in COMPLETED_STATES and record.message and not is_in_banner:
         message_role = Role.WARN if record.warning else Role.MUTED
-        paragraphs.append(Paragraph(((f"{INDENT}{sanitize(record.message, 1000)}", message_role),), 2))
+        paragraphs.append(Paragraph(((f"{INDENT}{run.format_prose(record.message)}", message_role),), 2))
     return paragraphs
 
 

@@ -89,7 +89,7 @@ def render_run_banner(run: DisplayedRun, width: int) -> list[Line]:
     if run.finished is not None:
         symbol, role = get_result_symbol(run.finished)
         return _wrap_message(
-            ((f"{symbol} ", role), (sanitize(run.finished.message, 4000), Role.STRONG)), width
+            ((f"{symbol} ", role), (run.format_prose(run.finished.message, 4000), Role.STRONG)), width
         )
     if not run.has_started:
         return _render_plan_banner(run, width)
@@ -120,7 +120,7 @@ def _render_plan_banner(run: DisplayedRun, width: int) -> list[Line]:
     if not procedure.warning:
         return []
     lines = _wrap_message(
-        (("▲ NOT RECOMMENDED: ", Role.WARN), (sanitize(procedure.warning, 1000), Role.WARN)), width
+        (("▲ NOT RECOMMENDED: ", Role.WARN), (run.format_prose(procedure.warning), Role.WARN)), width
     )
     if procedure.alternative_command:
         lines += render_user_command(procedure.alternative_command, width, "y to copy")

@@ -78,7 +78,7 @@ def render_phase_preview(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]
     if phase is run.phases[0] and run.procedure.summary and run.procedure.reasons and not run.has_started:
         paragraphs.append(Paragraph((("Why this plan", Role.STRONG),)))
         paragraphs += [
-            Paragraph((("· ", Role.MUTED), (sanitize(reason, 1000), Role.PLAIN)), 2)
+            Paragraph((("· ", Role.MUTED), (run.format_prose(reason), Role.PLAIN)), 2)
             for reason in run.procedure.reasons
         ]
         return paragraphs
@@ -108,20 +108,23 @@ def _render_step_preview(run: DisplayedRun, step: Step) -> list[Paragraph]:
     record = run.records[step.key]
     symbol, role = choose_step_symbol(run, step)
     host = f"  on {sanitize(step.host, 200)}" if step.host not in step.title else ""
-    title = ((f"{symbol} ", role), (sanitize(step.title, 200), Role.STRONG), (host, Role.MUTED))
-    paragraphs = [Paragraph(title, 2), Paragraph(((f"  {sanitize(step.explanation, 2000)}", Role.PLAIN),), 2)]
+    title = ((f"{symbol} ", role), (run.format_step_title(step.title, step), Role.STRONG), (host, Role.MUTED))
+    paragraphs = [
+        Paragraph(title, 2),
+        Paragraph(((f"  {run.format_prose(step.explanation, 2000)}", Role.PLAIN),), 2),
+    ]
     if user_commands := list_user_commands(step):
         paragraphs += _render_user_commands(user_commands, Role.ADVICE)
     elif step.argv:
         command = sanitize(format_typed_command(step.argv), 2000)
         paragraphs.append(Paragraph((("  $ ", Role.KEY), (command, Role.ADVICE)), 4))
     if record.state in FINISHED_STATES and record.message and not record.is_prechecking:
-        paragraphs.append(_make_labelled_row("result", sanitize(record.message, 1000)))
+        paragraphs.append(_make_labelled_row("result", run.format_prose(record.message)))
     elif step.gate.kind is GateKind.PHRASE:
         paragraphs.append(_make_labelled_row("you type", sanitize(step.gate.phrase)))
-    paragraphs += [
-        _make_labelled_row(*_describe_change(change, record), Role.MUTED) for change in step.changes or ()
-    ]
+    for change in step.changes or ():
+        label, clause = _describe_change(change, record)
+        paragraphs.append(_make_labelled_row(label, run.format_prose(clause), Role.MUTED))
     return [*paragraphs, *render_output(record)]
 
 

@@ -33,6 +33,7 @@ from etcdtui.ui.procedure.timing import (
     render_step_progress,
     render_step_time,
 )
+from etcdtui.ui.rendering.prose import shorten_prose
 from etcdtui.ui.rendering.styled_text import Line, Role, fit_to_width, muted_line, truncate_lines, wrap_line
 
 MAX_NAMES_PER_GROUP = 6
@@ -93,7 +94,7 @@ def _render_facts_for_state(run: DisplayedRun, width: int, reason_for: UserChoic
     """Render what suits the run's state: next steps, the plan's summary, a question, or progress."""
     step = run.current_step
     if run.finished is not None:
-        next_steps = _render_next_steps(run.finished.next_steps, width)
+        next_steps = _render_next_steps(run, run.finished.next_steps, width)
         groups = _render_item_groups(run.finished.item_groups, width)
         return [*next_steps, *([()] if next_steps and groups else []), *groups]
     if not run.has_started:
@@ -117,10 +118,10 @@ def _render_facts_for_state(run: DisplayedRun, width: int, reason_for: UserChoic
     return _render_progress(run, step, width)
 
 
-def _render_next_steps(steps: Sequence[str], width: int) -> list[Line]:
+def _render_next_steps(run: DisplayedRun, steps: Sequence[str], width: int) -> list[Line]:
     lines: list[Line] = [(("Next", Role.STRONG),)] if steps else []
     for number, text in enumerate(steps, 1):
-        step = ((f" {number}  ", Role.KEY), (sanitize(text, 1000), Role.PLAIN))
+        step = ((f" {number}  ", Role.KEY), (run.format_prose(text), Role.PLAIN))
         lines += wrap_line(step, width, 4)
     return lines
 
@@ -176,11 +177,11 @@ def _measure_label_column(facts: LabelledLines) -> int:
 
 
 def render_labelled_facts(facts: LabelledLines, width: int) -> list[Line]:
-    """Render each fact in at most two lines, with its label in a separate column."""
+    """Render each fact in at most two lines, with its label in a separate column. Names stay whole."""
     indent = _measure_label_column(facts)
     lines: list[Line] = []
     for label, text in facts:
-        line = ((f"{label:<{indent}}", Role.MUTED), (sanitize(text, 1000), Role.PLAIN))
+        line = ((f"{label:<{indent}}", Role.MUTED), (shorten_prose(sanitize(text, 1000), {}), Role.PLAIN))
         lines += truncate_lines(wrap_line(line, width, indent), 2, width)
     return lines
 
@@ -264,7 +265,7 @@ def _render_upcoming_gate(gate: Gate, width: int) -> list[Line]:
 def _render_progress(run: DisplayedRun, step: Step, width: int) -> list[Line]:
     """Render the running step, its time and progress, what it is waiting for, and its command."""
     record = run.records[step.key]
-    title: Line = (("● ", Role.ADVICE), (f"{sanitize(step.title, 200)}  ", Role.STRONG))
+    title: Line = (("● ", Role.ADVICE), (f"{run.format_step_title(step.title, step)}  ", Role.STRONG))
     lines = wrap_line((*title, *render_step_time(run, step)), width, 2)
     if progress := render_step_progress(run, step):
         lines += wrap_line((("  ", Role.PLAIN), *progress), width, 2)
@@ -274,7 +275,7 @@ def _render_progress(run: DisplayedRun, step: Step, width: int) -> list[Line]:
         host = muted_line(f"  on {sanitize(step.host, 100)}") if step.host not in step.title else ()
         lines += truncate_lines(wrap_line((*command, *host), width, 4), MAX_COMMAND_LINES, width)
     elif len(lines) < PROGRESS_LINES:
-        explanation = wrap_line(muted_line(f"  {sanitize(step.explanation, 1000)}"), width, 2)
+        explanation = wrap_line(muted_line(f"  {run.format_prose(step.explanation)}"), width, 2)
         lines += truncate_lines(explanation, PROGRESS_LINES - len(lines), width)
     return [*lines, *[()] * (PROGRESS_LINES - len(lines))]
 

@@ -68,7 +68,7 @@ def render_next_step(run: DisplayedRun, state: ScreenState | None, width: int) -
         line = (("⏎ ", Role.KEY), (plan.label, Role.STRONG), (note, Role.MUTED))
     elif step is not None and run.finished is not None and step.message not in run.finished.next_steps:
         subject = f"{step.node}: " if step.node not in step.message else ""
-        line = (("→ ", Role.KEY), (sanitize(subject + step.message, 1000), Role.PLAIN))
+        line = (("→ ", Role.KEY), (run.format_prose(subject + step.message), Role.PLAIN))
     else:
         return []
     return truncate_lines(wrap_line(line, width, 2), MAX_STEP_LINES, width)

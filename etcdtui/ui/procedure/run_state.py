@@ -10,11 +10,12 @@ from rich.cells import cell_len
 
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.phases import PlanPhase, group_into_phases
-from etcdtui.procedures.engine.procedure import Gate, Procedure, Step
+from etcdtui.procedures.engine.procedure import Gate, ManualTask, Procedure, Step
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.text import format_duration, format_size, sanitize, sanitize_lines
 from etcdtui.ui import keys
 from etcdtui.ui.ports import EngineHandle, InterruptedRun
+from etcdtui.ui.rendering.prose import shorten_prose
 from etcdtui.ui.rendering.styled_text import (
     Line,
     Role,
@@ -101,7 +102,21 @@ class DisplayedRun:
         self.earlier: EarlierDurations | None = None  # None until the journal is read
         self.confirmed_with_plan: Step | None = None  # the step whose command the user saw before starting
         self.previous_result: DisplayedRun | None = None  # the result from which this plan was opened
+        self.short_names: dict[str, str] = {}  # set once, because nodes come and go during a run
         self._last_event_at = 0.0
+
+    def format_prose(self, text: str, limit: int = 1000) -> str:
+        """Sanitize and shorten a text. The title, the summary and the questions name their target in full."""
+        return shorten_prose(sanitize(text, limit), self.short_names)
+
+    def format_step_title(self, title: str, *steps: Step) -> str:
+        """A step that changes something, is confirmed or is done by hand names its target in full."""
+        if any(
+            step.changes or step.gate.kind is not GateKind.NONE or isinstance(step.action, ManualTask)
+            for step in steps
+        ):
+            return sanitize(title, 200)
+        return self.format_prose(title, 200)
 
     @property
     def has_started(self) -> bool:

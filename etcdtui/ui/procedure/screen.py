@@ -172,6 +172,8 @@ class ProcedureScreen(BasePage):
         if not self.is_running:
             return  # the screen has been closed
         run = self.run
+        if not run.short_names and self.app.state is not None:
+            run.short_names = self.app.state.short_names
         current = run.current_step
         if self._error_message == CHECKS_RUNNING_MESSAGE and run.upcoming_gate.kind is GateKind.NONE:
             self._error_message = ""  # the checks have ended

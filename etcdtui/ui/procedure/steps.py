@@ -60,7 +60,7 @@ def measure_step_rows(run: DisplayedRun) -> int:
     ]
     return max(
         prefix_width
-        + cell_len(title)
+        + cell_len(run.format_step_title(title, *steps))
         + NOTE_GAP
         + max(USUAL_NOTE_WIDTH, cell_len(describe_user_input(steps)))
         for prefix_width, title, steps in rows
@@ -142,7 +142,9 @@ def _render_row(run: DisplayedRun, phase: PlanPhase, width: int, number: int | N
     note = f"{' ' * NOTE_GAP}{note}" if note else ""
     prefix_width = measure_width(prefix)
     title_width = max(MIN_TITLE_WIDTH, width - prefix_width - cell_len(note))
-    first_line, *other_lines = wrap_line(((sanitize(phase.title, 200), title_role),), title_width)
+    first_line, *other_lines = wrap_line(
+        ((run.format_step_title(phase.title, *phase.steps), title_role),), title_width
+    )
     title = fit_to_width(to_plain_text(first_line).rstrip(), title_width)
     is_waiting = symbol == STEP_SYMBOLS[StepState.WAITING]
     return [
