@@ -5,10 +5,13 @@ from functools import partial
 
 import pytest
 
+from etcdtui.errors import NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.procedures.backup.adopt import adopt_backup
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.replace.steps.backup_steps import may_continue_without_backup
 from etcdtui.procedures.restore.steps import database_copies
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim import host_scripts
@@ -269,3 +272,12 @@ def test_replacement_after_the_restore_asks_once_to_go_on_without_a_backup(simul
     assert question.gate.action == "Continue without"
     etcdtui.wait(60)
     assert dict(etcdtui.plan(ReplaceRequest(node=NODE_3)).summary)["Backup"] == "offered first"
+
+
+@CI
+def test_lone_member_waits_for_a_backup_if_its_refusal_can_pass(simulate):
+    _, etcdtui = simulate(lose_two_hosts, release="4.19", delays=SHORT_DELAYS)
+    etcdtui.complete(etcdtui.plan_quorum_restore())
+    view = etcdtui.monitor.view()
+    codes = {code for code in Refusal if may_continue_without_backup(view, NotAllowed("No.", code=code))}
+    assert codes == {Refusal.ROLLOUT_RUNNING}

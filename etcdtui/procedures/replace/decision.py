@@ -301,7 +301,7 @@ class Replacement:
     members: tuple[ReplaceDecision, ...]
     backup: BackupDecision | None = None
     accept: tuple[AcceptableRisk, ...] = ()
-    omits_backup: bool = False  # it asks to go on without one, instead of waiting for one
+    no_backup_reason: str = ""  # if set, it asks to go on without one, instead of waiting for one
 
     @property
     def overrides(self) -> Any:

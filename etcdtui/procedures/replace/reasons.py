@@ -18,7 +18,7 @@ from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement, Re
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
 from etcdtui.procedures.replace.inventory import count_node_members
 from etcdtui.procedures.replace.providers import get_provider
-from etcdtui.procedures.replace.steps.backup_steps import summarize_backup
+from etcdtui.procedures.replace.steps.backup_steps import BACKUP_OFFER_SUMMARY, describe_reused_backup
 from etcdtui.text import format_count, join_with_and, sanitize
 
 _CAUSE_SUMMARIES = {
@@ -51,9 +51,16 @@ def build_summary(view: ClusterView, replacement: Replacement) -> LabelledLines:
         ("Host", get_provider(first).summarize()),
         ("Address", _summarize_address(view, first)),
         ("Secrets", _KEPT_SECRETS_SUMMARY if first.platform.kept_secrets else ""),
-        ("Backup", summarize_backup(view, replacement)),
+        ("Backup", _summarize_backup(view, replacement)),
     )
     return tuple((label, text) for label, text in lines if text)
+
+
+def _summarize_backup(view: ClusterView, replacement: Replacement) -> str:
+    if replacement.no_backup_reason:
+        return "not possible now; take one when a second member has joined"
+    new_backup = BACKUP_OFFER_SUMMARY if replacement.backup else "not possible from here (press d on step 2)"
+    return describe_reused_backup(view) or new_backup
 
 
 def describe_possible_successor(view: ClusterView, node: ClusterNode, decision: ReplaceDecision) -> str:

@@ -59,7 +59,7 @@ from etcdtui.procedures.replace.step_order import list_steps
 from etcdtui.procedures.replace.steps import node_steps
 from etcdtui.procedures.replace.steps.backup_steps import (
     describe_endangered_backup,
-    is_backup_worth_waiting_for,
+    may_continue_without_backup,
 )
 from etcdtui.procedures.replace.verdict import judge_exchange, judge_node, judge_removal, refuse_retirement
 from etcdtui.text import join_with_and, sanitize
@@ -144,7 +144,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     first = build_decision(request, context, node, judgement)
     decisions, other_judgements = _include_other_failed_members(request, context, first)
     decisions = _include_other_lost_machines(context, decisions)
-    backup_decision, backup_obstacles = _plan_backup(view, cluster, procedure_id, now)
+    backup_decision, backup_refusal = _plan_backup(view, cluster, procedure_id, now)
     obstacles = [] if first.is_removal_only else make_risk_intent(first).list_obstacles(view)
     risks = list_risks(obstacles)
     reasons = (
@@ -154,11 +154,13 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
             for reason in list_reasons(view, decision, now, has_risks=bool(risks))
         ),
         *explain_joint_replacement(decisions),
-        *backup_obstacles,
+        *([f"No backup can be taken now: {backup_refusal}"] if backup_refusal else ()),
     )
     decisions = tuple(replace(decision, merges_questions=True) for decision in decisions)
-    omits_backup = backup_decision is None and not is_backup_worth_waiting_for(view)
-    replacement = Replacement(decisions, backup_decision, risks, omits_backup)
+    no_backup_reason = ""
+    if backup_refusal and may_continue_without_backup(view, backup_refusal):
+        no_backup_reason = backup_refusal.message
+    replacement = Replacement(decisions, backup_decision, risks, no_backup_reason)
     procedure = build(procedure_id, view.name, replacement, reasons)
     for decision in decisions:
         server = request.further_servers.get(decision.target.name, request.server)
@@ -423,18 +425,20 @@ def _build_further_decision(
 
 def _plan_backup(
     view: ClusterView, cluster: ClusterAccess, procedure_id: str, now: float
-) -> tuple[BackupDecision | None, tuple[str, ...]]:
+) -> tuple[BackupDecision | None, NotAllowed | None]:
     """Return the decision for a backup within this procedure, or None and the reason why none is possible."""
     try:
         procedure = backup_plan.plan_backup(
             view, cluster.get_layout, cluster.backup_locations, procedure_id=procedure_id, now=now
         )
     except NotAllowed as exc:
-        return None, (f"No backup can be taken now: {exc.message}",)
+        return None, exc
     name = next((host.node or host.name for host in view.hosts if host.name == procedure.decision.host), "")
     if name in find_restore_pods(view):  # which may stay until this replacement has added a member
-        return None, (f"No backup is offered, because its script fails while {name} runs the restore pod.",)
-    return procedure.decision, ()
+        return None, NotAllowed(
+            f"The backup script fails while {name} runs the restore pod.", code=Refusal.ROLLOUT_RUNNING
+        )
+    return procedure.decision, None
 
 
 def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple[str, ...] = ()) -> Procedure:

@@ -6,8 +6,10 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
+from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_cli_command, format_download_hint
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.storage.backup_inventory import (
     find_latest_current_backup,
     find_newest_backup_if_only_on,
@@ -60,21 +62,14 @@ def describe_endangered_backup(view: ClusterView, hosts: Sequence[str]) -> str:
     )
 
 
-def is_backup_worth_waiting_for(view: ClusterView) -> bool:
-    """Return False for a lone member without a recent backup, as after a restore.
+def may_continue_without_backup(view: ClusterView, refusal: NotAllowed) -> bool:
+    """Return whether waiting for a backup may be useless, as after a restore.
 
-    What prevents its backup, a rollout or the restore pod, may last until a second member has joined.
+    A lone member's rollout, and so its restore pod, may last until a second member has joined.
     """
     member_list = view.member_list
     is_alone = not isinstance(member_list, Unknown) and len(member_list.members) == 1
-    return not is_alone or bool(describe_reused_backup(view))
-
-
-def summarize_backup(view: ClusterView, replacement: Replacement) -> str:
-    if replacement.omits_backup:
-        return "not possible now; take one when a second member has joined"
-    new_backup = BACKUP_OFFER_SUMMARY if replacement.backup else "not possible from here (press d on step 2)"
-    return describe_reused_backup(view) or new_backup
+    return is_alone and refusal.code is Refusal.ROLLOUT_RUNNING and not describe_reused_backup(view)
 
 
 def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement) -> tuple[Step, ...]:
@@ -82,8 +77,8 @@ def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement)
 
     If no backup can be taken from here, only the last step is built.
     """
-    if replacement.omits_backup:
-        return (_make_no_backup_step(),)
+    if replacement.no_backup_reason:
+        return (_make_no_backup_step(replacement.no_backup_reason),)
     decision = replacement.backup
     prompt = "Take a backup first? Without one, a failed replacement cannot be undone."
     optional_steps: tuple[Step, ...] = ()
@@ -176,18 +171,17 @@ def _make_fresh_backup_step(*, is_possible: bool) -> Step:
     )
 
 
-def _make_no_backup_step() -> Step:
+def _make_no_backup_step(reason: str) -> Step:
     title = "Continue without a fresh backup"
-    prompt = (
-        "No backup can be taken now, and that may last until a second member joins. Continue without one?"
-    )
-    risk = ("Risk", "Until then, recent writes exist only on the remaining member.")
+    prompt = "A backup may be impossible until a second member joins. Continue without one?"
+    facts = (("Reason", reason), ("Risk", "Until then, recent writes exist only on the remaining member."))
     return Step(
         key="without backup",
         title=title,
         explanation=prompt,
         phase=title,
-        gate=Gate(GateKind.CONFIRM, prompt=prompt, facts=(risk,), action="Continue without"),
+        gate=Gate(GateKind.CONFIRM, prompt=prompt, facts=facts, action="Continue without"),
+        already_done=check_fresh_backup,
         skippable=False,
     )
 
