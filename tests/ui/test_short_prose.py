@@ -28,12 +28,15 @@ LAB = Path("/tmp/etcdtui-1234abcd")
     "pattern",
     [
         "Press Enter on {short} to diagnose it.",
-        "If {short} stays NotReady: oc describe node {whole}",
-        "Check {short}: ping {whole}",
+        "If {whole} stays NotReady: oc describe node {whole}",
+        "Check {whole}: ping {whole}",
         "Use :replace {whole} to go on. Then wait for {short}.",
         "Make “ssh {whole}” work.",
         "Type {whole}.",
         "Power off {whole}.",
+        "Keep {whole} off.",
+        "If {whole} is being retired, drain it.",
+        "This would erase all disks of {whole}.",
         "Set its hostname to {whole}.",
     ],
 )

@@ -31,7 +31,6 @@ from etcdtui.ui.backups.symbols import (
     sort_copies_by_safety,
 )
 from etcdtui.ui.rendering.document_rows import TITLE_WIDTH, make_heading, make_titled_row
-from etcdtui.ui.rendering.host_roots import abbreviate_lab_directory
 from etcdtui.ui.rendering.styled_text import Line, Paragraph, Role, fit_to_width
 
 if TYPE_CHECKING:
@@ -310,7 +309,7 @@ def _render_copy(copy: BackupCopy) -> Iterator[Paragraph]:
     text, role = format_copy_status(copy)
     location_label = f"{format_location_name(copy.location)}  ".ljust(TITLE_WIDTH)
     yield Paragraph(((location_label, Role.STRONG), (text, role)), TITLE_WIDTH)
-    yield make_titled_row("", abbreviate_lab_directory(sanitize(copy.file_set.directory, 1000)), Role.MUTED)
+    yield make_titled_row("", sanitize(copy.file_set.directory, 1000), Role.MUTED)
     for file in copy.file_set.files:
         mode = f"  mode {file.mode:o}" if copy.location.kind is not LocationKind.STORE else ""
         permissions_warning = "  ▲ readable by others" if mode and file.mode & 0o077 else ""

@@ -8,23 +8,25 @@ from collections.abc import Mapping
 from etcdtui.ui.rendering.host_roots import abbreviate_lab_directory
 from etcdtui.ui.rendering.long_names import replace_names
 
-# From the first sign of something to type or to destroy, a sentence stays as it is.
-# The signs are generous, because a false match only leaves a long name.
-_VERBATIM = re.compile(
-    r"""(
-        (?: [“"`$] | :\ ?[a-z] | \ --?[a-z]
-          | (?<![\w/.-]) (?: oc|kubectl|ssh|scp|sudo|etcdtui|etcd[cu]tl|mv|cp|rm
-                          | (?i: run|type|power|reboot|delete|remove|\w*name[ds]?) ) \b
-        )
-        .*? (?: \.\ (?=[A-Z]) | $ )
-    )""",
-    re.VERBOSE | re.DOTALL,
+# A sentence with any sign of something to type or to destroy stays as it is: in a console, the prefix tells
+# clusters apart. The signs are generous, because a false match only leaves a long name.
+_VERBATIM_SIGN = re.compile(
+    r"""[“"`$] | :\ ?[a-z] | \ --?[a-z]
+      | (?<![\w/.-]) (?: oc|kubectl|ssh|scp|sudo|etcdtui|etcd[cu]tl|mv|cp|rm ) \b
+      | \b (?i: run|type|off|\w*name[ds]?
+              | (?:power|reboot|restart|stop|delet|remov|drain|eras|wip|rebuil|reinstall)\w* ) \b""",
+    re.VERBOSE,
 )
+_SENTENCE_START = re.compile(r"(?<=\. )(?=[A-Z])")
 
 
 def shorten_prose(text: str, short_names: Mapping[str, str]) -> str:
-    if abbreviate_lab_directory(replace_names(text, short_names)) == text:
+    def shorten(part: str) -> str:
+        return abbreviate_lab_directory(replace_names(part, short_names))
+
+    if shorten(text) == text:
         return text  # the usual case, on every redraw
-    parts = _VERBATIM.split(text)
-    parts[::2] = [abbreviate_lab_directory(replace_names(part, short_names)) for part in parts[::2]]
-    return "".join(parts)
+    sentences = _SENTENCE_START.split(text)
+    return "".join(
+        sentence if _VERBATIM_SIGN.search(sentence) else shorten(sentence) for sentence in sentences
+    )
