@@ -276,6 +276,7 @@ def test_graphs_with_data_share_the_room_of_those_without(size: Size, count: int
     view = keep_metrics(make_view(), *tuple(GraphMetric)[-count:])
     lines = draw_graphs(view, GraphOptions(GraphMetric.READ, 120, colour=True), *size)
     assert "".join(lines).count("└") == count and "No samples" not in "".join(lines)
+    assert f"No data: {METRIC_TITLES[GraphMetric.READ]}" in "".join(lines)
     assert all(size[0] - 4 <= len(line) <= size[0] for line in lines if "└" in line)
 
 

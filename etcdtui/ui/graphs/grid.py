@@ -158,6 +158,9 @@ def render_graphs(state: ScreenState, options: GraphOptions, width: int, height:
     use_braille = options.colour and len(names) <= len(LINE_ROLES)
     highlighted = names.index(options.highlighted_member) if options.highlighted_member in names else None
     graphs, metrics = [], list_metrics(state)
+    missing = ", ".join(METRIC_TITLES[metric] for metric in METRICS if metric not in metrics)
+    if missing and view.origin is None and height >= MIN_HEIGHT_FOR_NOTES:
+        notes += truncate_lines(wrap_line(muted_line(f"No data: {missing}"), width), 1, width)
     for metric in list_page_metrics(options.metric, width, height, metrics):
         own_lines, prometheus_lines = (
             tuple((names.index(name), series) for name, series in source.select_series(metric, start).items())
