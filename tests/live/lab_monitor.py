@@ -29,12 +29,16 @@ from etcdtui.model.findings.finding import Finding
 from etcdtui.model.sources.unknown import UnknownReason
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import are_invariants_checked, are_logins_finished
+from etcdtui.procedures.engine.session import Intervals
 from tests.live.labs import Lab
 from tests.support.waiting import PROCEDURE_TIMEOUT, poll_until
 
 MIN_ROW_UPDATES = 3  # updates of a row until it counts as monitored
 OBSERVE_INTERVAL = 0.05  # seconds; each observation assesses the cluster, and holds up the watchers
 REFRESH_INTERVAL = 3.0  # seconds; each refresh probes all hosts in full
+
+# A lab's rollouts take seconds, so the pauses that suit a real cluster would be a large part of a test.
+LAB_INTERVALS = Intervals(goal_poll_interval=0.5, max_goal_poll_interval=1.0, max_host_api_poll_interval=2.0)
 
 
 @dataclass(frozen=True)

@@ -17,7 +17,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
-from tests.live.lab_monitor import LabMonitor
+from tests.live.lab_monitor import LAB_INTERVALS, LabMonitor
 from tests.live.labs import Lab
 from tests.support.waiting import PROBE_INTERVAL, PROCEDURE_TIMEOUT, WAIT_TIMEOUT, poll_until
 
@@ -27,7 +27,7 @@ class RepairRun:
 
     def __init__(self, monitor: LabMonitor, plan: Procedure, journal: Journal) -> None:
         self.plan, self.events = plan, list[Event]()
-        self.engine = Engine(plan, monitor.cluster, journal, self._emit)
+        self.engine = Engine(plan, monitor.cluster, journal, self._emit, intervals=LAB_INTERVALS)
 
     def run(self) -> Finished:
         return self.engine.run()

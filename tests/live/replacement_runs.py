@@ -26,7 +26,7 @@ from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.replace.steps.operator_steps import GUARD_ON_KEY
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
-from tests.live.lab_monitor import LabMonitor
+from tests.live.lab_monitor import LAB_INTERVALS, LabMonitor
 from tests.support.waiting import PROBE_INTERVAL, WAIT_TIMEOUT, poll_until
 
 FAILED_NODE = "masternode3"
@@ -65,7 +65,7 @@ class AutoAnsweredRun:
         self.events: list[Event] = []
         self.tries = 0
         self._hooks = dict(hooks or {})
-        self.engine = Engine(plan, monitor.cluster, journal, self._emit)
+        self.engine = Engine(plan, monitor.cluster, journal, self._emit, intervals=LAB_INTERVALS)
 
     def run(self) -> Finished:
         return self.engine.run()

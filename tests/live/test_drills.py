@@ -18,6 +18,7 @@ from etcdtui.drill.catalogue import M2, M3, find_drill
 from etcdtui.drill.debrief import evaluate_drill
 from etcdtui.drill.definitions import Mistake
 from etcdtui.drill.observer import ObservedCluster
+from etcdtui.drill.pace import DEMO_INTERVALS
 from etcdtui.drill.run import DrillSession
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
@@ -113,7 +114,7 @@ class DrillPlayer:
                 time.sleep(1)
             engine.answer(user_answer)
 
-        engine = Engine(plan, self.cluster, self.journal, answer)
+        engine = Engine(plan, self.cluster, self.journal, answer, intervals=DEMO_INTERVALS)
         return engine.run()
 
     def assert_goal_reached(self) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from itertools import count
 from pathlib import Path
 
@@ -10,7 +11,7 @@ from etcdtui.etcd.commands import make_etcdctl_command
 from etcdtui.openshift.host.host_output import parse_access
 from etcdtui.openshift.host.host_scripts import build_access_script
 from etcdtui.procedures.backup.backup_plan import BackupRequest
-from etcdtui.procedures.engine.engine import Engine, Intervals
+from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
@@ -18,7 +19,7 @@ from etcdtui.procedures.restore import plan
 from etcdtui.procedures.restore.surveying.survey import survey_hosts
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, StepState, UserChoice
-from tests.live.lab_monitor import LabMonitor
+from tests.live.lab_monitor import LAB_INTERVALS, LabMonitor
 from tests.support.waiting import WAIT_TIMEOUT
 
 RUN_NUMBERS = count(1)
@@ -32,7 +33,11 @@ class PhraseTypingRun:
     ) -> None:
         self.procedure, self._skipped_step = procedure, skipped_step
         self.engine = Engine(
-            procedure, monitor.cluster, journal, self._emit, intervals=Intervals(refresh_timeout=2.0)
+            procedure,
+            monitor.cluster,
+            journal,
+            self._emit,
+            intervals=replace(LAB_INTERVALS, refresh_timeout=2.0),
         )
         self.events: list[Event] = []
         self.typed_phrases: list[str] = []
