@@ -19,6 +19,7 @@ from etcdtui.openshift.operators import parse_rollout
 from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.operator.wait import STEADY_RENEWALS
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
@@ -60,12 +61,13 @@ class AutoAnsweredRun:
         plan: Procedure,
         journal: Journal,
         hooks: Mapping[tuple[str, StepState], StepHook] | None = None,
+        intervals: Intervals = LAB_INTERVALS,
     ) -> None:
         self.monitor, self.plan = monitor, plan
         self.events: list[Event] = []
         self.tries = 0
         self._hooks = dict(hooks or {})
-        self.engine = Engine(plan, monitor.cluster, journal, self._emit, intervals=LAB_INTERVALS)
+        self.engine = Engine(plan, monitor.cluster, journal, self._emit, intervals=intervals)
 
     def run(self) -> Finished:
         return self.engine.run()

@@ -10,6 +10,7 @@ from functools import partial
 
 import pytest
 
+from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
@@ -65,7 +66,7 @@ def read_revision():
 
 def run_until(last_step, monitor, plan, journal):
     hooks = {(last_step, StepState.DONE): lambda: run.engine.leave()}
-    run = AutoAnsweredRun(monitor, plan, journal, hooks)
+    run = AutoAnsweredRun(monitor, plan, journal, hooks, Intervals())
     return run, run.run()
 
 
