@@ -45,5 +45,5 @@ def test_restore_plan_warns_about_the_etcd_of_another_pod(tmp_path):
     run_etcdtui("api", "backup")
     with run_hosted_etcd(NODE), monitor_rig("ssh", tmp_path) as monitor:
         operations = Operations(monitor.cluster, tmp_path)
-        plan = operations.plan(RestoreRequest(operations.survey_for_restore()))
+        plan = operations.plan(RestoreRequest(operations.survey_for_restore(), host=NODE.name))
     assert f"the pod {NAMESPACE}/{POD} on {NODE.name}," in plan.warning

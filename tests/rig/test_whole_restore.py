@@ -10,6 +10,7 @@ from functools import partial
 
 import pytest
 
+from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.plan import RestoreRequest
@@ -34,6 +35,7 @@ from tests.rig.openshift import make_ssl_context, try_request
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 
 CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
+FIRST_HOST = ConfiguredHost(NODES[0].address, NODES[0].address)  # as --ssh names it
 NAMES = {"a", "b", "c"}
 
 
@@ -83,7 +85,7 @@ def complete(monitor, plan, journal):
 def test_caches_and_an_informer_follow_a_restore_and_its_undo(tmp_path):
     with (
         Reflector(BALANCER, CONFIGMAPS, BalancerConnection) as informer,
-        monitor_rig("ssh", tmp_path, kubeconfig=None) as monitor,
+        monitor_rig("ssh", tmp_path, kubeconfig=None, hosts=(FIRST_HOST,)) as monitor,
     ):
         operations, journal = Operations(monitor.cluster, tmp_path), Journal(tmp_path / "journal")
         write("a")
