@@ -31,6 +31,8 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "lost successor in a cluster of four": "exchange-api,4.14,4,api,resume,740343114,grown,"
+    "successor-removed:0:744:decision:paused:0",
     "lock of an undone restore that stays on a full disk": "enter-outage,4.16,3,ssh,resume,780057,"
     "login=new-token,backups=on-host,faults=lasting,power-cut,restored-before,lagging,chooses-host,"
     "fault-kubelet:1:0:planning:running:0,fault-disk-full:3:545:change:paused:0",
@@ -141,8 +143,6 @@ SLOW_FOUND_BUGS = {
     "fault-diverged:2:563:wait:left:0,api-hangs:0:563:wait:away:20,ssh-refused:3:563:wait:away:0",
     "second failure after an abandoned replacement in a grown cluster": "replace-unreachable,4.12,5,ssh,"
     "undo,403927998,misleading-names,grown,fault-wiped:2:592:before:left:0",
-    "lost successor in a cluster of four": "exchange-api,4.14,4,api,resume,740343114,grown,"
-    "successor-removed:0:744:decision:paused:0",
     "installed server whose Node is deleted": "replace-metal-same,4.19,3,ssh,resume,734433588,any-fault,"
     "slow-learner,skips,members-return:0:828:decision:running:0,host-renamed:2:256:planning:running:0",
     "learner whose installer has run already": "replace-half-metal,4.16,3,ssh,resume,734426859,slow-learner",

@@ -36,7 +36,7 @@ from etcdtui.procedures.obstacle_checks import (
     probe_members,
 )
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.registry import read_decision
+from etcdtui.procedures.replace.abandoned_runs import apply_abandoned_exchange, reopen_abandoned_place
 from etcdtui.procedures.replace.bare_metal.secret_steps import supply_secrets
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerRequired
 from etcdtui.procedures.replace.checks import make_risk_intent
@@ -100,30 +100,16 @@ class ReplaceRequest:
                     "Use :resume to continue that run, or to abandon it with a reason.",
                     code=Refusal.BUSY,
                 )
-        request, context = _reopen_abandoned_place(self, add_probes(_wait_for_late_api(context)))
+        request, context = self, add_probes(_wait_for_late_api(context))
+        if not self.retire:
+            runs = [run for run in context.list_runs() if run.kind == KIND]
+            if self.member_id is None and self.node:
+                reopened_view, node = reopen_abandoned_place(context.view, runs, self.node)
+                request, context = replace(self, node=node), replace(context, view=reopened_view)
+            context = replace(context, view=apply_abandoned_exchange(context.view, runs))
         view = context.view
         procedure = _plan_replacement(request, context, context.make_run_id(KIND))
         return add_debug_pod_steps(procedure, view, list_reachable_hosts(view))
-
-
-def _reopen_abandoned_place(
-    request: ReplaceRequest, context: PlanContext
-) -> tuple[ReplaceRequest, PlanContext]:
-    """Let the user ask again for a node that an abandoned run deleted, although nothing else misses it."""
-    if request.member_id is not None or request.retire or not request.node:
-        return request, context
-    known_names = {node.name for node in assess_cluster(context.view).nodes}
-    if request.node in known_names:
-        return request, context
-    for run in context.list_runs():
-        decision = read_decision(run) if run.kind == KIND and run.abandon_reason else None
-        if decision and any(member.target.name == request.node for member in decision.members):
-            view = replace(context.view, planned_voters=decision.members[0].platform.lasting_size)
-            names = {node.name for node in assess_cluster(view).nodes} - known_names
-            if names and request.node not in names:  # the place has no name, or that of a later attempt
-                request = replace(request, node=min(names))
-            return request, replace(context, view=view)
-    return request, context
 
 
 def _wait_for_late_api(context: PlanContext) -> PlanContext:

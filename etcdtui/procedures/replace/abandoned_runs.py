@@ -1,0 +1,48 @@
+"""Takes the size of the control plane from an abandoned replacement, where the cluster no longer shows it.
+
+``runs`` are this machine's replacements, newest first.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import replace
+from itertools import takewhile
+
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.procedures.journal.reader import RunRecord
+from etcdtui.procedures.registry import read_decision
+
+
+def apply_abandoned_exchange(view: ClusterView, runs: Sequence[RunRecord]) -> ClusterView:
+    """Keep the node that such an exchange has added from counting as growth of the control plane."""
+    newest_created_at = max((node.created_at for node in assess_cluster(view).nodes), default=0.0)
+    if view.now - newest_created_at >= NEW_OBJECT_SECONDS:
+        return view
+    for run in takewhile(lambda run: run.abandon_reason, runs):
+        decision = read_decision(run) if run.started_at <= newest_created_at <= run.entries[-1].at else None
+        if decision and decision.members[0].is_exchange:
+            return replace(view, planned_voters=decision.members[0].platform.lasting_size)
+    return view
+
+
+def reopen_abandoned_place(
+    view: ClusterView, runs: Sequence[RunRecord], name: str
+) -> tuple[ClusterView, str]:
+    """Let the user ask again for a node that an abandoned run deleted, although nothing else misses it.
+
+    Return the view to plan with, and the name that the node has there.
+    """
+    known_names = {node.name for node in assess_cluster(view).nodes}
+    if name in known_names:
+        return view, name
+    for run in runs:
+        decision = read_decision(run) if run.abandon_reason else None
+        if decision and any(member.target.name == name for member in decision.members):
+            view = replace(view, planned_voters=decision.members[0].platform.lasting_size)
+            names = {node.name for node in assess_cluster(view).nodes} - known_names
+            # The place may have no name, or that of a later attempt.
+            return view, min(names) if names and name not in names else name
+    return view, name
