@@ -35,7 +35,7 @@ from tests.rig.openshift import make_ssl_context, try_request
 pytestmark = [pytest.mark.rig, pytest.mark.usefixtures("rig")]
 
 CONFIGMAPS = "/api/v1/namespaces/default/configmaps"
-FIRST_HOST = ConfiguredHost(NODES[0].address, NODES[0].address)  # as --ssh names it
+FIRST_HOST = ConfiguredHost(NODES[0].name, NODES[0].address)  # the others are discovered
 NAMES = {"a", "b", "c"}
 
 
