@@ -6,11 +6,13 @@ its kubeconfig.
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
 from etcdtui.config import clusters
+from etcdtui.lab.api import audit
 from etcdtui.monitoring import Cluster
 from tests.live.lab_monitor import LabMonitor
 from tests.live.labs import Lab
@@ -37,3 +39,8 @@ def monitor_over_ssh(lab: Lab, directory: Path, *settings: str) -> Iterator[LabM
         yield monitor
     finally:
         cluster.close()
+
+
+def list_writers(lab: Lab) -> set[str]:
+    events = map(json.loads, audit.get_audit_log_path(lab.directory).read_text().splitlines())
+    return {event["user"]["username"] for event in events if event["verb"] not in ("get", "list")}

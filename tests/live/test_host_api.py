@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections.abc import Iterator
 from contextlib import closing
 from dataclasses import replace
@@ -12,16 +11,15 @@ import pytest
 
 from etcdtui.config import clusters
 from etcdtui.errors import AuthFailed, NotAllowed
-from etcdtui.lab.api import audit
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending
-from tests.live.lab_monitor import LabMonitor, monitor_lab
+from tests.live.lab_monitor import monitor_lab
 from tests.live.labs import Lab
-from tests.live.replacement_runs import FAILED_NODE, replace_member
+from tests.live.ssh_only import list_writers
 from tests.support.labs.restore_runs import (
     PhraseTypingRun,
     plan_lab_restore,
@@ -44,21 +42,6 @@ def open_without_login(lab: Lab, state: Path, **changes) -> Cluster:
     cluster = Cluster(config, state / "etcdtui")
     cluster.start()
     return cluster
-
-
-def list_writers(lab: Lab) -> set[str]:
-    events = map(json.loads, audit.get_audit_log_path(lab.directory).read_text().splitlines())
-    return {event["user"]["username"] for event in events if event["verb"] not in ("get", "list")}
-
-
-def test_member_is_replaced_with_nothing_but_ssh(lab, tmp_path):
-    with closing(open_without_login(lab, tmp_path)) as cluster:
-        monitor = LabMonitor(lab, cluster, tmp_path)
-        monitor.wait_until_healthy()
-        lab.run_action("damage-data", FAILED_NODE)
-        run = replace_member(monitor, tmp_path)
-    assert {"guard off", "secrets"} <= {step.key for step in run.plan.steps}
-    assert list_writers(lab) == {"system:admin"}
 
 
 def test_restore_finishes_although_it_deletes_the_token(lab, tmp_path):

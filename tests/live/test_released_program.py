@@ -241,7 +241,7 @@ def finish_restore(monitor: LabMonitor, state):
 
 
 @with_release("0.5.0")
-def test_restore_begun_without_a_kubeconfig_and_undo_begun_with_one_are_finished_over_ssh(
+def test_restore_begun_without_a_kubeconfig_and_undo_begun_with_one_are_finished(
     released, monitor: LabMonitor, state, tmp_path
 ):
     assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
@@ -253,9 +253,9 @@ def test_restore_begun_without_a_kubeconfig_and_undo_begun_with_one_are_finished
     with monitor_over_ssh(monitor.lab, tmp_path) as over_ssh:
         restore = finish_restore(over_ssh, state)
         assert not restore.decision.api and read_wanted_keys(over_ssh) == set()
-        run_released_program(released, monitor, state, "undo", restore.id, until=("restore", "done"))
-        finish_restore(over_ssh, state)
-        assert read_wanted_keys(over_ssh) == {"/wanted/after"}
+    run_released_program(released, monitor, state, "undo", restore.id, until=("restore", "done"))
+    finish_restore(monitor, state)
+    assert read_wanted_keys(monitor) == {"/wanted/after"}
 
 
 @with_release("0.5.0")

@@ -27,7 +27,7 @@ from tests.live.replacement_runs import (
     replace_member,
 )
 from tests.live.simulated_twin import SimulatedTwin
-from tests.live.ssh_only import monitor_over_ssh
+from tests.live.ssh_only import list_writers, monitor_over_ssh
 from tests.sim.faults import inject
 from tests.support.procedures import replacements
 from tests.support.waiting import poll_until
@@ -68,6 +68,7 @@ def test_lost_machine_is_replaced_with_only_ssh(tmp_path, monkeypatch):
         run = replace_member(monitor, tmp_path)
         assert "Approved: csr-" in run.get_done_message("csr client")
         assert LabClient(lab).list_nodes() == ["masternode1", "masternode2", "masternode4"]
+        assert list_writers(lab) == {"system:admin"}
         assert before <= read_key_revisions(monitor)
 
 
