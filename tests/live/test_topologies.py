@@ -19,7 +19,7 @@ pytestmark = pytest.mark.live
     [
         ("SingleReplica", 1, "the only member"),
         ("DualReplica", 2, "pacemaker"),
-        ("HighlyAvailableArbiter", 3, "2 of 3 members healthy"),
+        ("HighlyAvailableArbiter", 3, "Quorum holds without it (2 of 3)"),
     ],
 )
 def test_status_and_maintenance_advice_fit_the_topology(
@@ -35,7 +35,7 @@ def test_status_and_maintenance_advice_fit_the_topology(
             )
         )
         assert status["voters"] == voters
-        answer = run_etcdtui(tmp_path, "maintenance", "masternode1", *config).stdout
+        answer = run_etcdtui(tmp_path, "maintenance", "masternode1", "--json", *config).stdout
         assert message in answer and "The API has no node" not in answer
 
 
