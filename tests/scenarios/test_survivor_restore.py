@@ -265,6 +265,7 @@ def test_undo_returns_to_the_survivors_data_without_a_failed_step(simulate, unti
 def test_replacement_after_the_restore_asks_once_to_go_on_without_a_backup(simulate, release):
     _, etcdtui = simulate(lose_two_hosts, release=release, delays=SHORT_DELAYS)
     etcdtui.complete(etcdtui.plan_quorum_restore())
+    assert "the operators have not finished their rollouts" in etcdtui.user.messages["whole"]
     plan = etcdtui.plan(ReplaceRequest(node=NODE_2))
     assert dict(plan.summary)["Backup"] == "not possible now; take one when a second member has joined"
     etcdtui.complete(plan)

@@ -178,7 +178,7 @@ def _make_no_backup_step(reason: str) -> Step:
     return Step(
         key="without backup",
         title=title,
-        explanation=prompt,
+        explanation="A rollout waits for the missing nodes, so waiting for it here might never end.",
         phase=title,
         gate=Gate(GateKind.CONFIRM, prompt=prompt, facts=facts, action="Continue without"),
         already_done=check_fresh_backup,

@@ -187,7 +187,10 @@ def _check_cluster_healthy(context: StepContext, decision: RestoreTargets) -> Ch
     operators = view.platform.operators
     if isinstance(operators, Unknown):
         return check_without(operators, " ".join((*messages, "All their pods are ready.")))
-    messages.append("All their pods are ready, and no operator is progressing.")
+    if get_seen(view.platform.progressing_operators, ()):  # accepted only while hosts are off
+        messages.append("All their pods are ready, but the operators have not finished their rollouts.")
+    else:
+        messages.append("All their pods are ready, and no operator is progressing.")
     return CheckResult(True, " ".join(messages))
 
 
