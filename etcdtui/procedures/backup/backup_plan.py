@@ -58,6 +58,7 @@ from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import format_size, join_with_and, sanitize
 
 KIND = "backup"
+SILENCE_TIMEOUT = 5.0  # seconds for a member that has missed a poll to answer again
 TAKE_PHASE = "Take the backup"
 REFRESH_TIMEOUT = 10.0  # seconds to wait for all sources to be polled again
 SNAPSHOT_DIGEST_BYTES = 32  # the SHA-256 that is appended to the database in a snapshot
@@ -85,6 +86,12 @@ class BackupRequest:
         """
         # Two backups at once would slow each other down.
         require_no_other_run(context.list_runs(), KIND, context.now)
+        if (host := self.host) and host_selection.is_member_silent(context.view, host):
+            # No other host can stand in, and one slow answer must not cost a nightly backup.
+            view = context.cluster.wait(
+                lambda view: not host_selection.is_member_silent(view, host), SILENCE_TIMEOUT
+            )
+            context = replace(context, view=view, now=view.now)
         locations = context.cluster.backup_locations
         second_node = self.second_node
         if second_node is None:

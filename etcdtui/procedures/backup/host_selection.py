@@ -82,6 +82,11 @@ def compute_required_bytes(view: ClusterView) -> int:
     return 2 * max(sizes, default=0) + RESERVE_BYTES
 
 
+def is_member_silent(view: ClusterView, host: str) -> bool:
+    rows = (row for row in assess_cluster(view).health.members if row.host and row.host.name == host)
+    return any(row.problem and row.problem.fault is Fault.SILENT for row in rows)
+
+
 def require_backup_possible(view: ClusterView) -> None:
     """Raise NotAllowed if no host can take a backup now."""
     external_manager = find_external_manager(view)
