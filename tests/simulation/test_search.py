@@ -88,6 +88,8 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 FOUND_WITH_USERS = {
+    "quorum guard that another machine's restore left off": "replace-restored-set,4.19,3,ssh,resume,821759,"
+    "login=none,backups=on-host,saved=outdated,locks-taken:0:596:question:killed:0",
     "moved database beside an outdated member list": "enter-moved,4.19,3,ssh,resume,501,login=none,"
     "backups=on-host,saved=outdated",
     "cron backup that ends in the next minute": "enter-stale,4.19,3,ssh,resume,542,login=none,"

@@ -6,7 +6,7 @@ hide it. Only the API shows a guard that somebody else turned off.
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, ClassVar
 
@@ -18,6 +18,7 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.registry import read_decision
+from etcdtui.procedures.replace.decision import Replacement
 from etcdtui.procedures.replace.steps.operator_steps import (
     GUARD_OFF_KEY,
     GUARD_ON_KEY,
@@ -33,8 +34,8 @@ KIND = "debt"
 class GuardReminder:
     """The guard is off, or may be. ``since`` is epoch seconds, ``overrides`` the previous value.
 
-    ``run`` is empty if no run of this machine turned it off. ``awaited_voters`` is the cluster's full size if
-    a restore left the guard off on purpose because hosts were off, and otherwise 0.
+    ``run`` is empty if no run of this machine left it off. ``awaited_voters`` is the cluster's full size if
+    the guard stays off on purpose because members are missing, and otherwise 0.
     """
 
     run: str
@@ -125,7 +126,21 @@ def find_guard_reminders(runs: Iterable[RunRecord]) -> tuple[GuardReminder, ...]
         reminders.append(
             GuardReminder(run.id, run.cluster, run.title, str(run.who), since, overrides, awaited_voters)
         )
-    return tuple(reminders)
+    return tuple(reminders) or _find_inherited_reminder(ordered)
+
+
+def _find_inherited_reminder(runs: Sequence[RunRecord]) -> tuple[GuardReminder, ...]:
+    """Cover a replacement that found the guard off, as after a colleague's restore, and left it so."""
+    for run in runs:
+        if run.is_alive or not any(step.key == GUARD_ON_KEY for step in run.steps):
+            continue
+        if any(_has_enabled_guard_since(other, run.started_at) for other in runs):
+            break
+        decision = read_decision(run)
+        if isinstance(decision, Replacement) and (platform := decision.members[0].platform).enables_guard:
+            details = (run.title, str(run.who), run.started_at, platform.overrides, platform.lasting_size)
+            return (GuardReminder(run.id, run.cluster, *details),)
+    return ()
 
 
 def _count_awaited_voters(decision: object) -> int:
