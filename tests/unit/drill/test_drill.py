@@ -155,6 +155,8 @@ def test_doing_what_the_solution_says_gives_a_clean_debrief(drill):
     solution = drill.solution.lower()
     kinds = [kind for instruction, kind in KIND_BY_INSTRUCTION.items() if instruction in solution]
     runs = [ProcedureSummary(1010.0, kind, kind, "done") for kind in kinds]
+    if drill.name == "quorum-lost":  # skipping a backup that cannot be taken is no mistake
+        runs = [replace(run, skipped_steps=(("backup", "A backup"),), could_back_up=False) for run in runs]
     actions = [ManualAction(1020.0, name, "") for name in re.findall(r"lab action: ([\w-]+)", solution)]
     assert runs or actions
     debrief = evaluate_named_drill(
