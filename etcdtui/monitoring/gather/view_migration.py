@@ -61,7 +61,7 @@ _LOGIN_ONLY = {
 }
 _NO_PROGRESS = {"step": "", "keep_off": [], "voters": 0, "nodes": [], "can_be_taken_over": False}
 
-# What leads to each format from the one before. 0.5.0 wrote format 1.
+# What leads to each format from the one before. 0.5.0 wrote format 1, and 0.6.0 format 2.
 CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
     2: (
         Removed(ClusterView, "planned_size"),
@@ -86,6 +86,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(LogReview, "read_at", None),
         Added(HostView, "ssh_fault", None),
     ),
+    3: (),
 }
 FORMAT = max(CHANGES_BY_FORMAT)
 
