@@ -25,7 +25,13 @@ from etcdtui.procedures.engine.procedure import (
     Step,
 )
 from etcdtui.procedures.engine.session import CancelRequested, Intervals, RunSession, Stopwatch
-from etcdtui.procedures.engine.step_outcome import NotNeeded, build_choices, raise_for_answer
+from etcdtui.procedures.engine.step_outcome import (
+    AlreadyDone,
+    NotNeeded,
+    NotRepeated,
+    build_choices,
+    raise_for_answer,
+)
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.text import format_duration
 
@@ -95,13 +101,29 @@ class Checker:
         return result if result.allowed else None
 
     def skip_if_unneeded(self, step: Step) -> None:
-        """Raise NotNeeded if the earlier steps of this run have left nothing to do."""
+        """Raise a StepOutcome if the step's action must not run, or not again. No job of it may be running.
+
+        After an interruption, the step's own action may be why ``skip_if`` passes. If that action is seen to
+        have worked, the step goes on to its usual result without repeating it.
+        """
         if step.skip_if is None:
             return
         result = self.run_check(step, step.skip_if, "Checking if this is needed")
         self.record_result(step, "needless", result)
-        if result.allowed:
+        if not result.allowed:
+            return
+        if not self.context.get_step_history(step.key).has_started or isinstance(step.action, HostJob):
             raise NotNeeded(result.reason)
+        check_effect = step.action.read_back if isinstance(step.action, ApiWrites) else step.already_done
+        if check_effect is None:
+            reached = self.wait_for_goal(step)
+            raise NotRepeated(result.reason) if reached is None else AlreadyDone(reached)
+        effect = self.run_check(step, check_effect, "Checking if this is already done")
+        self.record_result(step, "done", effect)
+        if effect.allowed:
+            raise AlreadyDone(self.wait_for_goal(step) or effect)
+        is_unknown = get_check_state(effect) is CheckState.UNKNOWN
+        raise NotRepeated(result.reason) if is_unknown else NotNeeded(result.reason)
 
     def needs_repeat(self, step: Step) -> bool:
         """Return whether the step has to run again because more work has come up."""

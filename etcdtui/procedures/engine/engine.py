@@ -287,8 +287,9 @@ class _StepSequence:
         """Make one attempt at a step. Return its result, or raise a StepOutcome."""
         if not step_history.announced:
             self._session.raise_if_interrupted()
-            self._checker.skip_if_unneeded(step)
         if step_history.status is None:
+            if not self._busy_host:  # a job that may be running is looked for first
+                self._checker.skip_if_unneeded(step)
             already_done = self._check_already_done(step, step_history)
             if already_done is not None:
                 return already_done
@@ -362,6 +363,7 @@ class _StepSequence:
             job_result = self._executor.resume_job(step, step_history)
             if job_result is not None:
                 return job_result
+            self._checker.skip_if_unneeded(step)
         self._check_and_confirm(step, step_history)
         self._session.raise_if_interrupted()
         repeat_checks = partial(self._enforce_checks, step, step_history)

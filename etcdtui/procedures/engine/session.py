@@ -128,7 +128,7 @@ class RunSession:
             step.key,
             step_history.state or StepState.PENDING,
             step_history.message,
-            not_needed=facts.get("not_needed") is True,
+            not_needed=bool(facts.get("not_needed") or facts.get("not_repeated")),
             declined=facts.get("declined") is True,
             warning=str(facts.get(WARNING_FACT, "")),
             already_done=facts.get(ALREADY_DONE_FACT) is True,

@@ -50,6 +50,16 @@ class NotNeeded(Skipped):
     facts: ClassVar[Mapping[str, Any]] = {"not_needed": True}
 
 
+class NotRepeated(Skipped):
+    """An interrupted action may have run, and has nothing to do now. The exception's text says why."""
+
+    facts: ClassVar[Mapping[str, Any]] = {"not_repeated": True}
+
+    @property
+    def message(self) -> str:
+        return f"Not repeated: {self}"
+
+
 class AlreadyDone(StepOutcome):
     """The step's goal turned out to be reached just before its action would have run."""
 

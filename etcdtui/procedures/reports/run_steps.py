@@ -150,7 +150,8 @@ def _make_step_result(
         state = StepState.CANCELLED if _has_begun(history, entries) else StepState.PENDING
         if history.state is StepState.WAITING:
             message = ""  # a question that is no longer open
-    was_skipped_by_user = history.state is StepState.SKIPPED and not facts.get("not_needed")
+    had_nothing_to_do = facts.get("not_needed") or facts.get("not_repeated")
+    was_skipped_by_user = history.state is StepState.SKIPPED and not had_nothing_to_do
     entry_notes = (_describe_notable_entry(*pair) for pair in _pair_with_states(entries))
     group_notes = (group.format_line() for group in read_item_groups(facts) if group.note)
     return StepResult(
