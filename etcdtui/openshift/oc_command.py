@@ -12,7 +12,7 @@ from etcdtui.openshift.json_values import dicts_at, text_at
 
 Verb = Literal["get", "create", "patch", "replace", "delete"]
 
-_API_PATH_PATTERN = re.compile(
+API_PATH_PATTERN = re.compile(
     r"/(?:api/v1|apis/(?P<group>[^/]+)/[^/]+)(?:/namespaces/(?P<namespace>[^/]+))?"
     r"/(?P<plural>[^/]+)(?:/(?P<name>[^/]+)(?:/(?P<part>[^/]+))?)?\Z"
 )
@@ -45,7 +45,7 @@ class Target:
 
 def parse_target(path: str) -> Target:
     """Parse an API path; for an unknown form the path itself is the kind."""
-    match = _API_PATH_PATTERN.match(path)
+    match = API_PATH_PATTERN.match(path)
     if match is None:
         return Target(path)
     plural, group = match["plural"], match["group"]

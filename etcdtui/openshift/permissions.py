@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import asdict, dataclass
+from dataclasses import asdict, dataclass, replace
 from typing import Any
 
 from etcdtui.openshift import etcd_pod, machine_api, operator_activity, operators, ovn
+from etcdtui.openshift.oc_command import API_PATH_PATTERN
 
 ACCESS_REVIEWS_PATH = "/apis/authorization.k8s.io/v1/selfsubjectaccessreviews"
 
@@ -37,6 +38,24 @@ class Permission:
             "kind": "SelfSubjectAccessReview",
             "spec": {"resourceAttributes": attributes},
         }
+
+
+EVERYTHING = Permission("*", "*", "*")
+
+
+def make_permission(verb: str, path: str) -> Permission:
+    """Return the permission for a request. A collection stands for all of its objects. Raises ValueError."""
+    match = API_PATH_PATTERN.match(path.rstrip("/"))
+    if match is None:
+        raise ValueError(f"“{path}” names no object of the API")
+    parts = match.groupdict(default="")
+    return Permission(verb, parts["plural"], parts["group"], parts["namespace"], parts["part"], parts["name"])
+
+
+def list_write_permissions(verb: str, *paths: str) -> tuple[Permission, ...]:
+    """Return the permissions for these writes, and for reading their results back."""
+    writes = [make_permission(verb, path) for path in paths]
+    return (*writes, *(replace(write, verb="get", subresource="") for write in writes))
 
 
 def is_granted(response: Mapping[str, Any]) -> bool:
@@ -75,12 +94,13 @@ _OPERATOR_ACTIVITY = (
     ),
     Permission("get", "configmaps", namespace=etcd_pod.NAMESPACE),
 )
-_CSR_APPROVAL = (
+CSR_APPROVAL_PERMISSIONS = (
     *_expand_verbs("get list", "certificatesigningrequests", _CERTIFICATES_GROUP),
     Permission("update", "certificatesigningrequests", _CERTIFICATES_GROUP, subresource="approval"),
     Permission("approve", "signers", _CERTIFICATES_GROUP, name="kubernetes.io/kube-apiserver-client-kubelet"),
     Permission("approve", "signers", _CERTIFICATES_GROUP, name="kubernetes.io/kubelet-serving"),
 )
+OVN_RESTART_PERMISSIONS = _expand_verbs("list delete", "pods", namespace=ovn.NAMESPACE)
 
 READ_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
     "status": (
@@ -102,7 +122,7 @@ WRITE_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
         *_list_machine_permissions("get create delete"),
         Permission("list", "controlplanemachinesets", "machine.openshift.io", machine_api.NAMESPACE),
         *_expand_verbs("get delete", "nodes"),
-        *_CSR_APPROVAL,
+        *CSR_APPROVAL_PERMISSIONS,
     ),
     "restore": (
         *(
@@ -110,10 +130,10 @@ WRITE_PERMISSIONS: Mapping[str, tuple[Permission, ...]] = {
             for operand in operators.OPERATOR_PATHS
             for permission in _list_redeploy_permissions(operand)
         ),
-        *_CSR_APPROVAL,
+        *CSR_APPROVAL_PERMISSIONS,
         *_OPERATOR_ACTIVITY,
         Permission("get", "networks", _CONFIG_GROUP, name="cluster"),
-        *_expand_verbs("list delete", "pods", namespace=ovn.NAMESPACE),
+        *OVN_RESTART_PERMISSIONS,
         Permission("watch", "configmaps", namespace=etcd_pod.NAMESPACE),
     ),
     "recover": (

@@ -16,6 +16,7 @@ from etcdtui.model.obstacles.membership_rules import MAX_VIEW_AGE_SECONDS, measu
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import make_run_id
 from etcdtui.procedures.kinds import get_kind, make_read_only_error
+from etcdtui.procedures.permission_check import require_permissions
 
 if TYPE_CHECKING:
     from etcdtui.monitoring import Cluster
@@ -68,6 +69,7 @@ def make_plan(request: PlanRequest, context: PlanContext) -> Procedure:
         view = context.cluster.wait(lambda view: not _needs_refresh(view, view.now), FRESH_VIEW_TIMEOUT)
         context = replace(context, view=view, now=view.now)
         procedure = request.plan(context)
+    require_permissions(context.cluster, procedure.steps)
     procedure = procedure.with_api_identity(context.view)
     # A planner makes its own probes, and names those that failed.
     unread = (

@@ -169,7 +169,14 @@ class Operations(RestoreOperations):
 
     def resume(self, interruption: Interruption) -> Procedure:
         """Return the procedure with which the run continues. Raises NotAllowed."""
-        return self._interruptions.resume(interruption).with_api_identity(self._cluster.view())
+        from etcdtui.procedures.engine.history import build_history
+        from etcdtui.procedures.permission_check import require_permissions
+
+        procedure = self._interruptions.resume(interruption)
+        history = build_history(self._journal.read_run(interruption.id).entries)
+        remaining_steps = (step for step in procedure.steps if not history.get_step(step.key).is_settled)
+        require_permissions(self._cluster, remaining_steps)
+        return procedure.with_api_identity(self._cluster.view())
 
     def list_completed_steps(self, interruption: Interruption) -> Sequence[StepChanged]:
         """List the steps that were done or skipped before the interruption. Raises JournalError."""

@@ -131,6 +131,7 @@ class ApiServers:
         self._lists_from_cache = "cached-lists" in release.features
         self._caches = {}  # by pod
         self.dry_run_deletions = []  # the names of their objects
+        self.review_count = 0
         self._token = None  # the name of the user's token in etcd, or None if it is older than any backup
         self._is_token_expired = False
         # Faults
@@ -376,6 +377,18 @@ class ApiClient(ApiReader):
         if not events:
             self._cluster.scheduler.wait(seconds)
         return events
+
+    def post_review(self, path, body, timeout=None):
+        api, request = self._cluster.api, body["spec"]["resourceAttributes"]
+        api.review_count += 1
+        self._send()
+        if error := self.find_error("create", "selfsubjectaccessreviews"):
+            raise error
+        denied = [key for key, error in api.errors.items() if isinstance(error, errors.Forbidden)]
+        is_denied = any(
+            request["verb"] in ("*", verb) and request["resource"] in ("*", plural) for verb, plural in denied
+        )
+        return {"status": {"allowed": not is_denied}}
 
     def create(self, path, body, *, dry_run=False, strict=False):
         self._send()

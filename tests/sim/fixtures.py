@@ -10,6 +10,7 @@ import pytest
 
 from etcdtui.lab.timing import LabDelays
 from tests.sim.cluster import SimulatedCluster
+from tests.sim.declared_writes import forbid_undeclared_writes
 from tests.sim.program import Etcdtui
 
 CLUSTER_OPTIONS = (
@@ -76,6 +77,7 @@ def simulation_storage(tmp_path_factory):
 
 @pytest.fixture
 def simulate(simulation_storage, monkeypatch):
+    forbid_undeclared_writes(monkeypatch)
     simulations = Simulations(*simulation_storage, monkeypatch)
     yield simulations
     simulations.close()

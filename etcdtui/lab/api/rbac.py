@@ -45,7 +45,9 @@ class LabAccount:
     denied: frozenset[str] = frozenset()
 
     def has_permission(self, permission: RequiredPermission) -> bool:
-        if f"{permission.verb} {permission.resource}" in self.denied:
+        if f"{permission.verb} {permission.resource}" in self.denied or (
+            self.denied and permission.verb == "*"
+        ):
             return False
         return self.rules is None or any(_rule_allows(rule, permission) for rule in self.rules)
 

@@ -22,6 +22,7 @@ from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.model.sources.unknown import describe_unknown
 from etcdtui.openshift.oc_command import build_oc_command
 from etcdtui.openshift.paths import Layout
+from etcdtui.openshift.permissions import Permission, list_write_permissions
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange, filter_recorded_changes
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.history import RunHistory, StepHistory
@@ -326,6 +327,10 @@ class Write:
     def argv(self) -> tuple[str, ...]:
         return build_oc_command(self.verb, self.path, self.body)
 
+    @property
+    def permissions(self) -> tuple[Permission, ...]:
+        return list_write_permissions(self.verb, self.path)
+
 
 def plan_deletion_by_uid(path: str, uid: str) -> Write:
     """Return the deletion of only this object, so that a new one with the same name is kept."""
@@ -344,6 +349,7 @@ class ApiWrites:
     list_missing: Callable[[StepContext], Iterable[Write]]
     read_back: Check
     argv: tuple[str, ...]
+    permissions: tuple[Permission, ...]  # for every write that it may list
 
 
 @dataclass(frozen=True, slots=True)
@@ -411,6 +417,7 @@ class Step:
     derive_changes: ChangesFromHistory | None = None
     effects: Effect = Effect.NONE  # conditions select steps by these; see ``StepSelector``
     subjects: frozenset[Hashable] = frozenset()  # the member, host or other objects that they apply to
+    permissions: tuple[Permission, ...] = ()  # what it needs of the API, besides those of its ApiWrites
     undoes: str = ""  # key of an earlier step whose changes this one undoes
     # Added after a release. A run that was planned without this step resumes without it.
     added_later: bool = False
@@ -423,6 +430,10 @@ class Step:
     def argv(self) -> tuple[str, ...]:
         """The command to show, or an empty tuple if there is none."""
         return self.action.argv if self.action else ()
+
+    @property
+    def all_permissions(self) -> tuple[Permission, ...]:
+        return (*self.permissions, *(self.action.permissions if isinstance(self.action, ApiWrites) else ()))
 
     @property
     def manual_commands(self) -> tuple[ManualCommand, ...]:

@@ -17,6 +17,7 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.openshift import csrs
 from etcdtui.openshift.csrs import CertificateRequest, CsrState
+from etcdtui.openshift.permissions import CSR_APPROVAL_PERMISSIONS
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
@@ -128,6 +129,7 @@ class CsrApprover:
             make_gate=partial(self._build_gate, state),
             may_need_no_input=True,
             effects=Effect.ADMITS_NODE,
+            permissions=CSR_APPROVAL_PERMISSIONS,
             already_done=partial(self._check_nothing_to_approve, until),
             changes=(StepChange("the certificate requests that you approve let nodes into the cluster"),),
         )

@@ -35,6 +35,7 @@ from etcdtui.procedures.recover.live_objects import CachedLiveObjects, LiveObjec
 from etcdtui.procedures.recover.object_bodies import ObjectBody, make_object_ref
 from etcdtui.procedures.recover.outcomes import count_shortfalls, determine_outcomes
 from etcdtui.procedures.recover.ownership import can_restore_ownership
+from etcdtui.procedures.recover.permissions import warn_about_permissions
 from etcdtui.procedures.recover.presence import find_present_keys
 from etcdtui.procedures.recover.scope import RecoveryScope
 from etcdtui.procedures.recover.selection import ObjectChoice, read_scope
@@ -74,6 +75,7 @@ class RecoverRequest:
         try:
             api = context.cluster.get_api_client()
             decision = decide_recovery(source, scope, api, allow_new_volumes=self.allow_new_volumes)
+            warning = warn_about_permissions(context.cluster, decision, scope)
         except NotAllowed:
             raise
         except EtcdTuiError as error:
@@ -87,7 +89,8 @@ class RecoverRequest:
             phrase = decision.namespaces[0]
         else:
             phrase = context.view.name
-        return build(context.make_run_id(KIND), context.view.name, replace(decision, phrase=phrase))
+        procedure = build(context.make_run_id(KIND), context.view.name, replace(decision, phrase=phrase))
+        return replace(procedure, warning=f"{warning} {procedure.warning}".strip())
 
     def _search_backups(self, view: ClusterView) -> tuple[RecoverySource, RecoveryScope]:
         """Return the first backup that has the selected objects, and those objects. Raises NotAllowed."""

@@ -152,6 +152,9 @@ class FakeContext:
     def get_api_client(self) -> KubernetesApi:
         raise ConfigError("No API is configured.")
 
+    def get_login_client(self):
+        raise ConfigError("No kubeconfig is configured.")
+
     def probe_member(
         self, member_id: int, on_progress: Callable[[MemberProbeResult], None]
     ) -> MemberProbeResult:

@@ -34,7 +34,7 @@ CHANGES = {
     "command": {"action": HostCommand(("true",))},
     "job": {"action": HostJob(("true",))},
     "work": {"action": LocalWork(print)},
-    "writes": {"action": ApiWrites(print, print, ())},
+    "writes": {"action": ApiWrites(print, print, (), ())},
     "manual": {"action": ManualTask(), "effects": Effect.POWERS_OFF_HOST},
 }
 FULL_PLATFORM = PlatformDecision(

@@ -28,6 +28,7 @@ from etcdtui.openshift.machine_api import (
     parse_machine,
 )
 from etcdtui.openshift.oc_command import build_oc_command
+from etcdtui.openshift.permissions import list_write_permissions
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
@@ -287,6 +288,7 @@ class HostProvision:
             StepChange(f"the host {new.name} has the node's address"),
             Effect.CHANGES_NEW_SERVER,
             Goal(self._check_has_address, LINK_TIMEOUT, alternatives=advice),
+            list_write_permissions("patch", f"{HARDWARE_DATA_PATH}/{new.name}"),
         )
 
     def _make_node_reference_step(self) -> Step:

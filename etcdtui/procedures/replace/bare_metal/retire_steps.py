@@ -21,6 +21,7 @@ from etcdtui.openshift.bare_metal.hosts import (
 )
 from etcdtui.openshift.json_values import dicts_at, text_at
 from etcdtui.openshift.machine_api import MACHINES_PATH, NAMESPACE, build_machine_path, parse_machine
+from etcdtui.openshift.permissions import list_write_permissions
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import StepSelector
 from etcdtui.procedures.engine.effects import Effect
@@ -406,16 +407,21 @@ def make_machine_deletion_step(decision: ReplaceDecision, key: str, uids: Mappin
         return CheckResult(not machine, machine.description if machine else f"Deleted {names}.")
 
     names = join_with_and(list(uids))
+    paths = [build_machine_path(name) for name in uids]
     advice = f"Read why: {MACHINE_LOG_COMMAND}"
     step = make_write_step(
         key,
         f"Delete the machine {names}",
         "Its host is gone. If it were deleted later, it would also delete a new node with the same name.",
         find_write,
-        Write("delete", build_machine_path(next(iter(uids)))),
+        Write("delete", paths[0]),
         StepChange(f"the machine {names} is deleted", "cannot be undone"),
         Effect.DELETES_EMPTY_MACHINE,
         Goal(check_gone, DELETION_TIMEOUT, alternatives=advice),
+        (
+            *list_write_permissions("delete", *paths),
+            *list_write_permissions("patch", *(f"{path}/status" for path in paths)),
+        ),
     )
     return replace(step, subjects=frozenset(uids))
 

@@ -13,6 +13,7 @@ from etcdtui.openshift.bare_metal.hosts import HOST_SECRETS_PATH, HOSTS_PATH
 from etcdtui.openshift.bare_metal.manifest_file import SecretData
 from etcdtui.openshift.json_values import dict_at
 from etcdtui.openshift.machine_api import NAMESPACE
+from etcdtui.openshift.permissions import list_write_permissions
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.effects import Effect
@@ -98,4 +99,5 @@ def make_cleanup_step(uids: Mapping[str, str]) -> Step:
         Write("delete", f"{HOST_SECRETS_PATH}/{next(iter(uids))}"),
         StepChange("the unused copies of secrets are deleted"),
         Effect.CHANGES_HOST_SECRETS,
+        other_permissions=list_write_permissions("delete", *(f"{HOST_SECRETS_PATH}/{name}" for name in uids)),
     )

@@ -8,6 +8,7 @@ from typing import Any
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift.bare_metal.hosts import BareMetalHost, Document
 from etcdtui.openshift.json_values import dict_at, text_at
+from etcdtui.openshift.permissions import Permission
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
@@ -62,6 +63,7 @@ def make_write_step(
     change: StepChange,
     effects: Effect,
     goal: Goal | None = None,
+    other_permissions: tuple[Permission, ...] = (),
 ) -> Step:
     """Build a step that writes until nothing is missing. The plan shows ``shown`` as its command."""
 
@@ -82,7 +84,7 @@ def make_write_step(
         key,
         title,
         explanation,
-        ApiWrites(list_missing, check_written, shown.argv),
+        ApiWrites(list_missing, check_written, shown.argv, (*shown.permissions, *other_permissions)),
         effects=effects,
         already_done=check_done,
         goal=goal,

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.machine_api import MACHINES_PATH, NAMESPACE, build_machine_path, format_yaml
+from etcdtui.openshift.permissions import list_write_permissions
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
@@ -96,6 +97,7 @@ def make_delete_failed_machine_steps(decision: ReplaceDecision) -> tuple[Step, .
             list_missing,
             machine_checks.check_failed_machines_deleted(decision),
             ("oc", "delete", "machine", "-n", NAMESPACE, *machines),
+            list_write_permissions("delete", *map(build_machine_path, machines)),
         ),
         effects=Effect.DELETES_FAILED_MACHINE,
         gate=gate,

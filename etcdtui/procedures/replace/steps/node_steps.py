@@ -18,6 +18,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
+from etcdtui.openshift.permissions import list_write_permissions
 from etcdtui.procedures.cluster_checks import advise_new_plan, describe_api_wait
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
@@ -101,7 +102,12 @@ def _make_node_deletion_step(decision: ReplaceDecision, explanation: str) -> Ste
         key="old node",
         title=f"Delete the old node {name}",
         explanation=explanation,
-        action=ApiWrites(list_missing, check_gone, oc_command.build_oc_command("delete", path)),
+        action=ApiWrites(
+            list_missing,
+            check_gone,
+            oc_command.build_oc_command("delete", path),
+            list_write_permissions("delete", path),
+        ),
         effects=Effect.DELETES_NODE,
         gate=Gate(GateKind.CONFIRM, prompt=f"Delete the old node {name} from the cluster?", action="Delete"),
         already_done=check_gone,

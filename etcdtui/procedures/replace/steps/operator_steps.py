@@ -18,6 +18,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift import oc_command, operators, quorum_guard
 from etcdtui.openshift.api_objects import ETCD_PATH, NAMESPACE
+from etcdtui.openshift.permissions import list_write_permissions
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.effects import Effect
@@ -118,7 +119,8 @@ def _make_guard_writes(shown_patch: Mapping[str, Any], *, off: bool) -> ApiWrite
         else:  # an empty overrides object that is left behind would block OpenShift updates
             yield Write("patch", ETCD_PATH, quorum_guard.build_enable_patch(quorum_guard.get_overrides(etcd)))
 
-    return ApiWrites(list_missing, _check_guard_state(off=off), Write("patch", ETCD_PATH, shown_patch).argv)
+    shown = Write("patch", ETCD_PATH, shown_patch)
+    return ApiWrites(list_missing, _check_guard_state(off=off), shown.argv, shown.permissions)
 
 
 # -- secrets
@@ -163,7 +165,12 @@ def make_secret_deletions(secrets: Mapping[str, str]) -> ApiWrites:
         for name in list_remaining_secrets(context, secrets):
             yield plan_deletion_by_uid(operators.build_secret_path(name), secrets[name])
 
-    return ApiWrites(list_missing, check_secrets_deleted(secrets), build_secret_deletion_command(secrets))
+    return ApiWrites(
+        list_missing,
+        check_secrets_deleted(secrets),
+        build_secret_deletion_command(secrets),
+        list_write_permissions("delete", *map(operators.build_secret_path, secrets)),
+    )
 
 
 def build_secret_deletion_command(names: Iterable[str]) -> tuple[str, ...]:
@@ -172,7 +179,12 @@ def build_secret_deletion_command(names: Iterable[str]) -> tuple[str, ...]:
 
 def make_single_write(write: Write, check_done: Check) -> ApiWrites:
     """Return the action that sends one write, unless ``check_done`` passes."""
-    return ApiWrites(lambda context: () if check_done(context).allowed else (write,), check_done, write.argv)
+    return ApiWrites(
+        lambda context: () if check_done(context).allowed else (write,),
+        check_done,
+        write.argv,
+        write.permissions,
+    )
 
 
 def list_if_supported(api: KubernetesApi, path: str) -> Sequence[dict[str, Any]]:

@@ -6,6 +6,7 @@ from etcdtui.errors import AuthFailed, ConfigError, Forbidden, Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.permissions import make_permission
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, Goal, LocalWork, Reporter, Step, StepContext
@@ -75,6 +76,7 @@ def make_wait_for_api_step(decision: RestoreTargets, explanation: str) -> Step:
             alternatives=f"Keep waiting, or read the log of kube-apiserver on {host} (sudo crictl logs ID).",
         ),
         estimate=60.0 if decision.etcd_only else 120.0,
+        permissions=(make_permission("list", NODES_PATH),),
     )
 
 

@@ -15,6 +15,7 @@ from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.openshift import oc_command, operators
 from etcdtui.openshift.api_objects import ETCD_PATH, OPERATORS_PATH, parse_operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
+from etcdtui.openshift.permissions import list_write_permissions, make_permission
 from etcdtui.procedures.engine.api_writes import send_writes
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import (
@@ -95,6 +96,7 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         cancel_note=OPERATOR_CONTINUES_NOTE,
         estimate=300.0,
         changes=(make_redeploy_change("etcd"),),
+        permissions=list_write_permissions("patch", ETCD_PATH),
     )
     stable_step = Step(
         key="stable",
@@ -106,6 +108,7 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
         goal=OperatorWait(partial(_check_stable, decision), steady=True).as_goal(),
         cancel_note=OPERATOR_CONTINUES_NOTE,
         estimate=600.0,
+        permissions=(make_permission("list", OPERATORS_PATH),),
         changes=(),
     )
     return replace_manual_rollout(

@@ -11,6 +11,7 @@ from functools import partial
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift import ovn
 from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, NODES_PATH, parse_nodes, parse_version
+from etcdtui.openshift.permissions import OVN_RESTART_PERMISSIONS, make_permission
 from etcdtui.openshift.releases import OvnCleanup, get_ovn_cleanup
 from etcdtui.procedures.engine.api_writes import send_writes
 from etcdtui.procedures.engine.changes import StepChange
@@ -104,6 +105,7 @@ def _make_choice_step() -> Step:
             API_ANSWER_TIMEOUT,
             alternatives=f"If you skip this, follow {OPENSHIFT_DOC_TITLE} for OVN-Kubernetes yourself.",
         ),
+        permissions=(make_permission("get", ovn.NETWORK_PATH), make_permission("get", CLUSTER_VERSION_PATH)),
         added_on_resume=True,
     )
 
@@ -149,6 +151,7 @@ def _make_ovn_control_plane_step(decision: RestoreDecision) -> Step:
         cancel_note="The new pods start anyway.",
         estimate=60.0,
         changes=(StepChange(RESTARTED_MESSAGE, planned=RESTART_PLANNED_MESSAGE),),
+        permissions=OVN_RESTART_PERMISSIONS,
     )
 
 
@@ -169,6 +172,7 @@ def _make_ovn_node_step(decision: RestoreDecision, node: ControlPlaneNode) -> St
         prechecks=(make_host_identity_check(node),),
         estimate=60.0,
         changes=(StepChange(RESTARTED_MESSAGE, host=host, planned=RESTART_PLANNED_MESSAGE),),
+        permissions=OVN_RESTART_PERMISSIONS,
     )
 
 

@@ -16,6 +16,7 @@ from etcdtui.model.cluster.health import HealthLevel, describe_member_state
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.openshift import operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
+from etcdtui.openshift.permissions import list_write_permissions
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
@@ -180,6 +181,7 @@ def _make_redeploy_step(decision: RestoreTargets, operator_name: str) -> Step:
             list_redeployment_writes(decision, path),
             _check_redeployment_requested(decision, path),
             Write("patch", path, displayed_patch).argv,
+            list_write_permissions("patch", path),
         ),
         goal=watch_joining_pods(decision.is_joining, goal) if operator_name == "etcd" else goal,
         cancel_note=OPERATOR_CONTINUES_NOTE,

@@ -27,6 +27,7 @@ from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.move_aside import can_move_data_out
+from etcdtui.procedures.permission_check import require_permissions
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.registry import read_decision, rebuild_procedure
 from etcdtui.procedures.restore.change_report import add_change_report, has_changes_to_undo
@@ -117,6 +118,7 @@ class UndoRequest:
         # Only now, because a refused plan must not abandon the run. It keeps its lock until the undo takes
         # that over, so that nobody else can get in between.
         if must_abandon:
+            require_permissions(context.cluster, procedure.steps)
             context.journal.abandon(run.id, ABANDON_REASON, context.now)
         return procedure
 

@@ -38,7 +38,7 @@ class Cluster:
         pass
 
     def run(self):
-        action = ApiWrites(lambda _: self.missing, lambda _: CheckResult(not self.missing, "Read."), ())
+        action = ApiWrites(lambda _: self.missing, lambda _: CheckResult(not self.missing, "Read."), (), ())
         return run_api_writes(action, self, self)
 
 

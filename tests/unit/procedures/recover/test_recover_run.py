@@ -2,6 +2,7 @@
 
 import json
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -199,3 +200,13 @@ def test_plan_of_many_objects_fits_a_small_screen(cluster, number, capsys):
             Disposition.CREATE
         )
     )
+
+
+def test_plan_warns_about_a_missing_permission_in_a_namespace_that_does_not_exist_yet(cluster):
+    def post_review(path, body, timeout):
+        request = body["spec"]["resourceAttributes"]
+        is_denied = (request["verb"], request["resource"]) in (("*", "*"), ("create", "secrets"))
+        return {"status": {"allowed": not is_denied}}
+
+    cluster.get_login_client = lambda: SimpleNamespace(post_review=post_review)
+    assert cluster.plan().warning.startswith("Your login may not create secrets -n shop. ")
