@@ -44,11 +44,9 @@ def rebuild_shared_run(
     require_plain_file_names([record.parameters, *(entry.facts for entry in record.entries)])
     # This plan has the other machine's commands, so only the keys and kinds of its steps are used.
     original = registry.build_from_parameters(record.kind, record.run, cluster.name, record.parameters)
-    planned = [s for s in original.steps if s.key in record.step_keys or not s.added_later]
-    if (
-        tuple(s.key for s in planned if s.key in record.step_keys or not s.added_on_resume)
-        != record.step_keys
-    ):
+    history = build_history(record.entries)
+    planned = registry.select_resumed_steps(original, record.step_keys, history)
+    if planned is None:
         raise ValueError("it has other steps")
     names = match_hosts(record, cluster.view())
     decision = DecisionAdapter(cluster, names).adapt(original.decision)
@@ -56,7 +54,7 @@ def rebuild_shared_run(
     steps = _match_steps(original, procedure, names)
     kept_keys = {steps[step.key].key for step in planned if step.key in steps}
     procedure = replace(procedure, steps=tuple(step for step in procedure.steps if step.key in kept_keys))
-    history, entries = build_history(record.entries), []
+    entries = []
     for entry in (*record.entries, *_assume_start(record, steps, cluster)):
         step = steps.get(entry.step)
         if step and (not step.local_until or history.get_step(step.local_until).is_settled):
