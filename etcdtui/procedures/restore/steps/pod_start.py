@@ -7,6 +7,8 @@ still leads to those servers, the kubelet can hang again.
 
 from __future__ import annotations
 
+from dataclasses import replace
+
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -41,12 +43,14 @@ KUBELET_RESTART_TIMEOUT = 120.0
 # After each restart, the pod gets this long to start. It grows, so that a slow kubelet is not kept from it.
 START_WAITS_SECONDS = (10.0, 15.0, 30.0, 0.0)
 POLL_INTERVAL = 1.0
+_FOUND_STARTED_FACT = "found_started"
 RESTORE_POD_STEP_KEY, USUAL_POD_STEP_KEY = POD_START_STEP_KEYS = ("start restore pod", "start usual pod")
 
 
 def make_pod_start_step(decision: RestoreTargets, key: str = RESTORE_POD_STEP_KEY) -> Step:
     node = decision.recovery
     argv = (*node.layout.sudo, "systemctl", "restart", "kubelet.service")
+    change = StepChange("its kubelet was restarted", host=node.host, planned="the kubelet is restarted")
     return Step(
         key=key,
         title=f"Restart the kubelet on {node.host}",
@@ -57,8 +61,9 @@ def make_pod_start_step(decision: RestoreTargets, key: str = RESTORE_POD_STEP_KE
         prechecks=(make_host_identity_check(node),),
         polls=PollScope.NOTHING,
         estimate=5.0,
-        changes=(
-            StepChange("its kubelet was restarted", host=node.host, planned="the kubelet is restarted"),
+        changes=(change,),
+        derive_changes=lambda history: (
+            replace(change, is_certain=history.succeeded and not history.facts.get(_FOUND_STARTED_FACT)),
         ),
         added_on_resume=True,
     )
@@ -69,8 +74,14 @@ def _restart_kubelet(
     context: StepContext, report: Reporter, node: ControlPlaneNode, argv: tuple[str, ...]
 ) -> CheckResult:
     restarted = CheckResult(True, f"The kubelet on {node.host} was restarted.")
+    outcome = CheckResult(
+        True, f"The kubelet on {node.host} has started etcd's pod.", {_FOUND_STARTED_FACT: True}
+    )
     for seconds in START_WAITS_SECONDS:
         report.check_before_change()
+        if _is_pod_unstarted(context, node) is False:  # the checks may have taken long
+            return outcome
+        outcome = restarted
         result = context.runner(node.host).run(argv, timeout=KUBELET_RESTART_TIMEOUT)
         if not result.ok:
             return CheckResult(False, f"The kubelet on {node.host} failed to restart: {result.reason}.")
