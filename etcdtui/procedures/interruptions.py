@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from itertools import pairwise
 
 from etcdtui.config.user import get_backups_directory
 from etcdtui.errors import EtcdTuiError, NotAllowed
@@ -262,11 +263,16 @@ class Interruptions:
 
     def resume(self, interruption: Interruption) -> Procedure:
         """Return the procedure with which the run continues. Raises NotAllowed."""
+        # Imported late, because they load the planners.
+        from etcdtui.procedures.engine.checks import RunContext
+        from etcdtui.procedures.restore.remaining_summary import summarize_remaining
+
         run = _confine_local_rule(self._journal.read_run(interruption.id))
         procedure = registry.rebuild_for_resume(run)
         if self._cluster.read_only and procedure.writes:
             raise make_read_only_error(self._cluster.name)
-        return procedure
+        context = RunContext(self._cluster, build_history(run.entries))
+        return replace(procedure, summary=summarize_remaining(procedure, context))
 
     def list_settled_steps(self, interruption: Interruption) -> Sequence[StepChanged]:
         """List the steps that were done or skipped before the interruption.
@@ -316,9 +322,12 @@ class Interruptions:
         """Describe when and where a run was interrupted. With ``query_hosts``, add its current state."""
         step = run.last_step
         at_step = f" at “{sanitize(step.title)}”" if step else ""
-        ago = format_duration(self._cluster.now() - run.updated_at)
+        active_at, takeover_note = _find_last_activity(run)
+        ago = format_duration(self._cluster.now() - active_at)
         verb = "was interrupted" if run.is_resumable else "failed"
-        message = f"“{sanitize(run.title)}” on {sanitize(run.cluster)} {verb} {ago} ago{at_step}."
+        message = (
+            f"“{sanitize(run.title)}” on {sanitize(run.cluster)} {verb} {ago} ago{at_step}.{takeover_note}"
+        )
         if not query_hosts:
             return Interruption(run.id, message, "")
         # Imported late: the dashboard looks for interrupted runs at every start, but rarely finds one.
@@ -381,6 +390,16 @@ class Interruptions:
             case "vanished":
                 return f"Its command on {host} vanished: it was killed, or the host restarted."
         return f"Its command never started on {host}."
+
+
+def _find_last_activity(run: RunRecord) -> tuple[float, str]:
+    """Return when the run was last active, and a note if that was on the machine of its former owner."""
+    for previous, entry in reversed(list(pairwise(run.entries))):
+        if entry.kind == "resumed":
+            break
+        if entry.kind == "takeover":
+            return previous.at, f" {sanitize(entry.get_text('sentence'))}"
+    return run.updated_at, ""
 
 
 def _describe_step_without_job(step: Step, title: str, step_history: StepHistory) -> str:

@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from etcdtui.procedures.journal.reader import JournalEntry
-from etcdtui.procedures.states import StepState
+from etcdtui.procedures.states import StepState, UserChoice
 
 
 @dataclass(slots=True)
@@ -23,6 +23,8 @@ class StepHistory:
     message: str = ""  # for people; code reads the facts instead
     facts: Mapping[str, Any] = field(default_factory=dict)
     reached_at: float = field(default=0.0, compare=False)  # the time of its first entry
+    resumed_at: float = field(default=0.0, compare=False)  # when the run was first resumed after that
+    phrase: str = field(default="", compare=False)  # as last typed at its gate; a takeover does not get it
     attempt: int = 1
     announced: bool = False
     job_started: bool = False
@@ -101,8 +103,10 @@ class RunHistory:
         if entry.kind == "accepted" and isinstance(entry.facts.get("values"), dict):
             self.accepted |= entry.facts["values"]
         if entry.kind == "resumed":
-            # Forget cancellations that have completed. They would otherwise end the resumed run too.
             for step_history in self.steps.values():
+                if step_history.reached_at:
+                    step_history.resumed_at = step_history.resumed_at or entry.at
+                # Forget cancellations that have completed. They would otherwise end the resumed run too.
                 if step_history.status is not None:
                     step_history.cancelling = False
         if not entry.step:
@@ -123,6 +127,8 @@ class RunHistory:
             case "work":
                 step_history.announced = True
                 step_history.transient = entry.facts.get("passing") is True  # the journal's word for it
+            case "answer" if entry.get_text("choice") == UserChoice.PROCEED:
+                step_history.phrase = entry.get_text("text").strip()
             case "started":
                 step_history.job_started = True
             case "cancelling":

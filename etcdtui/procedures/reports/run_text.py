@@ -95,10 +95,11 @@ def _format_heading(run: RunRecord) -> list[str]:
 
 
 def describe_origin(run: RunRecord) -> str:
-    """Describe the run's cluster, and when, by whom and with which version it was started."""
+    """Describe the run's cluster, and when, by whom and with which version it was started or taken over."""
     who = f"{run.who.user}@{run.who.host}, process {run.who.pid}"
+    verb = "taken over" if any(entry.kind == "takeover" for entry in run.entries) else "started"
     return (
-        f"cluster {sanitize(run.cluster)}, started {_format_time(run.started_at, date=True)} by "
+        f"cluster {sanitize(run.cluster)}, {verb} {_format_time(run.started_at, date=True)} by "
         f"{sanitize(who)}, etcdtui {sanitize(run.version)}"
     )
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+import math
+from collections.abc import Sequence, Set
 from typing import Final
 
 from etcdtui.procedures.engine.conditions import select_steps
@@ -14,21 +15,33 @@ API_STEP_KEY: Final = "api"
 API_SEEN_AT_FACT: Final = "seen_at"  # epoch seconds
 
 
-def describe_expected_outage(decision: RestoreTargets, steps: Sequence[Step]) -> str:
+def describe_expected_outage(
+    decision: RestoreTargets, steps: Sequence[Step], settled_keys: Set[str] = frozenset()
+) -> str:
     keys = select_steps(steps, first=_get_first_stop_key(decision), last=API_STEP_KEY)
-    minutes = round(sum(step.duration for step in steps if step.key in keys) / 60)
+    minutes = round(sum(step.duration for step in steps if step.key in keys - settled_keys) / 60)
+    if keys & settled_keys:
+        return f"etcd and the API, for about {max(minutes, 1)} min more"
     text = f"etcd and the API, for about {minutes} min"
     return f"{text} in two outages: etcd restarts once" if isinstance(decision, QuorumDecision) else text
 
 
 def describe_measured_outage(decision: RestoreTargets, context: StepContext) -> str:
-    """Return a sentence, or "" if the run has not seen both ends. The API may have returned a bit earlier."""
-    started_at = context.get_step_history(_get_first_stop_key(decision)).reached_at
-    ended_at = context.get_fact(API_STEP_KEY, API_SEEN_AT_FACT)
+    """Return a sentence, or "" if the run has not watched it all. The API may have returned a bit earlier."""
+    first_stop = context.get_step_history(_get_first_stop_key(decision))
+    started_at, ended_at = first_stop.reached_at, context.get_fact(API_STEP_KEY, API_SEEN_AT_FACT)
     was_down = all(context.get_fact(f"stop etcd {n.host}", ALREADY_DONE_FACT) for n in decision.stopped_nodes)
-    if was_down or not started_at or not ended_at or ended_at < started_at:
+    if (
+        was_down
+        or not started_at
+        or not ended_at
+        or ended_at < started_at
+        or 0 < first_stop.resumed_at <= ended_at
+    ):
         return ""
-    return f"The API was back within {format_duration(ended_at - started_at)} of the first stop."
+    seconds = math.ceil(ended_at - started_at)
+    limit = seconds if seconds < 60 else 60 * math.ceil(seconds / 60)
+    return f"The API was back within {format_duration(limit)} of the first stop."
 
 
 def _get_first_stop_key(decision: RestoreTargets) -> str:

@@ -24,8 +24,11 @@ from etcdtui.procedures.restore.outage import describe_measured_outage
 from etcdtui.procedures.restore.steps.checks.final_checks import list_remaining_tasks, report_remaining_tasks
 from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_watches, describe_current_loss
+from etcdtui.procedures.restore.steps.checks.verify_backup import list_accepted_risks
 from etcdtui.procedures.restore.steps.rollout import REFRESH_TIMEOUT
 from etcdtui.procedures.restore.steps.run_script import READ_BYTES_PER_SECOND, UPLOAD_BYTES_PER_SECOND
+from etcdtui.procedures.restore.steps.safety_backup import FRESH_BACKUP_STEP_KEY
+from etcdtui.procedures.states import StepState
 from etcdtui.text import format_number, join_with_and, sanitize
 
 APPLICATION_OWNER_CHECKLIST = (
@@ -163,9 +166,11 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     yield f"- lost: {describe_loss(decision, context)}"
     if outage := describe_measured_outage(decision, context):
         yield f"- {outage}"
-    for risk in decision.accept:
-        phrase = risk.phrase if risk in decision.extra_risks else decision.phrase
-        yield f"- accepted by typing “{phrase}”: {sanitize(risk.sentence, 1000)}"
+    for risk in list_accepted_risks(decision, context):
+        is_main = risk in decision.accept and risk not in decision.extra_risks
+        phrase = context.get_step_history("begin").phrase if is_main else risk.phrase
+        method = f" by typing “{sanitize(phrase)}”" if phrase else ""
+        yield f"- accepted{method}: {sanitize(risk.sentence, 1000)}"
     watch_risk = assess_stale_watches(decision, context)
     if not watch_risk.clients_may_be_stale:  # otherwise it is listed among the remaining tasks
         yield f"- {watch_risk.summary}: {watch_risk.explanation}."
@@ -177,14 +182,18 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     yield ""
     yield "## What is kept"
     yield ""
-    if decision.fresh.host:
+    if context.get_step_history(FRESH_BACKUP_STEP_KEY).state is StepState.DONE:
         yield (
             f"- {decision.fresh.host}: {decision.fresh_backup_directory}, the backup taken before the restore"
         )
-    yield f"- {recovery.host}: {decision.safety_copy}, a copy of its old data"
-    yield (f"- {recovery.host}: {decision.moved_data}, what the script moved away")
+    if context.get_fact("safe", "revision"):
+        yield f"- {recovery.host}: {decision.safety_copy}, a copy of its old data"
+        yield f"- {recovery.host}: {decision.moved_data}, what the script moved away"
+    else:  # its data was missing or damaged
+        yield f"- {context.get_step_message('safe')}"
     for node in decision.reachable_others:
-        yield f"- {node.host}: {decision.get_moved_data_path(node)}, its old data"
+        if context.get_step_history(f"aside {node.host}").has_started:
+            yield f"- {node.host}: {decision.get_moved_data_path(node)}, its old data"
     yield ""
     yield "## What is left to do"
     yield ""

@@ -71,7 +71,7 @@ def test_report_states_once_whether_clients_must_be_restarted() -> None:
         decision, context = make_decision_for_first_node(), FakeWatchApi(events, **BUMPED)
         run_test_watch(decision, context)
         lines = list(report._format_report_lines(decision, context.view(), cast(StepContext, context)))
-        (line,) = [candidate for candidate in lines if "etcd restarted at" in candidate]
+        (line,) = [candidate for candidate in lines if "etcd was first seen again at" in candidate]
         assert ("so clients relist" in line) is (events == [EXPIRED_EVENT])
         assert ("operators (delete" in line) is (events == [])
 

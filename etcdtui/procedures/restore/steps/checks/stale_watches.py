@@ -33,7 +33,7 @@ CLIENTS_UP_TO_DATE_NOTE = "clients relist automatically, or have missed nothing"
 class StaleWatchRisk:
     """The revisions that decide whether clients may keep stale objects after the restore.
 
-    ``start_revision`` is the revision right after the restore, before any rollout. ``highest_revision`` is
+    ``start_revision`` is the first revision that the run saw after the restore. ``highest_revision`` is
     the highest one before the restore, or 0 if unknown. ``watch_message`` describes the result of the test
     watch, without a full stop.
     """
@@ -48,10 +48,10 @@ class StaleWatchRisk:
 
     @property
     def summary(self) -> str:
-        start_text = (
-            f"revision {format_number(self.start_revision)}" if self.start_revision else "an unknown revision"
-        )
-        return f"etcd restarted at {start_text}, and clients had seen {format_number(self.highest_revision)}"
+        start_text = "restarted at an unknown revision"
+        if self.start_revision:
+            start_text = f"was first seen again at revision {format_number(self.start_revision)}"
+        return f"etcd {start_text}, and clients had seen {format_number(self.highest_revision)}"
 
     @property
     def explanation(self) -> str:

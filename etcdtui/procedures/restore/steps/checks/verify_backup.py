@@ -99,6 +99,13 @@ def _make_question_step(decision: RestoreDecision, risk_key: str, title: str) ->
     )
 
 
+def list_accepted_risks(decision: RestoreDecision, context: StepContext) -> list[AcceptableRisk]:
+    """List the risks that the user was asked about. A first verification can add or clear some."""
+    main_risks = [risk for risk in decision.accept if risk not in decision.extra_risks]
+    found = context.get_fact(VERIFY_STEP_KEY, _RISKS_FACT) if decision.awaits_verification else None
+    return [*main_risks, *decision.early_risks, *msgspec.convert(found or [], list[AcceptableRisk])]
+
+
 @deferred
 def _ask_about_risk(context: StepContext, risk_key: str) -> Gate:
     risks = msgspec.convert(context.get_fact(VERIFY_STEP_KEY, _RISKS_FACT), list[AcceptableRisk])

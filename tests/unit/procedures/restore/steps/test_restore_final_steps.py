@@ -258,7 +258,7 @@ def test_clients_must_be_restarted_after_a_restore_without_a_revision_bump() -> 
     for planned_revision in (10_000, 10):  # rollouts have written past the revision known at planning
         gate, message = evaluate_watchers_step(replace(decision, highest_revision=planned_revision), context)
         assert gate.kind is GateKind.CONFIRM and "10,400" in message
-        assert "not raised" in message and message.startswith("etcd restarted at revision ")
+        assert "not raised" in message and message.startswith("etcd was first seen again at revision ")
         assert "Kubelets" in dict(gate.facts)
     tasks = " ".join(final_checks.list_remaining_tasks(decision, cast(StepContext, context)))
     assert "operators (delete" in tasks
