@@ -70,14 +70,14 @@ def _run_doctor_command(options: argparse.Namespace) -> int:
         checks = [_result_to_json(result) for result in results]
         report = {
             "schema": 1,
-            "cluster": config.name,
+            "cluster": view.name,
             "at": view.now,
             "exit_code": exit_code,
             "checks": checks,
         }
         print(json.dumps(report, indent=2))
     else:
-        for line in format_results(config.name, results, list_all_hosts(view)):
+        for line in format_results(view.name, results, list_all_hosts(view)):
             print(line)
     return exit_code
 

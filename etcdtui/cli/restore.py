@@ -130,6 +130,7 @@ def show_restore_plan(
         try:
             if backup_error is not None:
                 raise backup_error
+            host = host and survey.view.resolve_host_name(host)
             if quorum or (backup is None and _is_survivor_proposed(advice, host)):
                 procedure = operations.plan(QuorumRequest(survey, host))
             else:

@@ -92,10 +92,11 @@ def resume_procedure(
             # An adopted run that cannot be resumed needs nothing more.
             if run_id and adopt and operations.adopt(run_id) and not operations.can_resume(run_id):
                 print_wrapped(
-                    f"etcdtui: run {sanitize(run_id)} now belongs to {sanitize(config.name)}.", sys.stderr
+                    f"etcdtui: run {sanitize(run_id)} now belongs to {sanitize(cluster.view().name)}.",
+                    sys.stderr,
                 )
                 if as_json:
-                    _print_interruptions((), config.name, as_json)
+                    _print_interruptions((), cluster.view().name, as_json)
                 return EXIT_OK
             if run_id:
                 interrupted = [operations.get_interruption(run_id)]
@@ -111,7 +112,7 @@ def resume_procedure(
                         return EXIT_OK
                     print_wrapped(f"etcdtui: {notice}", sys.stderr)
             if len(interrupted) != 1:
-                _print_interruptions(interrupted, config.name, as_json)
+                _print_interruptions(interrupted, cluster.view().name, as_json)
                 return EXIT_SEVERAL_INTERRUPTED if interrupted else EXIT_OK
             (interruption,) = interrupted
             procedure = uncover_gates(operations.resume(interruption))

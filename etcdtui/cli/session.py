@@ -95,7 +95,9 @@ def find_node(view: ClusterView, name: str) -> ClusterNode:
         member_names = (
             (node.row.member.hex_id, node.row.member.address, node.row.member.label) if node.row else ()
         )
-        if name in (node.name, *member_names) or (node.host is not None and name == node.host.name):
+        if name in (node.name, *member_names) or (
+            node.host is not None and view.resolve_host_name(name) == node.host.name
+        ):
             return node
     known_names = join_with_and(sorted(sanitize(node.name) for node in nodes))
     raise ConfigError(

@@ -97,6 +97,16 @@ class ClusterConfig:
             object.__setattr__(self, "backups", with_default)
 
     @property
+    def given_host(self) -> ConfiguredHost | None:
+        """The host that was given to --ssh, which is known only by its address."""
+        return self.hosts[0] if self.hosts and self.released_name else None
+
+    @property
+    def is_named_after_address(self) -> bool:
+        """Whether ``name`` only serves to store the records, and the hosts say which name to show."""
+        return self.given_host is not None and not self.flags_name
+
+    @property
     def inventory_name(self) -> str:
         """The name under which the hosts are saved.
 

@@ -61,6 +61,8 @@ class Cluster:
     thread-safe.
 
     ``explain_lock`` adds what is known about the run that holds a host's lock. It may read files.
+
+    Its records are stored under ``name``. The name to show, and to have typed, is that of its views.
     """
 
     runtime = THREADED_RUNTIME
@@ -283,8 +285,12 @@ class Cluster:
         self._watchers.wait_for_host_names()
         transport = self._transports.find(self._watchers.registry.get_canonical_name(host))
         if transport is None:
-            raise ConfigError(f"Cluster {self.name} has no host named {host!r}.")
+            raise ConfigError(f"Cluster {self.view().name} has no host named {host!r}.")
         return transport
+
+    def fix_host_names(self) -> None:
+        """Keep the hosts' names as they are, because a run relies on them."""
+        self._watchers.fix_host_names()
 
     def get_layout(self, host: str) -> Layout:
         registered = self._watchers.registry.get_host(host)
@@ -329,7 +335,7 @@ class Cluster:
             view = self.wait(lambda _: not router.is_awaiting_hosts(), SOURCES_TIMEOUT)
             if not view.api_configured:
                 raise ConfigError(
-                    f"No API is configured for {self.name}, and the oc of its hosts cannot be used.",
+                    f"No API is configured for {view.name}, and the oc of its hosts cannot be used.",
                     "Set its kubeconfig in clusters.toml, or use --kubeconfig.",
                 )
         return router

@@ -100,6 +100,7 @@ class ClusterState:
         self.clock = clock
         self.list_login_statuses: Callable[[], list[LoginStatus]] = list
         self._settings = settings
+        self._own_name = ""
         self._lock = threading.Lock()
         self._changed = threading.Condition(self._lock)
         self._listener: Callable[[], None] | None = None
@@ -140,8 +141,10 @@ class ClusterState:
         statuses = self.list_login_statuses()
         logins = [login for status in statuses if (login := status.pending_login)]
         with self._lock:
+            names = {host.former_name or host.name: host.name for host in self._hosts.values()}
             self._shared_view = ClusterView(
-                name=self._settings.name,
+                name=self._own_name or self._settings.name,
+                former_name=self._settings.name if self._own_name else "",
                 now=self.clock(),
                 members=self._members,
                 endpoints=tuple(self._endpoints.values()),
@@ -152,7 +155,9 @@ class ClusterState:
                 query_host=self._query_host,
                 query_host_count=self._query_host_count,
                 checked_from=self._checked_from,
-                pending_logins=tuple(login for login in logins if login.host in self._hosts),
+                pending_logins=tuple(
+                    replace(login, host=names[login.host]) for login in logins if login.host in names
+                ),
                 login_allowance=max((status.login_allowance for status in statuses), default=0.0),
                 started=self._started,
                 read_only=self._settings.read_only,
@@ -228,6 +233,24 @@ class ClusterState:
             self._hosts[name] = HostView(name, address)
         self._notify()
         return True
+
+    def set_own_name(self, name: str) -> None:
+        """Show the cluster under the name that its hosts report."""
+        if name != self._own_name:
+            self._own_name = name
+            self._notify()
+
+    def rename_host(self, name: str, new_name: str) -> None:
+        """Give a host the name of its node, or else its first name again."""
+        with self._lock:
+            host = self._hosts[name]
+            first_name = host.former_name or name
+            if new_name == first_name:
+                self._hosts[name] = replace(host, name=new_name, node="", former_name="")
+            else:
+                self._hosts[name] = replace(host, name=new_name, node=new_name, former_name=first_name)
+            self._hosts = {host.name: host for host in self._hosts.values()}
+        self._notify()
 
     def merge_host(self, name: str, canonical_name: str) -> None:
         """Record that the node ``name`` is the host ``canonical_name``, and drop its separate entry."""

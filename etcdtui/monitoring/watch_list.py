@@ -28,6 +28,7 @@ from etcdtui.monitoring.hosts.discovery import (
 )
 from etcdtui.monitoring.hosts.host_keys import UnknownHostKeys
 from etcdtui.monitoring.hosts.host_registry import HostRegistry
+from etcdtui.monitoring.hosts.own_names import OwnNames, learn_from_host, learn_from_members
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.hosts.transport_pool import TransportPool
 from etcdtui.monitoring.problems import make_problem
@@ -91,6 +92,9 @@ class WatchList:
         self._save_lock = threading.Lock()  # so that the newest view is saved last
         self._names_known = threading.Event()  # set once the hosts are known by name
         self._names_known.set()  # nothing to wait for before ``start``
+        self._naming_lock = threading.RLock()  # held while hosts are discovered, merged or renamed
+        self._is_host_name_fixed = self._has_given_host_answered = False
+        self._set_own_names(saved_state.load().own_names if config.given_host else OwnNames())
 
     def expect_start(self) -> None:
         self._names_known.clear()
@@ -129,11 +133,13 @@ class WatchList:
             self._watch_endpoints(list_client_urls(inventory.members))
         self._state.set_stored_openshift(ClusterVersion(inventory.openshift_id))
         self.selector.set_preferred_host(inventory.query_host)
-        for host in self._config.hosts:
-            self._add_host(host)
-        if self._config.discover:
-            for name, address in inventory.hosts:
-                self._add_discovered_host(name, address)
+        with self._naming_lock:
+            for host in self._config.hosts:
+                self._add_host(host)
+            self._name_silent_host(inventory.members)
+            if self._config.discover:
+                for name, address in inventory.hosts:
+                    self._add_discovered_host(name, address)
         self._names_known.set()
         from etcdtui.monitoring.quorum_recheck import QuorumRecheck
         from etcdtui.monitoring.watchers.peer_port_watcher import PeerPortWatcher
@@ -217,16 +223,17 @@ class WatchList:
 
     def _add_discovered_host(self, name: str, address: str) -> None:
         """Add a discovered host, unless it is a known host under another name."""
-        try:
-            resolved = self.registry.resolve_discovered_host(name, address)
-        except EtcdTuiError as error:
-            if self._state.add_host(sanitize(name), sanitize(address)):
-                self._state.record_host_failure(sanitize(name), make_problem(error))
-            return
-        if isinstance(resolved, ConfiguredHost):
-            self._add_host(resolved)
-        elif resolved is not None:
-            self._state.merge_host(name, resolved)
+        with self._naming_lock:
+            try:
+                resolved = self.registry.resolve_discovered_host(name, address)
+            except EtcdTuiError as error:
+                if self._state.add_host(sanitize(name), sanitize(address)):
+                    self._state.record_host_failure(sanitize(name), make_problem(error))
+                return
+            if isinstance(resolved, ConfiguredHost):
+                self._add_host(resolved)
+            elif resolved is not None:
+                self._state.merge_host(name, resolved)
 
     def merge_duplicate_hosts(self, host: ConfiguredHost, access: HostAccess) -> None:
         """Merge discovered hosts that turn out to be the same machine as ``host``."""
@@ -250,7 +257,8 @@ class WatchList:
         Those endpoints correct a saved member list until a member reports the real one. After a power cut or
         in the middle of a restore, only that file names all the other hosts.
         """
-        self.merge_duplicate_hosts(host, access)
+        with self._naming_lock:
+            host = self._identify_host(host, access)
         self._record_configured_endpoints(host, access)
         if self._state.has_live_member_list or not access.endpoints:
             return
@@ -260,6 +268,7 @@ class WatchList:
             if members is None or set(list_client_urls(members)) != set(access.endpoints):
                 members = make_provisional_member_list(access)
             self._state.set_provisional_members(members)
+            self._name_silent_host(members)
             self._backup_watchers.recheck_backup_origins()
         self._watch_endpoints(access.endpoints)
         self._add_discovered_hosts(peer for peer in access.peers if peer[1])
@@ -298,6 +307,65 @@ class WatchList:
         )
         return has_responded_since(view, host, started_at) is True
 
+    # own names
+
+    def fix_host_names(self) -> None:
+        """Rename no host from now on. A name that is learned later applies from the next start."""
+        self.wait_for_host_names()
+        with self._naming_lock:
+            self._is_host_name_fixed = True
+
+    def _set_own_names(self, names: OwnNames) -> None:
+        self._own_names = names
+        if self._config.is_named_after_address:
+            self._state.set_own_name(names.cluster)
+
+    def _identify_host(self, host: ConfiguredHost, access: HostAccess) -> ConfiguredHost:
+        """Merge the host's duplicates, learn the names that it reports, and return it under its name."""
+        given = self._config.given_host
+        if given is None:
+            self.merge_duplicate_hosts(host, access)
+            return host
+        is_given_host = replace(host, name=given.name) == given
+        if is_given_host:
+            host = replace(host, name=self.registry.get_canonical_name(given.name))
+        self.merge_duplicate_hosts(host, access)
+        self._set_own_names(learn_from_host(self._own_names, access, is_given_host=is_given_host))
+        if is_given_host:
+            host = replace(host, name=self._rename_given_host(given))
+            # From now on, its backups and probes are known under this name.
+            self._is_host_name_fixed = self._has_given_host_answered = True
+            if self._state.has_live_member_list and (members := self._state.get_members().value):
+                self._add_discovered_hosts(list_member_hosts(members))  # an outdated name may have hidden one
+        self.persist_inventory()
+        return host
+
+    def _name_silent_host(self, members: MemberList | None) -> None:
+        given = self._config.given_host
+        with self._naming_lock:
+            if given is None or self._has_given_host_answered:
+                return
+            if members is not None:
+                self._set_own_names(learn_from_members(self._own_names, given.address, members))
+            self._rename_given_host(given)
+
+    def _rename_given_host(self, given: ConfiguredHost) -> str:
+        """Give the host its own name if it can have it, and return the name that it has."""
+        name, new_name = self.registry.get_canonical_name(given.name), self._own_names.node or given.name
+        is_taken = any(host.name == new_name for host in self._state.list_hosts())
+        if self._is_host_name_fixed or is_taken or name not in self._host_watchers:
+            return name
+        self._transports.rename(name, new_name)
+        self.registry.rename(name, new_name)
+        self._state.rename_host(name, new_name)
+        with self._lock:
+            link = self._link_watchers[new_name] = self._link_watchers.pop(name)
+            watcher = self._host_watchers[new_name] = self._host_watchers.pop(name)
+        link.rename_host(new_name)
+        watcher.rename_host(new_name)
+        self.unknown_keys.record_key(name, None)
+        return new_name
+
     # members
 
     def handle_member_list(self, member_list: MemberList, has_leader: bool) -> None:
@@ -326,6 +394,7 @@ class WatchList:
         if known_members is not None and known_members.members == member_list.members:
             return
         self._backup_watchers.recheck_backup_origins()
+        self._name_silent_host(member_list)
         self._add_discovered_hosts(list_member_hosts(member_list))
         self.persist_inventory()
 
@@ -374,6 +443,5 @@ class WatchList:
             view = self._state.view()
             health = assess_cluster(view).health
             removed_hosts = {host.name for host in view.hosts if is_host_outside_cluster(view, health, host)}
-            self._saved_state.save_if_changed(
-                view, [host for host in self.registry.list_hosts() if host.name not in removed_hosts]
-            )
+            hosts = [host for host in self.registry.list_hosts() if host.name not in removed_hosts]
+            self._saved_state.save_if_changed(view, hosts, self._own_names)

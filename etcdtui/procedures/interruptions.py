@@ -110,16 +110,16 @@ class Interruptions:
             lock.run,
             f"{lock.description} It was at “{lock.progress.step}”.{doubt} {lock.caution}",
             "Once you have taken it over, its owner cannot continue it. You can then resume or abandon it.",
-            takeover_phrase=self._cluster.name,
+            takeover_phrase=self._cluster.view().name,
         )
 
     def take_over(self, interruption: Interruption, phrase: str) -> Interruption:
         """Return another machine's run as an interrupted one of this machine. Raises EtcdTuiError."""
         if self._cluster.read_only:
-            raise make_read_only_error(self._cluster.name)
-        if phrase != self._cluster.name:
+            raise make_read_only_error(self._cluster.view().name)
+        if phrase not in (self._cluster.view().name, self._cluster.name):  # 0.6.0 asked for the address
             raise NotAllowed(
-                "That does not match.", f"Type “{self._cluster.name}”.", code=Refusal.BAD_REQUEST
+                "That does not match.", f"Type “{self._cluster.view().name}”.", code=Refusal.BAD_REQUEST
             )
         self._cluster.refresh_view(SETTLE_TIMEOUT_SECONDS)
         lock = self._find_foreign_lock()
@@ -270,7 +270,7 @@ class Interruptions:
         run = _confine_local_rule(self._journal.read_run(interruption.id))
         procedure = registry.rebuild_for_resume(run)
         if self._cluster.read_only and procedure.writes:
-            raise make_read_only_error(self._cluster.name)
+            raise make_read_only_error(self._cluster.view().name)
         context = RunContext(self._cluster, build_history(run.entries))
         return replace(procedure, summary=summarize_remaining(procedure, context))
 
@@ -306,7 +306,7 @@ class Interruptions:
         # Releasing the lock would let another procedure start while a command is still running.
         if _has_locked_hosts(run):
             if self._cluster.read_only:
-                raise make_read_only_error(self._cluster.name)
+                raise make_read_only_error(self._cluster.view().name)
             running_message = describe_known_running_job(
                 self._cluster.runner, list_unfinished_jobs(run.entries)
             )
@@ -326,7 +326,8 @@ class Interruptions:
         ago = format_duration(self._cluster.now() - active_at)
         verb = "was interrupted" if run.is_resumable else "failed"
         message = (
-            f"“{sanitize(run.title)}” on {sanitize(run.cluster)} {verb} {ago} ago{at_step}.{takeover_note}"
+            f"“{sanitize(run.title)}” on {sanitize(run.cluster_label)} "
+            f"{verb} {ago} ago{at_step}.{takeover_note}"
         )
         if not query_hosts:
             return Interruption(run.id, message, "")

@@ -48,7 +48,7 @@ def rebuild_procedure(run: RunRecord) -> Procedure:
         stored = (
             run.parameters if run.schema == SCHEMA_VERSION else migrate_parameters(run.kind, run.parameters)
         )
-        procedure = build_from_parameters(run.kind, run.id, run.cluster, stored)
+        procedure = build_from_parameters(run.kind, run.id, run.cluster_label, stored)
         common_parameters = msgspec.convert(stored, _CommonParameters)
         return prepend_debug_pod_steps(procedure, common_parameters.debug_pods)
     except DAMAGED_RECORD_ERRORS as exc:

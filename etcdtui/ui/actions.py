@@ -81,7 +81,7 @@ class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, C
     def run_command(self, command: AppCommand, argument: str = "") -> None:
         """Run a command as if its key had been pressed, or explain that read-only mode disables it."""
         if self.is_action_disabled(command.action):
-            self.show_error(self.restriction.make_error(self.cluster.name, command.action))
+            self.show_error(self.restriction.make_error(self.cluster.view().name, command.action))
         elif command.example_argument:
             # Textual takes an action with arguments as (namespace, name, arguments).
             self.call_later(self.run_action, ("app", command.action, (argument,)))

@@ -162,5 +162,5 @@ class BaseScreen(Screen[None]):
         for binding in self.list_explained_bindings():
             if self.app.is_action_disabled(binding.action) and event.key in binding.key.split(","):
                 event.prevent_default()
-                error = self.app.restriction.make_error(self.app.cluster.name, binding.action)
+                error = self.app.restriction.make_error(self.app.cluster.view().name, binding.action)
                 self.notify(str(error), severity="warning", markup=False)

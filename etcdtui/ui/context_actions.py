@@ -33,7 +33,7 @@ class ContextActions(BaseApp):
                 self, contexts.list_entries, self._show_contexts, self.show_error, name="contexts"
             )
         elif name == contexts.current:
-            self.notify(f"{self.cluster.name} is already open.", markup=False)
+            self.notify(f"{self.cluster.view().name} is already open.", markup=False)
         else:
             prepare = partial(contexts.prepare, name)
             run_in_background(
@@ -77,7 +77,7 @@ class ContextActions(BaseApp):
         key = "m" if self.cluster.read_only else "b"  # the key that reopens the run's screen
         self.show_error(
             NotAllowed(
-                f"Cannot switch clusters: “{run.procedure.title}” is running on {self.cluster.name}.",
+                f"Cannot switch clusters: “{run.procedure.title}” is running on {self.cluster.view().name}.",
                 f"Wait for it to finish, or stop it. Press {key} on the dashboard to see it.",
                 code=Refusal.BUSY,
             )

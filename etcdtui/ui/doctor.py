@@ -88,7 +88,10 @@ class DoctorScreen(ReadingPage, TextPage):
         if task is None:
             return
         checkup = task.result or self._updates[-1]
-        title: Line = (("Doctor", Role.STRONG), (f" · {sanitize(self.app.cluster.name, 60)}", Role.PLAIN))
+        title: Line = (
+            ("Doctor", Role.STRONG),
+            (f" · {sanitize(self.app.cluster.view().name, 60)}", Role.PLAIN),
+        )
         if task.result:
             title = (*title, (" · ", Role.PLAIN), *_render_verdict(checkup.results))
         self.title_bar.set_line((*title, *(READ_ONLY_NOTICE if read_only else ())))

@@ -202,6 +202,9 @@ def install_kubernetes(node, authority):
         node.local_path(local), "https://localhost:6443", authority, "system:admin", "system:masters"
     )
     write_kubeconfig(
+        node.local_path("/etc/kubernetes/kubeconfig"), API, authority, "node-bootstrapper", "bootstrappers"
+    )
+    write_kubeconfig(
         node.local_path(f"{PKI}/kubelet.kubeconfig"),
         API,
         authority,

@@ -153,6 +153,7 @@ def take_backup(
             _warn_about_interrupted_runs(operations)
             hosts = [host_state.name for host_state in cluster.view().hosts]
             if host and hosts:
+                host = cluster.view().resolve_host_name(host)
                 check_names("host", [host], hosts)
             for problem in find_store_problems(cluster.view(), stores or configured_stores):
                 print_warning(f"a store is failing: {problem}")

@@ -53,8 +53,11 @@ def format_backup_metrics(view: ClusterView, *, success: bool | None = None) -> 
     def add_sample(metric: str, value: float, **labels: str) -> None:
         samples.setdefault(metric, []).append(_format_sample(metric, value, **labels))
 
+    # A series keeps its labels whether or not a host has answered.
+    former_names = {Location(LocationKind.HOST, host.name): host.former_name for host in view.hosts}
     for location, is_listed in _list_locations(view):
-        labels = {"cluster": view.name, "place": location.label, "kind": location.kind.value}
+        place = former_names.get(location) or location.label
+        labels = {"cluster": view.storage_name, "place": place, "kind": location.kind.value}
         add_sample("etcdtui_backup_place_listed", int(is_listed), **labels)
         last_verified = _find_last_verified(view, location)
         if last_verified is not None and last_verified.taken_at is not None:
@@ -62,7 +65,7 @@ def format_backup_metrics(view: ClusterView, *, success: bool | None = None) -> 
             add_sample("etcdtui_backup_last_proven_size_bytes", last_verified.size, **labels)
             add_sample("etcdtui_backup_last_proven_revision", last_verified.revision or 0, **labels)
     if success is not None:
-        samples |= _make_run_samples(view.name, view.now, success)
+        samples |= _make_run_samples(view.storage_name, view.now, success)
     return _format_metrics(
         {metric: (_BACKUP_METRIC_HELP[metric], values) for metric, values in samples.items()}
     )

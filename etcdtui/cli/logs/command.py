@@ -200,7 +200,7 @@ def _are_hosts_known(view: ClusterView) -> bool:
 def _find_host_name(view: ClusterView, node: str) -> str:
     """Return the host with this name or node name, or that of the member with this ID."""
     for host in view.hosts:
-        if is_same_node(host.name, node) or host.node == node:
+        if is_same_node(host.name, node) or host.name == view.resolve_host_name(node):
             return host.name
     for member in view.members.value.members if view.members.value else ():
         if node in (member.hex_id, member.label) and (member_host := view.find_member_host(member)):

@@ -119,6 +119,7 @@ class HostView:
     disk_history: tuple[tuple[float, int], ...] = ()
     offers_api: bool | None = None  # whether it has oc and a kubeconfig; None until it is polled
     ssh_fault: Fault | None = None  # how SSH failed too, when ``link`` last failed through the API
+    former_name: str = ""  # what was given to --ssh, once the host has its own name
 
     @property
     def failed_access_phrase(self) -> str:
@@ -179,6 +180,12 @@ class ClusterView:
     origin: Origin | None = None  # None for a live cluster
     planned_voters: int = 0  # only for a plan that takes up an abandoned replacement
     api_route: ApiRoute = field(default_factory=ApiRoute)
+    former_name: str = ""  # derived from --ssh, once the cluster has its own name
+
+    @property
+    def storage_name(self) -> str:
+        """The name in records and metrics. Unlike ``name``, no other cluster can claim it."""
+        return self.former_name or self.name
 
     @property
     def host_gap(self) -> Unknown | None:
@@ -386,6 +393,13 @@ class ClusterView:
 
     def find_host(self, name: str) -> HostView | None:
         return next((host for host in self.hosts if name and name in (host.node, host.name)), None)
+
+    def resolve_host_name(self, name: str) -> str:
+        """Return the name of the host that a user or a record means, or ``name`` if there is none."""
+        matches = [host for host in self.hosts if name and host.former_name == name]
+        matches = matches or [host for host in self.hosts if name and host.address == name]
+        host = self.find_host(name) or (matches[0] if len(matches) == 1 else None)
+        return host.name if host else name
 
     def _get_last_response_time(self, member: Member) -> float:
         endpoint = self.find_endpoint(member)

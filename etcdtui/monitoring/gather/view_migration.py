@@ -86,7 +86,10 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(LogReview, "read_at", None),
         Added(HostView, "ssh_fault", None),
     ),
-    3: (),
+    3: (
+        Added(ClusterView, "former_name", ""),
+        Added(HostView, "former_name", ""),
+    ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)
 

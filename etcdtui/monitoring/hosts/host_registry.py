@@ -25,7 +25,7 @@ class HostRegistry:
     def __init__(self, config: ClusterConfig) -> None:
         self._config = config
         self._can_use_api = config.kubeconfig is not None and config.reach != "ssh"
-        self._configured_names = frozenset(host.name for host in config.hosts)
+        self._configured_names = {host.name for host in config.hosts}
         self._lock = threading.Lock()
         self._hosts: dict[str, ConfiguredHost] = {}
         self._identities: dict[str, HostIdentity] = {}
@@ -34,6 +34,17 @@ class HostRegistry:
     def add(self, host: ConfiguredHost) -> None:
         with self._lock:
             self._hosts[host.name] = host
+
+    def rename(self, name: str, new_name: str) -> None:
+        """Rename a configured host. Its ``ConfiguredHost`` keeps the name by which ssh_config knows it."""
+        with self._lock:
+            aliases = {alias: target for alias, target in self._aliases.items() if target != name}
+            self._aliases = aliases | {self._hosts[name].name: new_name}
+            self._aliases.pop(new_name, None)
+            self._hosts = {new_name if key == name else key: host for key, host in self._hosts.items()}
+            self._configured_names = self._configured_names - {name} | {new_name}
+            if name in self._identities:
+                self._identities[new_name] = self._identities.pop(name)
 
     def get_canonical_name(self, name: str) -> str:
         """Return the name under which the host called ``name`` is registered."""
@@ -88,10 +99,10 @@ class HostRegistry:
     def _list_known_hosts(self) -> list[KnownHost]:
         return [
             KnownHost(
-                host.name,
+                name,
                 host.address,
-                is_discovered=host.name not in self._configured_names,
-                identity=self._identities.get(host.name),
+                is_discovered=name not in self._configured_names,
+                identity=self._identities.get(name),
             )
-            for host in self._hosts.values()
+            for name, host in self._hosts.items()
         ]

@@ -73,6 +73,7 @@ class HostTransport:
         self._etcd_pod_recheck_at = 0.0  # monotonic
         self.layout, self._get_pod_name = layout, get_pod_name
         self._ssh, self._api = ssh, api
+        self.runners = tuple(runner for runner in (ssh, api) if runner is not None)
         self._attempt_finished = runtime.make_flag()
         self._attempts: dict[AccessMethod, _ConnectAttempt] = {}
         self._pinger: Ping | None = None

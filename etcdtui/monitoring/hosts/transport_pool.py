@@ -39,6 +39,7 @@ class TransportPool:
         self._get_view = get_view
         self._lock = threading.Lock()
         self._transports: dict[str, HostTransport] = {}
+        self._displaced: list[HostTransport] = []  # of merged hosts; they still have to be closed
         self._cleanup_started = False
 
     def add(self, host: ConfiguredHost) -> HostTransport:
@@ -74,13 +75,24 @@ class TransportPool:
             self._transports[host.name] = transport
         return transport
 
+    def rename(self, name: str, new_name: str) -> None:
+        """Rename a host without a new login. SSH's own errors still name what it connects to."""
+        with self._lock:
+            if duplicate := self._transports.get(new_name):
+                self._displaced.append(duplicate)
+            transport = self._transports[new_name] = self._transports.pop(name)
+        transport.host = new_name
+        for runner in transport.runners:
+            if isinstance(runner, LoggedRunner):
+                runner.host = new_name
+
     def find(self, name: str) -> HostTransport | None:
         with self._lock:
             return self._transports.get(name)
 
     def list_transports(self) -> tuple[HostTransport, ...]:
         with self._lock:
-            return tuple(self._transports.values())
+            return (*self._transports.values(), *self._displaced)
 
     def list_login_statuses(self) -> list[LoginStatus]:
         return [transport.logins for transport in self.list_transports() if transport.logins]
@@ -133,7 +145,7 @@ def get_node_name(host: ConfiguredHost, view: ClusterView) -> str:
 
     If none is found, return the host's own name.
     """
-    host_view = next((candidate for candidate in view.hosts if candidate.name == host.name), None)
+    host_view = next((known for known in view.hosts if host.name in (known.name, known.former_name)), None)
     if host_view is not None and host_view.node:
         return host_view.node
     nodes = get_seen(view.last_platform.nodes, ())

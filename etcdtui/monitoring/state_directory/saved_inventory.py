@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import json
 from collections.abc import Iterable
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any
 
@@ -16,6 +16,7 @@ from etcdtui.config.cluster_names import UNIDENTIFIED
 from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member, MemberList
+from etcdtui.monitoring.hosts.own_names import OwnNames, keep_valid_name
 from etcdtui.monitoring.state_directory.state_files import make_state_file_name, write_json_atomically
 from etcdtui.monitoring.state_directory.trend_history import TrendHistory
 
@@ -34,6 +35,7 @@ class Inventory:
     query_host: str = ""
     openshift_id: str = ""
     api_cluster: str = ""  # as in ClusterConfig
+    own_names: OwnNames = field(default_factory=OwnNames)
 
 
 class SavedClusterState:
@@ -55,7 +57,9 @@ class SavedClusterState:
         self._inventory = load_inventory(self._path, self._api_cluster)
         return self._inventory
 
-    def save_if_changed(self, view: ClusterView, hosts: Iterable[ConfiguredHost]) -> None:
+    def save_if_changed(
+        self, view: ClusterView, hosts: Iterable[ConfiguredHost], own_names: OwnNames | None = None
+    ) -> None:
         """Save the inventory if anything but its time has changed. A provisional member list is ignored."""
         old = self._inventory
         member_list, listed_at = view.members.value, view.members.read_at or 0.0
@@ -68,6 +72,7 @@ class SavedClusterState:
             view.query_host or old.query_host,
             view.openshift.cluster_id,
             self._api_cluster or old.api_cluster,
+            own_names or old.own_names,
         )
         has_changed = replace(new, at=0.0) != replace(old, at=0.0)
         if has_changed and (new.members or new.hosts):
@@ -99,6 +104,11 @@ def _read_inventory_file(path: Path) -> Inventory:
             str(raw["speaking"]),
             str(raw.get("openshift_id", "")),
             str(raw.get("api_cluster", "")),
+            OwnNames(
+                keep_valid_name(raw.get("own_name")),
+                keep_valid_name(raw.get("given_node")),
+                str(raw.get("given_node_address", "")),
+            ),
         )
     except (OSError, ValueError, KeyError, TypeError, AttributeError):
         return Inventory()
@@ -123,6 +133,9 @@ def save_inventory(path: Path, inventory: Inventory) -> None:
         "openshift_id": inventory.openshift_id,
         "api_cluster": inventory.api_cluster,
         "members": raw_members,
+        "own_name": inventory.own_names.cluster,
+        "given_node": inventory.own_names.node,
+        "given_node_address": inventory.own_names.node_address,
     }
     write_json_atomically(path, raw)
 

@@ -164,6 +164,11 @@ def _select_records(view: ClusterView, directories: Iterable[Path]) -> Iterator[
         return
     listed_paths = {os.path.realpath(directory): str(directory) for directory in directories}
     names = {host.name for host in view.hosts} | {listing.location.name for listing in view.locations}
+    new_names = {host.former_name: host.name for host in view.hosts if host.former_name}
+    # These come first, so that a record under the host's own name replaces them.
+    for record in records:
+        if new_name := new_names.get(record.files[0].host):
+            yield replace(record, files=tuple(replace(file, host=new_name) for file in record.files))
     for record in records:
         location_name, directory = record.files[0].host, record.files[0].directory
         if location_name != LOCAL_MACHINE.name:

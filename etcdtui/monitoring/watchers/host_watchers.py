@@ -9,6 +9,7 @@ from __future__ import annotations
 import time
 from collections.abc import Callable, Sequence
 from dataclasses import replace
+from functools import partial
 
 from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.errors import EtcdTuiError, HostKeyUnknown, RequestTimedOut
@@ -70,6 +71,11 @@ class LinkWatcher(Watcher):
         self._host = host
         self._transport = transport
         self._selector = selector
+
+    def rename_host(self, name: str) -> None:
+        self.name, self._host = f"link {name}", replace(self._host, name=name)
+        self._published_access = None
+        self.request_poll()  # a result may just have been recorded under the former name
 
     def poll(self) -> None:
         """Ping the host. If it has come back or is now reached differently, call ``on_reconnect``."""
@@ -136,6 +142,9 @@ class HostWatcher(Watcher):
         self._full_facts: HostFacts | None = None
         self._full_facts_at = 0.0
         self._full_facts_layout = transport.host_read_layout
+
+    def rename_host(self, name: str) -> None:
+        self.name, self._host = f"host {name}", replace(self._host, name=name)
 
     def poll(self) -> None:
         """Read the host's facts, record its disk usage, and write both to the state."""
@@ -229,9 +238,14 @@ class HostWatcher(Watcher):
             self._full_facts = None  # so that the whole state is read again
             self._access_read_at = time.monotonic()
             self._access_layout = layout
-            access = self._access
-            self.state.update_host(self._host.name, lambda host: self._apply_access(host, access, layout))
-            self._on_access(self._host, access)
+            name, apply_access = (
+                self._host.name,
+                partial(self._apply_access, access=self._access, layout=layout),
+            )
+            self.state.update_host(name, apply_access)
+            self._on_access(self._host, self._access)
+            if self._host.name != name:  # another thread may have renamed it before the update
+                self.state.update_host(self._host.name, apply_access)
         if self._access.can_open_pipe or self._access.can_run_etcdctl:
             self._selector.add_candidate(self._host.name, self._transport, self._access, layout.sudo)
         else:

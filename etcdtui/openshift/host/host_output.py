@@ -54,6 +54,7 @@ class HostAccess:
     http_port: int | None = None  # port of the gateway if it differs from the client port
     missing: tuple[str, ...] = ()  # messages about the missing parts
     offers_api: bool = False  # whether it has oc and a kubeconfig
+    api_url: str = ""  # of the cluster's load balancer
     # Addresses by which others may know the host. Not compared: a virtual IP that
     # moves does not affect the queries.
     addresses: tuple[str, ...] = field(default=(), compare=False)
@@ -131,6 +132,7 @@ def parse_access(stdout: bytes | str, host: str = "") -> HostAccess:
         http_port=_parse_http_port(sections.get("http", ())),
         missing=tuple(missing),
         offers_api="api" in sections,
+        api_url=get_first_line(sections, "server"),
         addresses=tuple(
             address for address in map(_normalize_routable_address, sections.get("address", ())) if address
         ),

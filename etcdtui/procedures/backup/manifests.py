@@ -96,7 +96,7 @@ def build_manifest(
         verified_at=to_utc_datetime(verified_at),
         snapshot=ManifestFile(verification.name, verification.size, verification.sha256),
         resources=ManifestFile(resources.name, resources.size, resources.sha256) if resources else None,
-        cluster=view.name,
+        cluster=view.storage_name,
         members=facts.members,
         revision=facts.revision,
         live_keys=facts.live_keys,

@@ -224,7 +224,7 @@ def _check_hosts(cluster: Cluster, config: ClusterConfig, timeout: float) -> lis
     """Check all hosts in parallel over SSH. Those for which SSH is not set up are checked through the API."""
     view = cluster.view()
     health = assess_cluster(view).health
-    configured_names = {host.name for host in config.hosts}
+    configured_names = {view.resolve_host_name(host.name) for host in config.hosts}
     current_hosts = [
         host
         for host in view.hosts

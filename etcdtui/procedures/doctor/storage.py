@@ -113,7 +113,7 @@ def _check_store_writable(view: ClusterView, store: StoreConfig) -> DoctorResult
     backup_commands = (("etcdtui", "backup"),)
     directory = store.settings.path if isinstance(store.settings, DirectorySettings) else None
     if directory is not None:
-        cluster_directory = directory / make_safe_name(view.name)
+        cluster_directory = directory / make_safe_name(view.storage_name)
         problem = check_directory(Topic.STORE, cluster_directory, compute_required_bytes(view))
         if problem:
             return problem

@@ -85,6 +85,12 @@ class RunRecord:
     path: Path
     unreadable_lines: int = 0
     schema: int = SCHEMA_VERSION
+    own_cluster_name: str = ""  # set if ``cluster`` is an address, and that cluster is open
+
+    @property
+    def cluster_label(self) -> str:
+        """The cluster's name in titles, messages and typed phrases."""
+        return self.own_cluster_name or self.cluster
 
     @property
     def recorded_cluster(self) -> str:

@@ -13,7 +13,7 @@ import os
 import re
 import tempfile
 import time
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import ExitStack, closing, contextmanager, suppress
 from dataclasses import asdict, replace
 from pathlib import Path
@@ -77,6 +77,7 @@ class RecordWriter:
         self.path = path
         self._run_id = run_id
         self._fd = descriptor
+        self.to_stored_key: Callable[[str], str] = str  # for a record that has another name for a host
 
     def write(self, timestamp: float, kind: str, step: str = "", **facts: Any) -> JournalEntry:
         """Append an entry with its secrets redacted, and return it."""
@@ -84,7 +85,7 @@ class RecordWriter:
         entry = JournalEntry(self._run_id, timestamp, kind, step, redacted_facts)
         line: dict[str, Any] = {"at": round(timestamp, 3), "kind": kind}
         if step:
-            line["step"] = step
+            line["step"] = self.to_stored_key(step)
         line.update(entry.facts)
         self._append(json.dumps(line, ensure_ascii=False).encode("utf-8", "replace") + b"\n")
         return entry

@@ -124,7 +124,9 @@ def find_guard_reminders(runs: Iterable[RunRecord]) -> tuple[GuardReminder, ...]
         overrides = getattr(decision, "overrides", None)
         awaited_voters = _count_awaited_voters(decision) if run.ending is Ending.DONE else 0
         reminders.append(
-            GuardReminder(run.id, run.cluster, run.title, str(run.who), since, overrides, awaited_voters)
+            GuardReminder(
+                run.id, run.cluster_label, run.title, str(run.who), since, overrides, awaited_voters
+            )
         )
     return tuple(reminders) or _find_inherited_reminder(ordered)
 
@@ -139,7 +141,7 @@ def _find_inherited_reminder(runs: Sequence[RunRecord]) -> tuple[GuardReminder, 
         decision = read_decision(run)
         if isinstance(decision, Replacement) and (platform := decision.members[0].platform).enables_guard:
             details = (run.title, str(run.who), run.started_at, platform.overrides, platform.lasting_size)
-            return (GuardReminder(run.id, run.cluster, *details),)
+            return (GuardReminder(run.id, run.cluster_label, *details),)
     return ()
 
 

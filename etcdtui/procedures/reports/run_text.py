@@ -99,7 +99,7 @@ def describe_origin(run: RunRecord) -> str:
     who = f"{run.who.user}@{run.who.host}, process {run.who.pid}"
     verb = "taken over" if any(entry.kind == "takeover" for entry in run.entries) else "started"
     return (
-        f"cluster {sanitize(run.cluster)}, {verb} {_format_time(run.started_at, date=True)} by "
+        f"cluster {sanitize(run.cluster_label)}, {verb} {_format_time(run.started_at, date=True)} by "
         f"{sanitize(who)}, etcdtui {sanitize(run.version)}"
     )
 

@@ -310,7 +310,7 @@ class RestoreTargets:
     def cluster_label(self) -> str:
         """The cluster's name in titles and typed phrases.
 
-        With --ssh, the cluster is named after one of its hosts, so the word "cluster" is added.
+        If the cluster is named after one of its hosts, the word "cluster" is added.
         """
         hosts = {node.host for node in (self.recovery, *self.others)}
         return f"cluster {self.cluster}" if self.cluster in hosts else self.cluster

@@ -102,7 +102,7 @@ def find_hosts_by_name(view: ClusterView, name: str | None) -> list[HostView]:
 
     Raises NotAllowed for an unknown name.
     """
-    hosts = [host for host in view.hosts if name is None or name in (host.name, host.node)]
+    hosts = [host for host in view.hosts if name is None or host.name == view.resolve_host_name(name)]
     if not hosts:
         known_names = join_with_and([host.name for host in view.hosts]) or "none"
         raise NotAllowed(

@@ -207,7 +207,7 @@ def _advise_if_reinstalled(view: ClusterView) -> str:
     """
     if not view.is_cluster_id_cached:
         return ""
-    path = get_inventory_path(get_state_directory(), view.name)
+    path = get_inventory_path(get_state_directory(), view.storage_name)
     return f" If {view.name} was reinstalled since etcdtui last saw it, remove {path} and plan again."
 
 

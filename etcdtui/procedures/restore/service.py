@@ -32,8 +32,11 @@ class RestoreOperations:
     @cached_property
     def _journal(self) -> ClusterJournal:
         from etcdtui.procedures.journal.ownership import ClusterJournal  # not needed for the first frame
+        from etcdtui.procedures.journal.renaming_journal import RenamingJournal
 
         cluster = self._cluster
+        if cluster.config.given_host:
+            return RenamingJournal(self._state / "journal", cluster)
         return ClusterJournal(self._state / "journal", cluster.config, lambda: cluster.view().members.value)
 
     def survey_for_restore(self, on_progress: SurveyProgressCallback | None = None) -> Survey:

@@ -16,12 +16,12 @@ from etcdtui.monitoring import Cluster
 from etcdtui.openshift.paths import PATH_FIELDS, Layout
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.engine.jobs.unfinished_jobs import UnfinishedJob
+from etcdtui.procedures.journal.renaming import HOST_FIELDS
 from etcdtui.procedures.replace.decision import PlannedCommand, ReplaceDecision
 from etcdtui.procedures.restore.decision import ChosenBackup, RestoreTargets
 from etcdtui.remote.background_jobs import Job
 from etcdtui.text import sanitize
 
-_HOST_FIELDS = frozenset({"host", "second", "beside", "bare", "hosts_with_data", "unread_hosts"})
 _FILE_NAME_FIELDS = frozenset({"stamp", "folder", "origin"})
 _HOST_PATH_FIELDS = frozenset({"moved_data", "moved_manifests", "disabled", "moved_database", "path"})
 _PERSONAL_PATHS = ("backups", "other_backups")  # colleagues may set them differently
@@ -53,7 +53,7 @@ class DecisionAdapter:
             return tuple(name for name in value if name in self._stores)
         if isinstance(value, tuple):
             return tuple(self.adapt(item, field_name) for item in value)
-        if isinstance(value, str) and field_name in _HOST_FIELDS:
+        if isinstance(value, str) and field_name in HOST_FIELDS:
             return self._host_names.get(value, value)
         if field_name in _HOST_PATH_FIELDS and value and (value[0] != "/" or ".." in value.split("/")):
             raise ValueError(f"“{value}” is not an absolute path")
@@ -67,7 +67,7 @@ class DecisionAdapter:
     def _replace_local_parts(self, value: object) -> object:
         match value:
             case RestoreTargets():
-                return replace(value, cluster=self._cluster.name)
+                return replace(value, cluster=self._cluster.view().name)
             case ChosenBackup():
                 return self._find_backup(value)
             case BackupDecision():

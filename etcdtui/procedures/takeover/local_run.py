@@ -50,7 +50,7 @@ def rebuild_shared_run(
         raise ValueError("it has other steps")
     names = match_hosts(record, cluster.view())
     decision = DecisionAdapter(cluster, names).adapt(original.decision)
-    procedure = registry.load_builder(record.kind)(run_id, cluster.name, decision)
+    procedure = registry.load_builder(record.kind)(run_id, cluster.view().name, decision)
     steps = _match_steps(original, procedure, names)
     kept_keys = {steps[step.key].key for step in planned if step.key in steps}
     procedure = replace(procedure, steps=tuple(step for step in procedure.steps if step.key in kept_keys))

@@ -48,6 +48,12 @@ elif have python3; then print_first_line python "$(command -v python3)"; fi
 if have oc && { [ -f "$kubeconfigs/localhost-recovery.kubeconfig" ] || [ -f "$kubeconfigs/localhost.kubeconfig" ]; }; then
   printf 'api\n'
 fi
+# The API's address names the cluster. A new host has only the file with which its kubelet joined.
+for file in "$kubeconfigs/lb-ext.kubeconfig" "${manifest%/*/*}/kubeconfig"; do
+  [ -r "$file" ] || continue
+  print_first_line server "$(sed -n '/server"*:/s|.*server"*: *"*\(https://[^" ]*\).*|\1|p' "$file")"
+  break
+done
 PATH=$PATH:$tools
 print_first_line etcdctl "$(command -v etcdctl)"
 if have crictl; then

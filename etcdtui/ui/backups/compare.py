@@ -175,7 +175,7 @@ class CompareScreen(RecoveryPage):
         if self._after:
             after = format_backup_time(self._after)
         else:
-            after = f"{sanitize(self.app.cluster.name, 60)} as it is now"
+            after = f"{sanitize(self.app.cluster.view().name, 60)} as it is now"
         self.title_bar.set_line(
             (("Compare  ", Role.STRONG), (f"{format_backup_time(self._before)} → {after}", Role.PLAIN))
         )

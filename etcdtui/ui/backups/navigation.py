@@ -83,7 +83,7 @@ class BackupActions(BaseApp):
             elif other is not None:  # the user chose the live cluster
                 self._compare_with_cluster(backup)
 
-        self.push_screen(CompareWithScreen(backup, other_backups, self.cluster.name), compare_with)
+        self.push_screen(CompareWithScreen(backup, other_backups, self.cluster.view().name), compare_with)
 
     @on(SearchRequested)
     def _start_search(self, event: SearchRequested) -> None:

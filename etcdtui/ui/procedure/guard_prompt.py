@@ -101,7 +101,8 @@ class QuorumGuardPrompts:
         options = [AnswerOption("later", "esc", "Later", former_key="l")]
         if self.app.cluster.read_only:
             messages = [
-                f"{self.app.cluster.name} is open read-only, so the quorum guard cannot be turned on here."
+                f"{self.app.cluster.view().name} is open read-only, "
+                "so the quorum guard cannot be turned on here."
             ]
         else:
             is_default = user_requested and is_reminder_due(reminder, view)  # Enter chooses the first option

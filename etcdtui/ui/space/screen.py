@@ -342,7 +342,7 @@ class ExplorerScreen(ReadingPage):
 
     def _render_title(self, width: int) -> list[Line]:
         if self._backup is None:
-            source = sanitize(self.app.cluster.name, 60)
+            source = sanitize(self.app.cluster.view().name, 60)
         else:
             source = f"backup {format_backup_time(self._backup)}"
         title: Line = (("Space", Role.STRONG), (f" · {source}", Role.PLAIN))

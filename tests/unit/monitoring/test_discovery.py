@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 from unittest.mock import Mock
 
@@ -113,7 +114,7 @@ def test_other_hosts_are_discovered_from_the_member_list(start_cluster):
     wait_for_hosts(cluster, 1)
     cluster._watchers.handle_member_list(MEMBERS, True)
     assert wait_for_hosts(cluster, 3) == {
-        "192.168.50.10": "192.168.50.10",
+        "masternode1": "192.168.50.10",
         "masternode2": "192.168.50.11",
         "masternode3": "192.168.50.12",
     }
@@ -127,7 +128,7 @@ def test_other_hosts_are_discovered_from_etcd_env_while_no_member_answers(start_
     endpoints = ("https://192.168.50.10:2379", "https://192.168.50.99:2379")  # the latter is no node
     access = HostAccess("masternode1", "masternode1", endpoints, peers)
     cluster._watchers._handle_host_access(config.hosts[0], access)
-    assert wait_for_hosts(cluster, 3) == {"192.168.50.10": "192.168.50.10", **dict(peers[1:])}
+    assert wait_for_hosts(cluster, 3) == dict(peers)
 
 
 def test_hosts_discovered_from_the_api_are_remembered_after_a_restart(start_cluster):
@@ -270,6 +271,91 @@ def test_merged_duplicate_host_does_not_reappear_after_a_restart(start_cluster):
     cluster.close()
     restarted, _ = start_cluster(clusters.make_config_from_ssh("core@masternode1").get_cluster(None))
     assert set(wait_for_hosts(restarted, 2)) == {"masternode1", "masternode2.example.com"}
+
+
+PEERS = tuple((f"masternode{number}", f"192.168.50.{9 + number}") for number in (1, 2, 3))
+NODE_NAMES = [name for name, _ in PEERS]
+
+
+def start_over_ssh(start: StartCluster, address: str, **changes) -> Cluster:
+    return start(clusters.make_config_from_ssh(f"core@{address}", **changes).get_cluster(None))[0]
+
+
+def answer_as(cluster: Cluster, node: str, api_url: str = "https://api.prod.example.com:6443") -> None:
+    """Let the given host answer, while etcd and the API are down."""
+    endpoints = tuple(f"https://{address}:2379" for _, address in PEERS)
+    access = HostAccess(node, node, endpoints, PEERS, api_url=api_url)
+    cluster._watchers._handle_host_access(cluster.config.hosts[0], access)
+
+
+def list_names(cluster: Cluster) -> list[str]:
+    return [cluster.view().name, *sorted(host.name for host in cluster.view().hosts)]
+
+
+@pytest.mark.parametrize("address", ["192.168.50.11", "alias", "masternode2"])
+def test_cluster_and_given_host_take_their_own_names_and_keep_them_while_unreachable(start_cluster, address):
+    cluster = start_over_ssh(start_cluster, address)
+    runner = cluster.runner(address)
+    answer_as(cluster, "masternode2")
+    assert cluster.runner("masternode2") is runner and runner.host == "masternode2"
+    cluster.close()
+    for opened in (cluster, start_over_ssh(start_cluster, address)):
+        assert list_names(opened) == ["prod.example.com", *NODE_NAMES]
+        assert opened.view().resolve_host_name(address) == opened.runner(address).host == "masternode2"
+        assert opened._watchers.registry.get_host("masternode2").name == address, "for ssh_config"
+        assert opened.view().storage_name == opened.backup_locations.directory.name == address
+
+
+def test_unreachable_given_host_is_named_from_an_inventory_without_own_names(start_cluster, tmp_path):
+    address = "192.168.50.10"
+    inventory = Inventory(((address, address), *PEERS[1:]), MEMBERS)
+    saved_inventory.save_inventory(get_inventory_path(tmp_path, address), inventory)
+    cluster = start_over_ssh(start_cluster, address)
+    access = HostAccess("masternode2", "masternode2", api_url="https://api-int.prod.example.com:6443")
+    cluster._watchers._handle_host_access(cluster._watchers.registry.get_host("masternode2"), access)
+    assert list_names(cluster) == ["prod.example.com", *NODE_NAMES]
+
+
+def test_saved_names_give_way_if_the_address_leads_to_another_node(start_cluster):
+    answer_as(start_over_ssh(start_cluster, "alias"), "masternode1")
+    cluster = start_over_ssh(start_cluster, "alias")
+    answer_as(cluster, "masternode2", "https://api.new.example.com:6443")
+    assert cluster.view().name == "new.example.com"
+    assert wait_for_hosts(cluster, 3) == dict(PEERS) | {"masternode2": "alias"}
+    assert cluster.runner("alias") is cluster.runner("masternode2") is not cluster.runner("masternode1")
+
+
+def test_silent_given_host_leaves_its_name_to_a_replacement_at_another_address(start_cluster):
+    answer_as(start_over_ssh(start_cluster, "alias"), "masternode1")
+    cluster = start_over_ssh(start_cluster, "alias")
+    successor = replace(make_member(1), client_urls=("https://192.168.50.99:2379",))
+    cluster._watchers.handle_member_list(MemberList(0xC1, (successor, *MEMBERS.members[1:])), True)
+    assert wait_for_hosts(cluster, 4) == dict(PEERS) | {"alias": "alias", "masternode1": "192.168.50.99"}
+
+
+def test_host_that_first_answers_during_a_run_is_renamed_at_the_next_start(start_cluster):
+    cluster = start_over_ssh(start_cluster, "alias")
+    cluster.fix_host_names()
+    answer_as(cluster, "masternode1")
+    assert list_names(cluster)[1:] == ["alias", *NODE_NAMES[1:]]
+    assert list_names(start_over_ssh(start_cluster, "alias"))[1:] == NODE_NAMES
+
+
+def test_names_from_the_configuration_file_are_kept(start_cluster):
+    configured, _ = start_cluster(ClusterConfig("mine", hosts=(ConfiguredHost("10.0.0.1", "10.0.0.1"),)))
+    by_flag = start_over_ssh(start_cluster, "alias", name="mine", flags_name="alias")
+    for cluster in (configured, by_flag):
+        answer_as(cluster, "masternode1")
+    assert list_names(configured) == ["mine", "10.0.0.1"]
+    assert list_names(by_flag) == ["mine", *NODE_NAMES]
+
+
+@pytest.mark.parametrize("name", ["../x", "a b", "-x", "[", "a\x1bc", "x" * 300])
+def test_invalid_own_names_are_ignored(start_cluster, name):
+    cluster = start_over_ssh(start_cluster, "alias")
+    access = HostAccess(node=name, api_url=f"https://api.{name.replace('/', '%2F')}:6443")
+    cluster._watchers._handle_host_access(cluster.config.hosts[0], access)
+    assert list_names(cluster) == ["alias", "alias"]
 
 
 DISCOVERED_HOSTS = [KnownHost("a", "10.0.0.1", True), KnownHost("b", "10.0.0.2", True)]

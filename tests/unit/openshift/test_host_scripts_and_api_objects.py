@@ -137,6 +137,14 @@ def fake_host(tmp_path: Path) -> FakeHost:
 
 
 class TestAccess:
+    def test_api_address_comes_from_the_balancers_kubeconfig_or_else_the_kubelets(self, fake_host):
+        assert fake_host.read_access().api_url == ""
+        fake_host.write("/etc/kubernetes/kubeconfig", '{"server": "https://api-int.a:6443", "token": "t"}')
+        assert fake_host.read_access().api_url == "https://api-int.a:6443"
+        directory = fake_host.layout.node_kubeconfigs.removeprefix(fake_host.layout.root)
+        fake_host.write(f"{directory}/lb-ext.kubeconfig", "- cluster:\n    server: https://api.a:6443\n")
+        assert fake_host.read_access().api_url == "https://api.a:6443"
+
     def test_pod_certificate_paths_are_translated_to_host_paths(self, fake_host):
         access = fake_host.read_access()
         host = fake_host.layout.resolve(fake_host.layout.host_certificates)

@@ -25,7 +25,7 @@ def get_cluster_identity(view: ClusterView) -> RunningCluster:
     member_list = view.members.value
     etcd_id = f"{member_list.cluster_id:x}" if member_list and member_list.cluster_id else ""
     members = member_list.members if member_list else ()
-    return RunningCluster(view.name, members, view.openshift, etcd_id, view.stored_member_ids)
+    return RunningCluster(view.storage_name, members, view.openshift, etcd_id, view.stored_member_ids)
 
 
 def find_unavailable_locations(view: ClusterView) -> frozenset[Location]:

@@ -7,6 +7,7 @@ need the host, which may fail at any time.
 from __future__ import annotations
 
 import json
+import os
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, replace
 from pathlib import Path
@@ -71,6 +72,16 @@ class DownloadRecord:
             return None
 
 
+def _choose_paths(context: StepContext, stamp: str, host: str) -> BackupPaths:
+    """A download that was started under the host's former name stays where it is."""
+    host_view = context.view().find_host(host)
+    if host_view and host_view.former_name:
+        former_paths = BackupPaths.for_backup(context.backup_locations, stamp, host_view.former_name)
+        if os.path.isdir(former_paths.directory):
+            return former_paths
+    return BackupPaths.for_backup(context.backup_locations, stamp, host)
+
+
 @deferred
 def resolve_backup_paths(context: StepContext, decision: BackupDecision) -> BackupPaths:
     """Return the paths of this run's backup. The host is queried only if it has not been downloaded yet."""
@@ -79,11 +90,11 @@ def resolve_backup_paths(context: StepContext, decision: BackupDecision) -> Back
     else:
         stamps = verify_on_host.parse_stamps(context.get_step_output("take"))
     for stamp in stamps:
-        backup_paths = BackupPaths.for_backup(context.backup_locations, stamp, decision.host)
+        backup_paths = _choose_paths(context, stamp, decision.host)
         if DownloadRecord.load(backup_paths.directory) is not None:
             return backup_paths
     backup = decision.require_backup(context)
-    return BackupPaths.for_backup(context.backup_locations, backup.stamp, decision.host)
+    return _choose_paths(context, backup.stamp, decision.host)
 
 
 @deferred_work
@@ -91,7 +102,7 @@ def download_backup_files(context: StepContext, report: Reporter, decision: Back
     """Download both files, hashing them in transit, and compare the digests with the host's."""
     backup = decision.require_backup(context)
     runner = context.runner(decision.host)
-    backup_paths = BackupPaths.for_backup(context.backup_locations, backup.stamp, decision.host)
+    backup_paths = _choose_paths(context, backup.stamp, decision.host)
     downloaded_files = download_from_host(
         runner,
         [HostFileSpec(f"{backup.directory}/{file.name}", file.size) for file in backup.files],

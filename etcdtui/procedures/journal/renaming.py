@@ -1,0 +1,84 @@
+"""Presents a run that names its cluster or a host by an address under their own names.
+
+The file is left as it is, so that the version that wrote it can still read it.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+from dataclasses import replace
+from typing import Any
+
+from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry, RunRecord
+
+HOST_FIELDS = frozenset({"host", "second", "beside", "bare", "hosts_with_data", "unread_hosts", "oc_host"})
+"""The fields of decisions that name hosts."""
+_MAPPINGS_BY_HOST = ("hosts", "debug_pods")
+# Facts name hosts too, and a host's name stands in for that of a node that is unknown.
+_RENAMED_FIELDS = HOST_FIELDS | {"unreadable_hosts", "node", *_MAPPINGS_BY_HOST}
+_OPERATOR_ENTRIES = frozenset({"header", "resumed", "abandoned"})  # their host is the user's machine
+
+
+def has_host(parameters: Mapping[str, Any], name: str) -> bool:
+    """Return whether a stored decision names this host."""
+    return bool(_rename_values(parameters, HOST_FIELDS, name, "") != parameters)
+
+
+def needs_new_host_name(run: RunRecord, old: str, new: str) -> bool:
+    """A run that has both names took them for two hosts, whose steps must stay apart."""
+    parameters = _migrate(run).parameters
+    return has_host(parameters, old) and not has_host(parameters, new)
+
+
+def rename_host(run: RunRecord, old: str, new: str) -> RunRecord:
+    def rename_entry(entry: JournalEntry) -> JournalEntry:
+        if entry.kind in _OPERATOR_ENTRIES:
+            return entry
+        facts = _rename_values(entry.facts, _RENAMED_FIELDS, old, new)
+        return replace(entry, step=rename_step_key(entry.step, old, new), facts=facts)
+
+    run = _migrate(run)
+    steps = (
+        replace(step, key=rename_step_key(step.key, old, new), host=new if step.host == old else step.host)
+        for step in run.steps
+    )
+    return replace(
+        run,
+        parameters=_rename_values(run.parameters, _RENAMED_FIELDS, old, new),
+        steps=tuple(steps),
+        entries=tuple(map(rename_entry, run.entries)),
+    )
+
+
+def rename_cluster(run: RunRecord, name: str) -> RunRecord:
+    parameters = _rename_values(run.parameters, {"cluster"}, run.recorded_cluster, name)
+    return replace(run, parameters=parameters, own_cluster_name=name)
+
+
+def rename_step_key(key: str, old: str, new: str) -> str:
+    """The key of a step that is repeated for each host ends in the host's name."""
+    return key.removesuffix(old) + new if key.endswith(f" {old}") else key
+
+
+def _migrate(run: RunRecord) -> RunRecord:
+    if run.schema >= SCHEMA_VERSION:
+        return run
+    from etcdtui.procedures.journal.migration import migrate_parameters  # rarely needed at startup
+
+    try:
+        return replace(run, parameters=migrate_parameters(run.kind, run.parameters), schema=SCHEMA_VERSION)
+    except (AttributeError, LookupError, TypeError, ValueError):
+        return run  # it is damaged, which resuming will report
+
+
+def _rename_values(value: Any, fields: Collection[str], old: str, new: str, field: str = "") -> Any:
+    """A field holds a name, several with spaces between them, a list of names, or a mapping by name."""
+    if isinstance(value, Mapping):
+        if field in fields and field in _MAPPINGS_BY_HOST:
+            return {new if key == old else key: inner for key, inner in value.items()}
+        return {key: _rename_values(inner, fields, old, new, key) for key, inner in value.items()}
+    if isinstance(value, list | tuple):
+        return type(value)(_rename_values(inner, fields, old, new, field) for inner in value)
+    if isinstance(value, str) and field in fields:
+        return " ".join(new if word == old else word for word in value.split(" "))
+    return value
