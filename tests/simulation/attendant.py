@@ -103,7 +103,7 @@ class Attendant:
         world.referee.open_window()
         self._handle = handle = world.etcdtui.operations.run(procedure, self._react)
         started_at = cluster.now
-        while handle.is_running:
+        while handle.is_running and not self._is_over:
             handle.wait(60)
             if by_hand.bind_address_claims(world):
                 self._progress_at = cluster.now
@@ -150,7 +150,7 @@ class Attendant:
             if self._last_index is not None and index >= self._last_index:
                 self._handle.leave()
         elif event.state is StepState.RUNNING:
-            world.referee.note_action(event.step)
+            world.referee.note_action(self._run, event.step, world.etcdtui)
             self._happen_soon(index, Moment.COMMAND)
             if index == self._last_index and Trait.LEFT_DURING_JOB in world.traits:
                 world.call_later(2, self._handle.leave)
@@ -167,6 +167,9 @@ class Attendant:
         if question is not self._question or not handle.is_running:
             return
         choice = self._choose(question, self._steps[index])
+        if choice is None and world.open_run and world.open_run.lacks_hardware(question.step):
+            handle.leave()
+            return
         if choice is None:
             by_hand.do_manual_task(world, self._run, question.step)
             world.referee.observe()

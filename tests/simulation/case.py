@@ -122,8 +122,62 @@ class User:
         return self == User()
 
     def __str__(self):
-        values = ((field, getattr(self, field.name)) for field in fields(self))
-        return ",".join(f"{field.name}={value}" for field, value in values if value != field.default)
+        return _format_settings(self)
+
+
+class Departure(StrEnum):
+    """How the owner parts from a run."""
+
+    NEVER = "never"
+    DECLINES = "declines"  # at a question
+    KILLED = "killed"  # with the program
+    QUITS = "quits"
+    UNATTENDED = "unattended"  # the program goes on until it needs an answer or a host
+    FOR_UNDO = "for-undo"  # the program dies at the undo's plan, which has abandoned the restore
+    BY_HAND = "by-hand"  # the program dies, and the owner goes on without it
+
+
+class LaterFault(StrEnum):
+    """What happens, while the owner is away, to members that the run is not about."""
+
+    NONE = "none"
+    STOPPED_MEMBER = "stopped-member"
+    STOPPED_MAJORITY = "stopped-majority"
+    FILLING_DISK = "filling-disk"
+    NOSPACE = "nospace"
+
+
+class Person(StrEnum):
+    OWNER = "owner"
+    COLLEAGUE = "colleague"  # who has the team's backups, but no journal
+
+
+class Kubeconfig(StrEnum):
+    """The other one belongs to a healthy cluster with the same node names."""
+
+    OWN = "own"
+    OTHER = "other"
+    OTHER_AT_RESUME = "other-at-resume"
+
+
+@dataclass(frozen=True)
+class Conduct:
+    """The defaults describe a user who stays with the run, and with its cluster."""
+
+    leaves: Departure = Departure.NEVER
+    at: int = 0  # in thousandths of the steps at which that is possible
+    hours: int = 1  # until somebody looks again
+    later: LaterFault = LaterFault.NONE
+    returns: Person = Person.OWNER
+    kubeconfig: Kubeconfig = Kubeconfig.OWN
+
+    def __str__(self):
+        return _format_settings(self)
+
+
+def _format_settings(settings):
+    values = ((field, getattr(settings, field.name)) for field in fields(settings))
+    return ",".join(f"{field.name}={value}" for field, value in values if value != field.default)
 
 
 @dataclass(frozen=True)
@@ -154,10 +208,11 @@ class Case:
     occurrences: tuple[Occurrence, ...] = ()
     traits: tuple[Trait, ...] = ()
     user: User = User()
+    conduct: Conduct = Conduct()
 
     def __str__(self):
-        *settings, occurrences, traits, user = vars(self).values()
-        return ",".join(filter(None, map(str, (*settings, user, *traits, *occurrences))))
+        *settings, occurrences, traits, user, conduct = vars(self).values()
+        return ",".join(filter(None, map(str, (*settings, user, conduct, *traits, *occurrences))))
 
 
 def parse_case(text):
@@ -165,16 +220,18 @@ def parse_case(text):
     start, release, size, transport, policy, seed, *rest = text.split(",")
     occurrences = tuple(parse_occurrence(item) for item in rest if ":" in item)
     traits = tuple(Trait(item) for item in rest if ":" not in item and "=" not in item)
-    user = parse_user(item for item in rest if "=" in item)
-    return Case(start, release, int(size), transport, Policy(policy), int(seed), occurrences, traits, user)
+    values = dict(item.split("=") for item in rest if "=" in item)
+    user, conduct = _take_settings(User, values), _take_settings(Conduct, values)
+    if values:
+        raise ValueError(f"A user has no {', '.join(sorted(values))}.")
+    return Case(
+        start, release, int(size), transport, Policy(policy), int(seed), occurrences, traits, user, conduct
+    )
 
 
-def parse_user(items):
-    types = {field.name: type(field.default) for field in fields(User)}
-    values = dict(item.split("=") for item in items)
-    if unknown := values.keys() - types.keys():
-        raise ValueError(f"A user has no {', '.join(sorted(unknown))}.")
-    return User(**{name: types[name](value) for name, value in values.items()})
+def _take_settings(settings_type, values):
+    given = (field for field in fields(settings_type) if field.name in values)
+    return settings_type(**{field.name: type(field.default)(values.pop(field.name)) for field in given})
 
 
 def parse_occurrence(text):

@@ -11,6 +11,7 @@ from contextlib import closing
 from dataclasses import replace
 
 from tests.simulation.case import parse_case
+from tests.simulation.conduct.drawing import CONDUCT_SHARE, draw_conduct
 from tests.simulation.coverage import count_checks, format_coverage
 from tests.simulation.events import EVENTS
 from tests.simulation.generation import draw_case, draw_unprepared_case, list_sweep_cases, shrink
@@ -19,6 +20,7 @@ from tests.simulation.starts import STARTS
 from tests.simulation.workers import get_trials, make_work_directory, parse_count, run_in_workers
 
 DEFAULT_RUNS = 200
+_CONDUCT_SHARES = {"never": 0.0, "sometimes": CONDUCT_SHARE, "always": 1.0}
 
 
 def main(argv=None):
@@ -42,6 +44,11 @@ def _build_parser():
         select = functools.partial(_select_names, names)
         add(flag, type=select, default=list(names), metavar="PREFIX,...", help=f"of: {', '.join(names)}")
     add("--prepared", action="store_true", help="draw only the faults, for a user who has everything")
+    add(
+        "--conduct",
+        choices=_CONDUCT_SHARES,
+        help="how often users leave a run or mix up clusters (default: never)",
+    )
     add("--sweep", action="store_true", help="run each event before each step, in place of sequences")
     add("--coverage", action="store_true", help="report which conditions and refusals the runs reached")
     add("--keep-going", action="store_true", help="do not stop at the first violation; show one of each kind")
@@ -68,6 +75,8 @@ def _search(options, directory):
     else:
         draw = draw_case if options.prepared else draw_unprepared_case
         cases = [draw(seed + index, *names) for index in range(options.runs or DEFAULT_RUNS)]
+        share = _CONDUCT_SHARES[options.conduct or "never"]
+        cases = [draw_conduct(case, share) for case in cases]
     print(f"{len(cases)} runs from seed {seed}", flush=True)
     results, failures, started_at, cpu_seconds = [], defaultdict(list), time.monotonic(), 0.0
     with closing(run_in_workers(_run_case, cases, directory, options.jobs)) as outcomes:

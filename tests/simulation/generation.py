@@ -9,6 +9,7 @@ from itertools import product
 from tests.simulation.case import (
     Backups,
     Case,
+    Conduct,
     Faults,
     Login,
     Moment,
@@ -50,7 +51,7 @@ _LASTING_EVENTS = ("clock-drifts", "fault-kubelet", "read-errors", "fault-disk-f
 _NEED_OWN_BACKUPS = ("backup-", "prune", "restore-again", "undo-half-done")
 
 
-def _draw(chance, weights):
+def draw_weighted(chance, weights):
     return chance.choices(list(weights), list(weights.values()) if any(weights.values()) else None)[0]
 
 
@@ -67,9 +68,11 @@ def _select_events(start, events):
 
 def _draw_start(chance, name, seed):
     start = STARTS[name]
-    size = _draw(chance, {size: 6 if size == 3 else 1 for size in start.sizes})
-    transport = _draw(chance, {transport: 2 if transport == "ssh" else 1 for transport in start.transports})
-    return Case(name, chance.choice(start.releases), size, transport, _draw(chance, _POLICIES), seed)
+    size = draw_weighted(chance, {size: 6 if size == 3 else 1 for size in start.sizes})
+    transport = draw_weighted(
+        chance, {transport: 2 if transport == "ssh" else 1 for transport in start.transports}
+    )
+    return Case(name, chance.choice(start.releases), size, transport, draw_weighted(chance, _POLICIES), seed)
 
 
 def draw_case(seed, starts=STARTS, events=EVENTS):
@@ -79,7 +82,7 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
     most runs would be refused before they get there. Or it plays one of the scenes.
     """
     chance = random.Random(seed)
-    case = _draw_start(chance, _draw(chance, {name: STARTS[name].weight for name in starts}), seed)
+    case = _draw_start(chance, draw_weighted(chance, {name: STARTS[name].weight for name in starts}), seed)
     focus = find_focus(case.start)
     case = replace(
         case, traits=tuple(trait for trait, share in focus.traits.items() if chance.random() < share)
@@ -93,12 +96,14 @@ def draw_case(seed, starts=STARTS, events=EVENTS):
         return draw_scene_case(seed, chance.choice(scenes))
     occurrences = []
     for _ in range(chance.randint(1, 4)):
-        event = _draw(chance, {name: EVENTS[name].weight for name in _select_events(case.start, events)})
+        event = draw_weighted(
+            chance, {name: EVENTS[name].weight for name in _select_events(case.start, events)}
+        )
         # The last steps of a plan mostly verify, and faults often come together.
-        position, moment = chance.randrange(chance.choice((600, 1000))), _draw(chance, _MOMENTS)
+        position, moment = chance.randrange(chance.choice((600, 1000))), draw_weighted(chance, _MOMENTS)
         if occurrences and chance.random() < 0.25:
             position, moment = occurrences[-1].position, occurrences[-1].moment
-        host, presence = chance.choice(_list_targets(event, case.size)), _draw(chance, _PRESENCES)
+        host, presence = chance.choice(_list_targets(event, case.size)), draw_weighted(chance, _PRESENCES)
         occurrences.append(Occurrence(event, host, position, moment, presence, chance.choice(_FAULT_SECONDS)))
     return vary_case(replace(case, occurrences=tuple(occurrences)))
 
@@ -122,7 +127,7 @@ def draw_unprepared_case(seed, starts=STARTS, events=EVENTS):
 
 
 def _draw_user(chance, case):
-    user = User(*(_draw(chance, weights) for weights in (_LOGINS, _BACKUPS, _SAVED_STATES, _FAULTS)))
+    user = User(*(draw_weighted(chance, weights) for weights in (_LOGINS, _BACKUPS, _SAVED_STATES, _FAULTS)))
     if case.transport == "api" and user.login is not Login.NEW_TOKEN:  # nothing could stand in for it
         user = replace(user, login=Login.TOKEN)
     if not STARTS[case.start].cluster.get("has_operator", True):
@@ -140,8 +145,11 @@ def draw_scene_case(seed, scene):
 def _draw_aimed_occurrences(chance, case, weights):
     occurrences = []
     for _ in range(chance.choice((1, 1, 2))):
-        event, moment = _draw(chance, weights), _draw(chance, _AIMED_MOMENTS)
-        host, presence = chance.choice(_list_targets(event, case.size)), _draw(chance, _AIMED_PRESENCES)
+        event, moment = draw_weighted(chance, weights), draw_weighted(chance, _AIMED_MOMENTS)
+        host, presence = (
+            chance.choice(_list_targets(event, case.size)),
+            draw_weighted(chance, _AIMED_PRESENCES),
+        )
         position = chance.randrange(1000)
         occurrences.append(Occurrence(event, host, position, moment, presence, chance.choice((0, 0, 0, 200))))
     return tuple(occurrences)
@@ -165,8 +173,12 @@ def list_sweep_cases(trials, seed, starts=STARTS, events=EVENTS):
             )
             for index, (event, host) in product(range(step_count), targets):
                 position = (1000 * index + 500) // step_count
-                occurrence = Occurrence(event, host, position, Moment.BEFORE, _draw(chance, _PRESENCES))
-                cases.append(replace(case, policy=_draw(chance, _POLICIES), occurrences=(occurrence,)))
+                occurrence = Occurrence(
+                    event, host, position, Moment.BEFORE, draw_weighted(chance, _PRESENCES)
+                )
+                cases.append(
+                    replace(case, policy=draw_weighted(chance, _POLICIES), occurrences=(occurrence,))
+                )
     chance.shuffle(cases)
     return cases
 
@@ -192,6 +204,9 @@ def _list_simpler_cases(case):
     for name, default in vars(User()).items():
         if getattr(case.user, name) != default:
             yield replace(case, user=replace(case.user, **{name: default}))
+    for name in ("later", "returns", "kubeconfig", "hours"):
+        if (conduct := replace(case.conduct, **{name: getattr(Conduct, name)})) != case.conduct:
+            yield replace(case, conduct=conduct)
     for trait in case.traits:
         yield replace(case, traits=tuple(other for other in case.traits if other is not trait))
     for index in range(len(items)):

@@ -30,4 +30,6 @@ def _find_disabled_guard(world, run):
     cluster = world.cluster
     if not (cluster.has_operator and cluster.state and cluster.is_guard_off) or world.has_foreign_override:
         return ""
+    if world.open_run and world.open_run.is_locking and run is not world.open_run.run:
+        return ""  # the open run still answers for it
     return "" if world.etcdtui.operations.list_guard_reminders() else "the quorum guard off"

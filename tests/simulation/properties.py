@@ -29,6 +29,9 @@ class Property(StrEnum):
     ADD_FIRST = (
         "add-first"  # while no member is disturbed, an exchange keeps quorum, all voters and the guard
     )
+    ADVICE_CURES = "advice-cures"  # beside an open run, following the advice still ends an emergency
+    ADVICE_IS_SAFE = "advice-is-safe"  # it revives no unwanted run, and no host that must stay off
+    ONE_CLUSTER = "one-cluster"  # nothing is written to another cluster
     NO_CRASH = "no-crash"  # of etcdtui or of the simulation
 
 

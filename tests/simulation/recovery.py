@@ -141,7 +141,7 @@ def _finish_run(world, run, policy=Policy.RESUME):
         return
     # With quorum, the operator can finish a restore that has no way forward.
     if can_undo and (policy is Policy.UNDO or not world.cluster.api.is_up) and policy is not Policy.ABANDON:
-        _try_request(world, UndoRequest(run_id, abandon=True))
+        try_request(world, UndoRequest(run_id, abandon=True))
     _abandon(world, run)
 
 
@@ -162,7 +162,7 @@ def _abandon(world, run):
     raise Violation(Property.NEXT_STEP, f"{run.request.kind} can neither be finished nor abandoned")
 
 
-def _try_request(world, request, advised=()):
+def try_request(world, request, advised=()):
     """Plan and run a request, or the one that its refusal names. Return whether anything was changed."""
     try:
         run = world.plan(request)
@@ -175,13 +175,13 @@ def _try_request(world, request, advised=()):
             and step.kind is NextStepKind.MANUAL
             and (step.problem == Cause.NODE_LOST or world.is_unaided)
         ):
-            return _take_step(world, step)
+            return take_step(world, step)
         if step is None or step.kind not in _REQUESTS:
             return False
         next_request = _REQUESTS[step.kind](step)
         if advised.count(next_request) > 1:  # the cluster may have changed during the first round
             raise Violation(Property.NEXT_STEP, f"the refusal of {request.kind} leads in a circle") from error
-        return _try_request(world, next_request, (*advised, request))
+        return try_request(world, next_request, (*advised, request))
     change_count = len(world.cluster.changes)
     Attendant(world, run).attend()
     _finish_run(world, run, Policy.ABANDON)
@@ -205,16 +205,16 @@ def _treat_cluster(world):
         world.referee.data.note_commit(cluster.state)  # the user has chosen whose writes to give up
         by_hand.restart_api_servers(cluster)  # they may have cached the other cluster's data
         return True
-    if world.is_unaided and _take_step(world, next(iter(_read_next_steps(world)), None)):
+    if world.is_unaided and take_step(world, next(iter(_read_next_steps(world)), None)):
         return True
     if world.is_unaided and not cluster.api.is_up:
-        return _try_proposed_restore(world) or _try_undo(world)
+        return try_proposed_restore(world) or _try_undo(world)
     if not cluster.api.is_up:
         survey = world.etcdtui.operations.survey_for_restore
         return (
-            any(_try_request(world, RepairRequest(member_id)) for member_id in _list_stopped_ids(cluster))
-            or _try_request(world, QuorumRequest(survey()))
-            or _try_request(world, RestoreRequest(survey()))
+            any(try_request(world, RepairRequest(member_id)) for member_id in _list_stopped_ids(cluster))
+            or try_request(world, QuorumRequest(survey()))
+            or try_request(world, RestoreRequest(survey()))
             or _try_undo(world)
         )
     failed_ids = [member.id for member in by_hand.list_failed_members(cluster)]
@@ -226,7 +226,7 @@ def _treat_cluster(world):
         requests.append(ReplaceRequest(failed_ids[0], tuple(failed_ids)))
     if cluster.state.alarms:
         requests.append(NospaceRequest())
-    if any(_try_request(world, request) for request in requests):
+    if any(try_request(world, request) for request in requests):
         return True
     if cluster.state and cluster.state.alarms and failed_ids:
         world.log("by hand: free space, as the manual describes for a cluster with a failed member")
@@ -248,10 +248,10 @@ def _try_undo(world):
         with suppress(EtcdTuiError):
             record = world.etcdtui.operations.find_restore_to_undo()
             run_ids = [id_ for id_ in run_ids if record and id_ == record.id]
-    return any(_try_request(world, UndoRequest(id_)) for id_ in run_ids)
+    return any(try_request(world, UndoRequest(id_)) for id_ in run_ids)
 
 
-def _try_proposed_restore(world):
+def try_proposed_restore(world):
     """Press Enter on the restore's first page, unless that says that no restore is needed."""
     try:
         options = world.etcdtui.operations.load_restore_options(None)
@@ -263,18 +263,22 @@ def _try_proposed_restore(world):
     except EtcdTuiError as error:
         world.log(f"refused: {error}")
         world.obstacles.append(f"nothing is proposed ({getattr(error, 'code', type(error).__name__)})")
-        return _take_step(world, getattr(error, "next_step", None))
-    return _try_request(world, request)
+        return take_step(world, getattr(error, "next_step", None))
+    return try_request(world, request)
 
 
 def _read_next_steps(world):
     """An unprepared user can do nothing about the login, and takes no backups."""
     steps = assess_cluster(diagnose_members(world.etcdtui.monitor)).next_steps
     if world.is_unaided:
-        steps = [s for s in steps if s.problem not in _PROBLEMS_OF_LOGIN and not _is_about_backups(s)]
+        steps = [s for s in steps if not is_side_issue(s)]
     step = next(iter(steps), None)
     world.log(f"advice: {step.kind} {step.problem}: {step.message}" if step else "advice: none")
     return steps
+
+
+def is_side_issue(step):
+    return step.problem in _PROBLEMS_OF_LOGIN or _is_about_backups(step)
 
 
 def _is_about_backups(step):
@@ -287,12 +291,12 @@ def _follow_advice(world):
     step = next(iter(steps), None)
     is_about_members = step is not None and step.kind in (*_REQUESTS, NextStepKind.WAIT, NextStepKind.MANUAL)
     is_about_members = is_about_members and not _is_about_backups(step)
-    if _take_step(world, step) or (not is_about_members and _retire_surplus_member(world)):
+    if take_step(world, step) or (not is_about_members and _retire_surplus_member(world)):
         return True
     if not is_about_members and _plan_abandoned_replacement_again(world):
         return True
     # A refusal that rests on a stale API server says to restart that first.
-    return _take_step(world, next((later for later in steps[1:] if later.problem == Cause.API_STALE), None))
+    return take_step(world, next((later for later in steps[1:] if later.problem == Cause.API_STALE), None))
 
 
 def _plan_abandoned_replacement_again(world):
@@ -303,7 +307,7 @@ def _plan_abandoned_replacement_again(world):
     names = [
         name for run in world.runs.values() if run.ending is not Ending.DONE for name in sorted(run.targets)
     ]
-    return any(_try_request(world, ReplaceRequest(node=name)) for name in names)
+    return any(try_request(world, ReplaceRequest(node=name)) for name in names)
 
 
 def _retire_surplus_member(world):
@@ -314,22 +318,22 @@ def _retire_surplus_member(world):
     member_ids = [getattr(run.request, "member_id", None) for run in world.runs.values()]
     member_id = next(filter(state.find_member, (*member_ids, OLD_MEMBER_ID)), state.voters[-1].id)
     world.log("chosen: retire the member that has a successor")
-    return _try_request(world, ReplaceRequest(member_id, retire=True))
+    return try_request(world, ReplaceRequest(member_id, retire=True))
 
 
-def _take_step(world, step):
+def take_step(world, step):
     if step is None:
         return False
     world.read(repr(step))
     if step.kind in _REQUESTS:
-        return _try_request(world, _REQUESTS[step.kind](step))
+        return try_request(world, _REQUESTS[step.kind](step))
     if step.kind is NextStepKind.WAIT:
         world.cluster.advance(min(step.wait_seconds or 0.0, QUIET_SECONDS))
     elif step.kind is NextStepKind.MANUAL:
         try:
             has_helped = take_manual_step(world.cluster, step)
         except Impossible:
-            return _take_step(world, step.fallback)
+            return take_step(world, step.fallback)
         except EtcdError:
             return False
         world.is_finished_by_hand |= has_helped
@@ -381,7 +385,7 @@ def _enable_guard(world):
         if not reminders and not _has_turned_guard_off(world.etcdtui.journal):  # as :guard does
             reminders = find_external_reminders(world.etcdtui.monitor.refresh_view(10))
         for reminder in reminders[:1]:
-            _try_request(world, GuardRequest(reminder))
+            try_request(world, GuardRequest(reminder))
         cluster.advance(30)
     raise Violation(Property.NEXT_STEP, "the reminder does not turn the quorum guard on")
 

@@ -31,7 +31,7 @@ class Referee:
     def __init__(self, world, served=(), excused_hosts=()):
         self._world, self._cluster = world, world.cluster
         self._history, self._window_starts = [], []  # facts, and indexes into them
-        self._steps = []  # when a step started to act, its run and its key
+        self._steps = []  # when a step started to act, its run, its key and its etcdtui
         self._change_count = len(world.cluster.changes)
         self._last_deletion, self._last_starts = -1, {}  # by other people, as indexes into the history
         self._excused_hosts = set(excused_hosts)  # whose etcd etcdtui could not have kept from running
@@ -57,9 +57,9 @@ class Referee:
         self._window_starts.append(len(self._history))
         self._history.append(truth.read_facts(self._cluster))
 
-    def note_action(self, step_key):
+    def note_action(self, run, step_key, program):
         self.observe()  # the run may have taken over stale locks since the last round
-        self._steps.append((self._cluster.scheduler.elapsed, self._run, step_key))
+        self._steps.append((self._cluster.scheduler.elapsed, run, step_key, program))
 
     def note_deletion(self):
         self._last_deletion = len(self._history)
@@ -144,17 +144,26 @@ class Referee:
                 self._fail(Property.LOCK, f"was ignored by a second etcdtui, which {change.effect}")
             return
         self._world.log(f"change: {' '.join(words)}")
-        _, run, step_key = next((s for s in reversed(self._steps) if s[0] <= issued_at), (0, self._run, ""))
+        _, run, step_key, program = self._find_step(issued_at)
+        if self._world.open_run:
+            self._world.open_run.check_change(run, change, words)
         self._apply_rules(run, change, window)
         if self._last_deletion <= first:
             self._check_copies(run, change, words)
-        self._check_journal(run, step_key, change, words)
+        self._check_journal(program, run, step_key, change, words)
         if change.effect is Effect.RESTORE:
             self.data.note_script(run, change.host)
         # A new manifest for a member that is already serving starts no other cluster.
         starts_etcd = change.effect is Effect.START_ETCD and not any(change.host in f.serving for f in window)
         if run.is_restore and (starts_etcd or change.effect is Effect.RESTORE):
             self._excuse_hosts(run, first, window)
+
+    def _find_step(self, issued_at):
+        """Return the last step of the etcdtui that is making a change. An unattended one may still run."""
+        thread = self._cluster.scheduler.current
+        steps = [step for step in self._steps if step[0] <= issued_at]
+        own_steps = [step for step in steps if step[-1].runtime in (thread.process, thread.starter)]
+        return (own_steps or steps or [(0, self._run, "", self._world.etcdtui)])[-1]
 
     def _apply_rules(self, run, change, window):
         for find_harm, violated in RULES.items():
@@ -193,8 +202,8 @@ class Referee:
             if run.procedure.kind == "repair" and not has_local_copy:
                 self._fail(Property.ACCEPTED_COST, "deleted a backup that had no copy off the cluster")
 
-    def _check_journal(self, run, step_key, change, words):
-        record = self._world.etcdtui.journal._get_record_path(run.procedure.id).read_bytes()
+    def _check_journal(self, program, run, step_key, change, words):
+        record = program.journal._get_record_path(run.procedure.id).read_bytes()
         entries = (json.dumps({"kind": kind, "step": step_key})[1:-1] for kind in ("command", "work"))
         if not any(entry.encode() in record for entry in entries):
             self._fail(Property.JOURNALED_ONCE, f"{change.effect} before its journal entry")

@@ -57,7 +57,7 @@ class Run:
         self.loss, self.unread_hosts, self.vouched_hosts = statements.Loss(), set(), set()
         self.erasable_servers, self.released_servers = set(), set()
         self.is_old_server_vouched_for = self.has_accepted_update = self.has_skipped = False
-        self.sole_backups = set()
+        self.sole_backups, self.typed_count = set(), 0
         self.has_accepted_log_loss = self.has_accepted_backup_loss = False
         # What it has done
         self.has_reached_goal, self.ending, self.restored = False, None, None
@@ -102,6 +102,7 @@ class Run:
             self.has_accepted_log_loss |= statements.announces_log_loss(gate)
             self.has_accepted_backup_loss |= statements.announces_later_backup(gate)
             self.vouched_hosts |= statements.list_hosts_confirmed_off(gate)
+        self.typed_count += bool(gate.phrase)
         self.is_old_server_vouched_for |= statements.is_about_power(gate)
         self.sole_backups |= statements.list_sole_backups(gate)
         self.has_accepted_update |= statements.announces_update(gate)

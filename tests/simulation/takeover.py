@@ -1,9 +1,8 @@
-"""Lose the laptop at every step of a run. A second user takes it over, while a third only watches."""
+"""Lose the laptop at every step of a run. One colleague follows the other advice, and one takes it over."""
 
 from __future__ import annotations
 
 import argparse
-import re
 import shutil
 import sys
 from contextlib import suppress
@@ -18,6 +17,9 @@ from etcdtui.procedures.states import Ending, StepState
 from tests.sim.program import Etcdtui
 from tests.simulation.attendant import Attendant
 from tests.simulation.case import parse_case
+from tests.simulation.conduct.open_run import OpenRun, list_all_steps
+from tests.simulation.conduct.responder import is_about_run, take_cure
+from tests.simulation.recovery import is_side_issue
 from tests.simulation.runs import Source
 from tests.simulation.starts import STARTS
 from tests.simulation.workers import make_work_directory, parse_count, run_in_workers, speed_up_process
@@ -37,7 +39,6 @@ CASES = (
 )
 MOMENTS = ("before", "during", "after")  # the step's action
 OUTCOMES = ("taken over", "not begun", "lost the only backup", "failed")
-_HARMLESS_ADVICE = re.compile(r"Leave this until|The (restore|undo|replacement) (is|was|has) ")
 
 
 class _UnluckyAttendant(Attendant):
@@ -73,13 +74,14 @@ def lose_laptop(trials, case, index, moment):
 def _play(world, start, index, moment):
     cluster, run = world.cluster, world.plan(STARTS[start].arrange(world)())
     first, plan, change_count = world.etcdtui, run.procedure, len(cluster.changes)
+    world.open_run = OpenRun(world, run)
     _UnluckyAttendant(world, run, index, moment).attend_until_lost()
     if not cluster.lock_holders:
         assert len(cluster.changes) == change_count, "it made changes without a lock"
         return "not begun"
-    _check_advice(world, NextStepKind.WAIT)
+    _follow_other_advice(world, NextStepKind.WAIT)
     world.pass_time(LOCK_STALE_SECONDS)
-    _check_advice(world, NextStepKind.RESUME)
+    _follow_other_advice(world, NextStepKind.RESUME)
 
     with suppress(FileNotFoundError):  # no recorded path may lead to the first user's files
         shutil.move(world.directory / "backups", world.directory / "lost")
@@ -118,14 +120,22 @@ def _start_colleague(world, name):
     return Etcdtui(world.cluster, world.directory / name, **options)
 
 
-def _check_advice(world, kind):
-    third = _start_colleague(world, "third")
+def _follow_other_advice(world, kind):
+    """A third user must be shown the run, and does all else that is advised. That must not set it back."""
+    third = world.etcdtui = _start_colleague(world, "third")
     third.wait(15)
-    assessment = assess_cluster(diagnose_members(third.monitor))
+    view = diagnose_members(third.monitor)
+    assessment = assess_cluster(view)
+    assert [step.kind for step in assessment.next_steps if is_about_run(step)] == [kind], (
+        assessment.next_steps
+    )
+    world.open_run.check_hosts_stay_off(assessment)
+    for step in list_all_steps(assessment):
+        if is_about_run(step) or is_side_issue(step) or step.kind is NextStepKind.WAIT:
+            continue
+        world.log(f"advice: {step.kind} {step.problem}: {step.message}")
+        take_cure(world, view, step)
     third.kill()
-    assert [step.kind for step in assessment.next_steps] == [kind], assessment.next_steps
-    advice = [f.next_step for f in assessment.findings] + [p.step.message for p in assessment.problems]
-    assert all(_HARMLESS_ADVICE.match(text) for text in advice if text), advice
 
 
 def _try(trials, item):

@@ -16,7 +16,10 @@ from etcdtui.procedures.states import Ending
 from tests.sim.cluster import SimulatedCluster
 from tests.simulation import users
 from tests.simulation.attendant import Attendant
-from tests.simulation.case import Case, Moment
+from tests.simulation.case import Case, Departure, Kubeconfig, Moment
+from tests.simulation.conduct import other_cluster
+from tests.simulation.conduct.absence import play_absence
+from tests.simulation.conduct.departure import DepartingOwner
 from tests.simulation.events import apply_event
 from tests.simulation.old_objects import check_old_objects
 from tests.simulation.properties import Property, Violation
@@ -30,6 +33,7 @@ class Outcome(StrEnum):
     FINISHED = "finished"  # in spite of the events
     REFUSED = "refused"  # before it changed anything
     RECOVERED = "recovered"  # it stopped halfway, and the user went on from there
+    LEFT = "left"  # by its owner, and somebody followed the advice later
     VIOLATED = "violated"
 
 
@@ -146,16 +150,27 @@ def _play(world, case):
         make_request = STARTS[case.start].arrange(world)
         if not case.user.is_prepared:
             users.arrive(world, case.user, keeps_journal=case.start.startswith("undo"))
+        if case.conduct.kubeconfig is Kubeconfig.OTHER:
+            other_cluster.use_other_kubeconfig(world, case)
         for occurrence in early:
             apply_event(world, occurrence.event, occurrence.host, occurrence.seconds)
             world.etcdtui.wait(30)
         run = world.plan(make_request())
     except EtcdTuiError as error:
         world.log(f"refused: {error}")
+        other_cluster.correct_kubeconfig(world)
         unfinished = next((run for id_, run in world.runs.items() if id_ not in earlier_ids), None)
         return Outcome.REFUSED, recover(world, unfinished, case.policy)
     change_count = len(world.cluster.changes)
-    finished = Attendant(world, run, [item for item in case.occurrences if item not in early]).attend()
+    occurrences = [item for item in case.occurrences if item not in early]
+    if case.conduct.leaves is Departure.NEVER:
+        finished = Attendant(world, run, occurrences).attend()
+    else:
+        owner = DepartingOwner(world, run, occurrences, case.conduct)
+        finished = owner.attend_until_gone()
+        if run.ending is not Ending.DONE:
+            return Outcome.LEFT, recover(world, play_absence(world, owner, case), case.policy)
+    other_cluster.correct_kubeconfig(world)
     outcome = Outcome.RECOVERED if len(world.cluster.changes) > change_count else Outcome.REFUSED
     if finished.ending is Ending.DONE:
         outcome = Outcome.FINISHED

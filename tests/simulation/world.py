@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import random
+import shutil
 from dataclasses import asdict, replace
 from functools import partial
+from pathlib import Path
 
 from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.procedures.replace.bare_metal.server import ServerRequired
@@ -14,6 +16,7 @@ from tests.sim.files import DATA, MANIFESTS
 from tests.sim.program import INTERVALS, Etcdtui
 from tests.simulation import statements, truth
 from tests.simulation.case import Backups, Login, SavedState, Trait, User
+from tests.simulation.conduct.other_cluster import MisledEtcdtui
 from tests.simulation.referee import Referee
 from tests.simulation.runs import Run
 from tests.simulation.server_choice import choose_server
@@ -55,6 +58,8 @@ class World:
         self.random = random.Random(f"world {seed}")
         self.runs = dict(runs)  # by ID, oldest first
         self.runs_of_absent_colleagues = set()  # their IDs; etcdtui has exited there
+        self.open_run = None  # the one that its owner has left
+        self.login_cluster = None  # if the kubeconfig leads to another one
         self.timeline, self._started_at = [], cluster.now
         self.cures = []  # functions that end the current faults
         self.lasting_cures = []  # for those that stay when the run has stopped
@@ -87,6 +92,14 @@ class World:
         """Whether an unprepared user has only etcdtui's advice to go by."""
         return not self.user.is_prepared and not self.is_helped
 
+    def move_to_machine(self, name):
+        """The next etcdtui has copies of the backups, and no journal. The present one is left running."""
+        former, self.directory, self.etcdtui = self.directory, self.directory / name, None
+        self.directory.mkdir()
+        for path in filter(Path.is_dir, (former / "backups", former / "nas")):
+            shutil.copytree(path, self.directory / path.name)
+        self.runs_of_absent_colleagues.update(self.runs)
+
     def restart_etcdtui(self):
         self.start_etcdtui(ssh=self.uses_ssh, **self._program_options)
 
@@ -108,7 +121,14 @@ class World:
             options["stores"] = (
                 ConfiguredStore("nas", partial(DirectoryStore, "nas", self.directory / "nas")),
             )
-        self.etcdtui, self.uses_ssh = Etcdtui(self.cluster, self.directory, ssh=ssh, **options), ssh
+        if self.login_cluster:
+            options["login_cluster"] = self.login_cluster
+        self.etcdtui, self.uses_ssh = (
+            (MisledEtcdtui if self.login_cluster else Etcdtui)(
+                self.cluster, self.directory, ssh=ssh, **options
+            ),
+            ssh,
+        )
 
     def _choose_first_hosts(self):
         """The user names a host at which SSH works, if there is one."""

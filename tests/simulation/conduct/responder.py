@@ -1,0 +1,156 @@
+"""The owner or a colleague, who finds the cluster later and does what etcdtui advises."""
+
+from __future__ import annotations
+
+from collections import Counter
+
+from etcdtui.errors import EtcdTuiError
+from etcdtui.guidance.next_step import NextStepKind
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
+from etcdtui.model.findings.codes import FindingCode
+from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
+from tests.simulation import recovery
+from tests.simulation.advice.commands import type_command
+from tests.simulation.attendant import Attendant
+from tests.simulation.case import Person
+from tests.simulation.properties import Property, Violation
+
+MAX_STEPS, MAX_TRIES_PER_STEP = 12, 2
+
+
+def is_about_run(step):
+    return step.kind in (NextStepKind.RESUME, NextStepKind.UNDO) or step.problem in (
+        FindingCode.LOCK_HELD,
+        FindingCode.LOCK_LEFT,
+    )
+
+
+def take_cure(world, view, step):
+    """Take a step that is not about a run."""
+    if step.kind is NextStepKind.RESTORE:
+        recovery.try_proposed_restore(world)
+    elif step.kind in (NextStepKind.REPAIR, NextStepKind.GUARD, NextStepKind.LEFTOVERS):
+        try:
+            recovery.try_request(world, type_command(world.etcdtui, view, step.command))
+        except EtcdTuiError as error:
+            world.log(f"refused: {step.command}: {error}")
+    else:
+        recovery.take_step(world, step)
+
+
+class Responder:
+    """Takes the first step, or the next if that has not helped, but never one after the run's own."""
+
+    def __init__(self, world, owner, conduct):
+        self._world, self._owner, self._conduct, self._open_run = world, owner, conduct, world.open_run
+        self._tries, self._has_got_run = Counter(), False
+
+    def follow_advice(self):
+        """Raises Violation if an emergency outlasts the advice while the run is open."""
+        world, open_run = self._world, self._open_run
+        for _ in range(MAX_STEPS):
+            if not (open_run.is_locking or open_run.is_fault_present()) or not self._take_next_step():
+                break
+        kind = open_run.run.request.kind
+        if open_run.is_locking and open_run.is_fault_present():
+            raise Violation(
+                Property.ADVICE_CURES, f"{self._conduct.later} is not cured beside an open {kind}"
+            )
+        if (
+            open_run.is_locking
+            and open_run.run.is_restore
+            and world.cluster.state is None
+            and not self._has_got_run
+        ):
+            raise Violation(Property.ADVICE_CURES, f"an outage lasts, and nobody can continue its {kind}")
+        open_run.is_fault_present = lambda: False
+
+    def _take_next_step(self):
+        world = self._world
+        world.etcdtui.wait(60)
+        view = diagnose_members(world.etcdtui.monitor)
+        assessment = assess_cluster(view)
+        self._open_run.check_hosts_stay_off(assessment)
+        step = self._choose_step(assessment.next_steps)
+        if step is None:
+            return False
+        world.log(f"advice: {step.kind} {step.problem}: {step.message}")
+        if not is_about_run(step):
+            take_cure(world, view, step)
+        elif self._conduct.returns is Person.OWNER and self._owner.is_run_alive:
+            self._owner.quit()
+            self._wait_until_stale()
+            self._tries.clear()
+        elif step.kind is NextStepKind.RESUME:
+            self.resume()
+        elif step.kind is NextStepKind.UNDO:
+            self._undo()
+        else:
+            world.cluster.advance(LOCK_STALE_SECONDS)
+        return True
+
+    def _choose_step(self, steps):
+        is_urgent = self._open_run.is_fault_present()
+        for step in (step for step in steps if not recovery.is_side_issue(step)):
+            key = (step.kind, step.problem, step.node, is_urgent)
+            self._tries[key] += 1
+            if self._tries[key] <= (1 if step.kind is NextStepKind.RESUME else MAX_TRIES_PER_STEP):
+                return step
+            if is_about_run(step):
+                break
+        return None
+
+    def resume(self):
+        """Type :resume, and accept what it offers."""
+        world = self._world
+        try:
+            interruption = self._get_run()
+            if interruption is None:
+                world.log("there is no run to resume")
+            elif getattr(interruption, "should_close", False):
+                world.etcdtui.operations.abandon(interruption, "It is no longer needed.")
+                world.log("closed: the run is no longer needed")
+                world.cluster.advance(10)
+            elif getattr(interruption, "should_undo", False):
+                self._undo()
+            else:
+                self._open_run.note_resume()
+                Attendant(world, self._open_run.run).attend(resumes=True)
+                self._wait_until_stale()
+        except EtcdTuiError as error:
+            world.log(f"refused: resume: {error}")
+
+    def _wait_until_stale(self):
+        """Only then does the simulated monitor ask the journal whether a lock's run has stopped."""
+        if self._open_run.is_locking:
+            self._world.etcdtui.wait(LOCK_STALE_SECONDS + 30)
+
+    def _undo(self):
+        self._has_got_run = True
+        recovery.try_request(self._world, UndoRequest(self._open_run.run.procedure.id, abandon=True))
+
+    def _get_run(self):
+        """Return its interruption, after a takeover if it is another machine's. Raises EtcdTuiError."""
+        operations, open_run = self._world.etcdtui.operations, self._open_run
+        own_runs = operations.list_interrupted_runs()
+        interruption = next((own for own in own_runs if own.id == open_run.run.procedure.id), None)
+        if interruption is None and (foreign := operations.find_foreign_run()):
+            interruption = operations.take_over(foreign, foreign.takeover_phrase)
+            self._world.log("taken over")
+            open_run.note_takeover(operations.resume(interruption))
+        self._has_got_run |= interruption is not None
+        return interruption
+
+    def claim_run(self):
+        """Return the run if it is left to finish. Its owner hands it over if it is still alive."""
+        world, open_run = self._world, self._open_run
+        was_alive = self._owner.is_run_alive
+        self._owner.quit()
+        if was_alive and open_run.is_locking:
+            self._wait_until_stale()
+            self.resume()
+        if open_run.rejection or not world.etcdtui.operations.can_resume(open_run.run.procedure.id):
+            return None
+        return open_run.run
