@@ -2,6 +2,7 @@
 
 import shlex
 from dataclasses import replace
+from unittest.mock import patch
 
 import pytest
 
@@ -11,6 +12,7 @@ from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.restore.change_report import list_changes, summarise_changes
 from etcdtui.procedures.restore.undo.undo_plan import ABANDON_REASON, UndoRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.procedures.takeover import finished_restores
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData
 from tests.sim.files import DATA, LAYOUT, MANIFESTS
@@ -218,7 +220,9 @@ def test_undo_is_refused_if_a_colleague_has_restored_the_cluster_in_the_meantime
     colleague = Etcdtui(cluster, tmp_path / "colleague")
     colleague.complete(colleague.plan_restore(host=NODE_1))
     etcdtui.wait(60)
-    assert_undo_is_refused(etcdtui, Refusal.CLUSTER_RUNS, "has quorum")
+    with patch.object(finished_restores, "read_finished_runs", return_value=[]):  # as after 0.6.0
+        assert_undo_is_refused(etcdtui, Refusal.CLUSTER_RUNS, "has quorum")
+    assert_undo_is_refused(etcdtui, Refusal.UNFINISHED_RUN, "ran later")
 
 
 @CI

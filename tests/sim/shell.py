@@ -11,12 +11,27 @@ import shlex
 from etcdtui.etcd import commands
 from etcdtui.model.cluster.platform import TimeSource
 from etcdtui.openshift import ovn
-from tests.sim import api_pods, api_scripts, host_scripts, jobs, log_scripts, openshift_scripts
+from tests.sim import (
+    api_pods,
+    api_scripts,
+    host_scripts,
+    jobs,
+    log_scripts,
+    openshift_scripts,
+    record_scripts,
+)
 from tests.sim.etcdctl import run_etcdctl
 from tests.sim.files import LAYOUT
 from tests.sim.scheduler import Killed
 
-SCRIPTS = host_scripts.SCRIPTS | jobs.SCRIPTS | api_scripts.SCRIPTS | api_pods.SCRIPTS | log_scripts.SCRIPTS
+SCRIPTS = (
+    host_scripts.SCRIPTS
+    | jobs.SCRIPTS
+    | api_scripts.SCRIPTS
+    | api_pods.SCRIPTS
+    | log_scripts.SCRIPTS
+    | record_scripts.SCRIPTS
+)
 _NEED_DISK_SPACE = (
     *(jobs.start_job, jobs.take_lock, jobs.break_lock, host_scripts.copy_into_directory),
     *(host_scripts.make_safety_copy, host_scripts.write_manifest, host_scripts.append_to_upload),

@@ -22,6 +22,7 @@ from etcdtui.procedures.engine.api_writes import run_api_writes
 from etcdtui.procedures.engine.checks import Checker, RunContext
 from etcdtui.procedures.engine.events import Event, Finished, UserAnswer
 from etcdtui.procedures.engine.executor import Executor
+from etcdtui.procedures.engine.finished_runs import keep_finished_run
 from etcdtui.procedures.engine.gates import confirm_gate
 from etcdtui.procedures.engine.history import StepHistory, build_history
 from etcdtui.procedures.engine.item_groups import read_item_groups
@@ -174,6 +175,8 @@ class _StepSequence:
             # Even after a crash. Otherwise the locks would look active for as long as this process lives.
             self._locks.stop_refreshing()
             self._guard.close_watches()
+        if finished.ending is Ending.DONE:
+            keep_finished_run(self._procedure, self._cluster, self._session.history)
         return self._locks.release(finished)
 
     def _append_changes(self, finished: Finished) -> Finished:

@@ -22,7 +22,7 @@ from typing import Any, Protocol
 import msgspec
 
 from etcdtui import __version__
-from etcdtui.config.operator_process import get_current_process
+from etcdtui.config.operator_process import OperatorProcess, get_current_process
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
@@ -126,10 +126,12 @@ class Journal:
             require_no_other_run(self.list_runs(header.cluster), header.procedure, now)
             return self._open_or_resume(procedure, now)
 
-    def _open_or_resume(self, procedure: RecordableProcedure, now: float) -> tuple[RecordWriter, RunRecord]:
+    def _open_or_resume(
+        self, procedure: RecordableProcedure, now: float, who: OperatorProcess | None = None
+    ) -> tuple[RecordWriter, RunRecord]:
         """Open the record, and write a header if the run is new or a "resumed" entry if it is not."""
         path = self._get_record_path(procedure.id)
-        who = get_current_process()
+        who = who or get_current_process()
         writer = self._open_record(path, procedure.id)
         try:
             existing = read_record(path)
@@ -155,13 +157,19 @@ class Journal:
             writer.close()
             raise
 
-    def import_run(self, procedure: RecordableProcedure, entries: Iterable[JournalEntry], now: float) -> None:
-        """Add an interrupted run, whole or not at all, so that no step is repeated. Raises JournalError."""
+    def import_run(
+        self,
+        procedure: RecordableProcedure,
+        entries: Iterable[JournalEntry],
+        now: float,
+        who: OperatorProcess | None = None,
+    ) -> None:
+        """Add another machine's run, whole or not at all, so that no step repeats. Raises JournalError."""
         path = self._get_record_path(procedure.id)
         try:
             self.directory.mkdir(mode=0o700, parents=True, exist_ok=True)
             with tempfile.TemporaryDirectory(dir=self.directory, prefix=".") as directory:
-                with closing(Journal(Path(directory)).open_run(procedure, now)[0]) as writer:
+                with closing(Journal(Path(directory))._open_or_resume(procedure, now, who)[0]) as writer:
                     for entry in entries:
                         writer.write(entry.at, entry.kind, entry.step, **entry.facts)
                 os.replace(writer.path, path)

@@ -103,8 +103,8 @@ def _read_stamp(run: RunRecord) -> str:
 def require_undoable_restore(restore: RunRecord, runs: Iterable[RunRecord], now: float) -> None:
     """Raise NotAllowed unless the restore can be undone now.
 
-    It cannot if it was already undone, if its undo is unfinished, or if a later restore has not been undone.
-    The later restore's script has put other data where this one kept its own.
+    It cannot if it was already undone, if its undo is unfinished, or after a later restore, unless the
+    files of that one were moved back.
     """
     all_runs = list(runs)
     for run in all_runs:
@@ -127,7 +127,23 @@ def require_undoable_restore(restore: RunRecord, runs: Iterable[RunRecord], now:
     newest = find_newest_restore_to_undo(all_runs)
     if newest is not None and newest.started_at > restore.started_at:
         raise NotAllowed(
-            f"“{sanitize(newest.title)}” ran later, and must be undone first.",
+            f"“{sanitize(newest.title)}” ran later, {format_duration(now - newest.started_at)} ago, "
+            f"by {sanitize(str(newest.who))}.",
             f"{format_key(WriteKey.UNDO_RESTORE)} reverts the newest one.",
             code=Refusal.UNFINISHED_RUN,
         )
+    for run in all_runs:
+        is_later_undo = (
+            run.kind == UNDO_KIND and run.ending is Ending.DONE and run.started_at > restore.started_at
+        )
+        if is_later_undo and getattr(read_decision(run), "second_restore", None):
+            raise NotAllowed(
+                f"The last restore was undone {format_duration(now - run.updated_at)} ago by "
+                f"{sanitize(str(run.who))}, and an earlier one cannot be undone.",
+                suggest_restoring_old_data(),
+                code=Refusal.NOTHING_TO_DO,
+            )
+
+
+def suggest_restoring_old_data() -> str:
+    return f"To go back to earlier data, restore a backup of it: {format_key(WriteKey.RESTORE)}."

@@ -171,8 +171,12 @@ def keep_job_running(situation):
 # -- Faults elsewhere
 
 
-def regain_quorum(situation):
-    state = copy_data(situation).state
+def start_other_cluster(situation):
+    regain_quorum(situation, cluster_id=0xDD)
+
+
+def regain_quorum(situation, **changes):
+    state = copy_data(situation, **changes).state
     member_ids = {member.name: member.id for member in state.members}
     for name in (NODE_1, NODE_2, NODE_4):
         host = situation.hosts[name]
@@ -318,7 +322,12 @@ SURVIVOR = {key: faults for key, faults in ALL_PODS.items() if key != "fresh"} |
 }
 # Its gate shows whether there is quorum.
 SECOND_RESTORE = ETCD_ONLY | {
-    "begin": (add_member_on_new_host, clear_other_host_by_hand, stop_kubelet_of_other_host)
+    "begin": (
+        add_member_on_new_host,
+        clear_other_host_by_hand,
+        stop_kubelet_of_other_host,
+        start_other_cluster,
+    )
 }
 MOVE_BACK = {
     "begin": (keep_job_running, wipe_other_host),

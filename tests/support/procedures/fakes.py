@@ -69,6 +69,7 @@ class FakeRunner:
         self._host = host
         self.commands: list[tuple[str, ...]] = []
         self._responses: list[tuple[Callable[[tuple[str, ...]], bool], Callable[[], CommandResult]]] = []
+        self.on("etcdtui-records")  # no run has finished on this host
 
     @property
     def host(self) -> str:
@@ -141,6 +142,8 @@ class FakeContext:
         return self.layout
 
     def runner(self, host: str) -> Runner:
+        if host not in self.runners:
+            raise ConfigError(f"{host} is not a known host.")
         return self.runners[host]
 
     def now(self) -> float:

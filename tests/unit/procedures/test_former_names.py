@@ -25,6 +25,7 @@ from etcdtui.remote.background_jobs import Job
 from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import BackupLocations
 from tests.support.clusters.views import make_healthy_view
+from tests.support.procedures.fakes import FakeContext
 from tests.support.procedures.released_records import RELEASED_HEADERS
 from tests.support.waiting import WAIT_TIMEOUT
 
@@ -47,11 +48,15 @@ def open_cluster(state, name, members, former_names=("cluster",), runner=None):
         make_healthy_view(),
         members=replace(make_healthy_view().members, value=members) if members else Reading(),
     )
+    context = FakeContext()
     cluster = SimpleNamespace(
         name=name,
         config=ClusterConfig(name, former_names=former_names),
         read_only=False,
-        runner=lambda host: runner,
+        runner=lambda host: runner or context.runner(host),
+        runtime=context.runtime,
+        get_layout=context.get_layout,
+        get_login_client=context.get_login_client,
         view=lambda: view,
         wait=lambda condition, timeout: view,
         now=lambda: view.now,

@@ -7,14 +7,21 @@ from dataclasses import dataclass, replace
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import WARNING_FACT, Gate, LabelledLines, StepContext
+from etcdtui.procedures.engine.procedure import (
+    WARNING_FACT,
+    Gate,
+    GateFactory,
+    LabelledLines,
+    StepContext,
+    keep_ages_current,
+)
 from etcdtui.procedures.restore.chosen_backup import VERIFY_STEP_KEY, get_backup
 from etcdtui.procedures.restore.decision import QUORUM_ACCEPTED, OldFile, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps.collect_old_data import SOURCE_FACT
 from etcdtui.procedures.restore.steps.script_changes import estimate_script_seconds
 from etcdtui.procedures.restore.steps.stop_hosts import estimate_stop_seconds, format_affected_hosts
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import format_number, join_with_and
+from etcdtui.text import format_duration, format_number, join_with_and, sanitize
 
 USUAL_START_SECONDS = 240.0  # for etcd, and then for the API
 
@@ -91,6 +98,19 @@ def make_undo_gate(targets: RestoreTargets, outlook: UndoOutlook) -> Gate:
         facts=outlook.summary,
         action="Stop etcd",
     )
+
+
+@deferred
+def add_restore_age(
+    context: StepContext, make_gate: GateFactory, started_at: float, owner: str, warning: str
+) -> Gate:
+    gate = make_gate(context)
+
+    def build_gate() -> Gate:
+        age = ("Restore", f"started {format_duration(context.now() - started_at)} ago by {sanitize(owner)}")
+        return replace(gate, prompt=f"{gate.prompt} {warning}".strip(), facts=(*gate.facts, age))
+
+    return keep_ages_current(build_gate)
 
 
 @deferred

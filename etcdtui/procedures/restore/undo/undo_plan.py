@@ -7,7 +7,7 @@ revision, so the old data is restored like a backup.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
@@ -52,6 +52,11 @@ from etcdtui.procedures.restore.steps.move_back import check_manifest_usable
 from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
 from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.surveying.survey import survey_hosts
+from etcdtui.procedures.restore.undo.data_origin import (
+    DataOrigin,
+    check_not_restored_again,
+    require_restored_data,
+)
 from etcdtui.procedures.restore.undo.undo_by_restore import (
     decide_second_restore,
     find_old_data,
@@ -64,11 +69,13 @@ from etcdtui.procedures.restore.undo.undo_files import (
 )
 from etcdtui.procedures.restore.undo.undo_gate import (
     UndoOutlook,
+    add_restore_age,
     describe_undo_by_restore,
     make_undo_by_restore_gate,
     make_undo_gate,
 )
 from etcdtui.procedures.restore.undo.undo_steps import list_move_back_conditions, make_move_back_steps
+from etcdtui.procedures.takeover.finished_restores import import_finished_restores
 from etcdtui.text import sanitize
 
 KIND = UNDO_KIND
@@ -84,6 +91,7 @@ class UndoDecision:
     restore: RestoreDecision | None = None
     quorum: QuorumDecision | None = None
     second_restore: RestoreDecision | None = None  # None if the files are moved back
+    data_origin: DataOrigin = field(default_factory=DataOrigin)
 
     @property
     def undone_restore(self) -> RestoreTargets:
@@ -110,6 +118,7 @@ class UndoRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         """Plan the undo. Raises JournalError or NotAllowed."""
+        import_finished_restores(context.cluster, context.journal)
         run = context.journal.read_run(self.run_id)
         require_undoable_restore(run, context.list_runs(), context.now)
         must_abandon = self.abandon and (run.is_resumable or run.is_retriable)
@@ -163,20 +172,21 @@ def _plan_undo(context: PlanContext, run: RunRecord) -> Procedure:
         else UndoDecision(undo, restore)
     )
     if move_back := _find_files_to_move_back(cluster, restore, undo, earlier_undos):
-        return build(procedure_id, run.cluster, replace(decision, undo=move_back))
+        return build(procedure_id, run.cluster_label, replace(decision, undo=move_back))
     if undo.has_quorum and not undo.may_have_started_etcd and not _list_begun_restores(earlier_undos):
         raise NotAllowed(
-            f"{run.cluster} has quorum, and the restored etcd never started. Moving the old files back now "
-            "could cost quorum or newer data.",
+            f"{run.cluster_label} has quorum, and the restored etcd never started. Moving the old files "
+            "back now could cost quorum or newer data.",
             "Abandon the restore, and repair or replace the members that are still down. "
             f"To see what it moved, run: {format_cli_command('journal', run.id)}",
             code=Refusal.CLUSTER_RUNS,
         )
     survey = survey_hosts(cluster)
+    decision = replace(decision, data_origin=require_restored_data(survey, run, restore, context.list_runs()))
     other_locations = _list_other_data_locations(context, run, restore, undo, earlier_undos)
     old_data = find_old_data(cluster, survey, restore, history, other_locations)
     second_restore, reasons = decide_second_restore(context, survey, old_data, undo.since or run.started_at)
-    procedure = build(procedure_id, run.cluster, replace(decision, second_restore=second_restore))
+    procedure = build(procedure_id, run.cluster_label, replace(decision, second_restore=second_restore))
     warning = f"{procedure.warning} {warn_about_foreign_pods(survey, second_restore)}".strip()
     return replace(
         procedure, reasons=(*procedure.reasons, *reasons), warning=warning, unread=survey.unread_sources
@@ -199,6 +209,8 @@ def _make_undo_parameters(
     ]
     undo = UndoParameters(
         stamp=format_name_timestamp(context.now),
+        started_at=run.started_at,
+        owner=str(run.who),
         ran=script.has_started,
         since=max(script_start_times, default=0.0),
         open=tuple(job for record in (run, *earlier_undos) for job in list_unfinished_jobs(record.entries)),
@@ -294,6 +306,17 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         steps = _make_second_restore_steps(procedure_id, second_restore, outlook)
         conditions = tuple(iter_restore_conditions(second_restore, steps))
         reason = "The old data is restored like a backup, so that etcd's revision does not go backwards."
+    undo, origin = decision.undo, decision.data_origin
+    steps = tuple(
+        replace(step, make_gate=add_restore_age(step.make_gate, undo.started_at, undo.owner, origin.doubt))
+        if step.key == "begin" and step.make_gate and undo.started_at
+        else step
+        for step in steps
+    )
+    if origin.cluster_id:
+        conditions += (
+            Condition("not restored again", check_not_restored_again(origin), frozenset({"begin"})),
+        )
     hosts = [node.host for node in (second_restore or restore).stopped_nodes]
     if jobs := [job for job in decision.undo.open if job.host in hosts]:
         conditions = (
@@ -311,7 +334,7 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         summary=summary,
         conditions=conditions,
         incomplete=describe_missing_nodes(second_restore) if second_restore else "",
-        warning=outlook.warning,
+        warning=f"{outlook.warning} {origin.doubt}".strip(),
         was_reordered=True,
         noun="undo",
         keep_off=tuple(

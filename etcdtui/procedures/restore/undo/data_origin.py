@@ -1,0 +1,124 @@
+"""Whether etcd's data still comes from a restore. A later one by hand or by 0.6.0 has left no record."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.storage.surviving_data import Survivor
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.procedures.engine.deferred import precheck
+from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.engine.procedure import StepContext
+from etcdtui.procedures.journal.reader import RunRecord
+from etcdtui.procedures.registry import read_decision
+from etcdtui.procedures.restore.change_report import RESTORE_AND_UNDO_KINDS, has_changes_to_undo
+from etcdtui.procedures.restore.decision import UNDO_KIND, RestoreTargets
+from etcdtui.procedures.restore.earlier_runs import (
+    find_highest_recorded_revision,
+    list_related_runs,
+    suggest_restoring_old_data,
+)
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
+from etcdtui.procedures.restore.surveying.survey import Survey
+from etcdtui.procedures.states import Ending
+from etcdtui.text import format_duration, join_with_and, sanitize
+
+_RESTORE_DIRECTORY_PATTERN = re.compile(r"-(?:before|restore)-(\d{8}-\d{6})/")
+
+
+@dataclass(frozen=True, slots=True)
+class DataOrigin:
+    """How to recognise the etcd that a restore started. ``doubt`` is a warning if that is not certain."""
+
+    cluster_id: int | None = None
+    old_members: tuple[int, ...] = ()  # may have come back beside an unfinished restore
+    doubt: str = ""
+
+    def is_running(self, view: ClusterView) -> bool | None:
+        """Return None if that is unknown. A member without a leader may be left over from any time."""
+        statuses = (endpoint.status.get_if_fresh(view.now, endpoint.max_age) for endpoint in view.endpoints)
+        ids = {s.cluster_id for s in statuses if s and s.leader_id and s.member_id not in self.old_members}
+        return self.cluster_id in ids if ids and self.cluster_id else None
+
+
+def require_restored_data(
+    survey: Survey, run: RunRecord, restore: RestoreTargets, runs: Sequence[RunRecord]
+) -> DataOrigin:
+    """Raise NotAllowed if the data shows a later restore. ``runs`` are all those in the journal."""
+    history, now = build_history(run.entries), survey.view.now
+    # An abandoned undo may have started another etcd, and has moved the restored data itself.
+    has_begun_undo = any(map(has_changes_to_undo, list_related_runs(run, runs)))
+    is_complete = run.ending is Ending.DONE and not has_begun_undo
+    cluster_id = None if has_begun_undo else history.get_step("etcd").facts.get("cluster_id")
+    old_members = () if is_complete else tuple(history.get_step("safe").facts.get("members") or ())
+    is_running = DataOrigin(cluster_id, old_members).is_running(survey.view)
+    moved = _list_later_data(survey, run, restore, runs)
+    # A second attempt of the script moves restored data aside, too.
+    ran_script_once = is_complete and history.get_step(SCRIPT_STEP_KEY).attempt == 1
+    for database in moved:
+        is_moved_by_script = ran_script_once and database.path.startswith(f"{restore.previous_data}/")
+        if is_moved_by_script or _RESTORE_DIRECTORY_PATTERN.search(database.path):
+            written_at = database.last_write_time
+            age = f", last written {format_duration(now - written_at)} ago" if written_at else ""
+            place = f"{sanitize(database.path)} on {database.host}"
+            raise _make_later_restore_error(run, now, f"A later one left {place}{age}.")
+    if is_running is False:
+        raise _make_later_restore_error(run, now, "etcd has had a new cluster ID since.")
+    doubt = ""
+    if run.ending is Ending.DONE and not is_running:
+        doubt = "It could not be checked whether the cluster was restored again since."
+    elif is_complete and moved:  # a quorum restore by hand leaves the same traces as replacements
+        hosts = join_with_and(sorted({database.host for database in moved}))
+        doubt = f"A later replacement or quorum restore has moved the data on {hosts}."
+    return DataOrigin(cluster_id, old_members, doubt)
+
+
+def _list_later_data(
+    survey: Survey, run: RunRecord, restore: RestoreTargets, runs: Sequence[RunRecord]
+) -> list[Survivor]:
+    """List the data from after the restore that was moved aside, unless a recorded restore or undo did it.
+
+    The contents tell, because the time in a directory's name is in an unknown zone.
+    """
+    stamps = _list_recorded_stamps(runs)
+    revision = max(restore.highest_revision, restore.earlier_revision, find_highest_recorded_revision([run]))
+    return [
+        database
+        for database in survey.data.databases
+        if database.is_moved
+        and database.revision > revision
+        and (database.last_write_time is None or database.last_write_time > run.started_at)
+        and stamps.isdisjoint(_RESTORE_DIRECTORY_PATTERN.findall(database.path))
+    ]
+
+
+def _list_recorded_stamps(runs: Sequence[RunRecord]) -> set[str]:
+    stamps = set()
+    for run in runs:
+        if run.kind in RESTORE_AND_UNDO_KINDS and (decision := read_decision(run)):
+            stamps.add(decision.stamp)
+            if run.kind == UNDO_KIND:
+                stamps.add((decision.second_restore or decision.undo).stamp)
+    return stamps
+
+
+def _make_later_restore_error(run: RunRecord, now: float, evidence: str) -> NotAllowed:
+    return NotAllowed(
+        f"“{sanitize(run.title)}” ran {format_duration(now - run.started_at)} ago, and was not the last "
+        f"restore or undo. {evidence}",
+        suggest_restoring_old_data(),
+        code=Refusal.STATE_CHANGED,
+    )
+
+
+@precheck(Refusal.STATE_CHANGED)
+def check_not_restored_again(context: StepContext, origin: DataOrigin) -> CheckResult:
+    if origin.is_running(context.view()) is False:
+        message = "The cluster has been restored again since this undo was planned."
+        return CheckResult(False, f"{message} Abandon this run, and plan again.")
+    return CheckResult(True, "No other etcd cluster is known to run.")
