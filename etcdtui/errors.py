@@ -44,6 +44,10 @@ class ConfigError(EtcdTuiError):
     """A file or an option that the user supplied is invalid."""
 
 
+class ClusterMismatch(ConfigError):
+    """The kubeconfig is that of another cluster. The message names both."""
+
+
 def suggest_installing_extra(name: str) -> str:
     """Return the hint for a missing optional package.
 

@@ -85,6 +85,8 @@ def resume_procedure(
     0: it is done, or nothing was interrupted. 1: a step was skipped. 2: it is not done. 3: several procedures
     were interrupted.
     """
+    from etcdtui.model.sources.wait_limits import SOURCES_TIMEOUT
+    from etcdtui.monitoring.readiness import is_view_complete
     from etcdtui.procedures.engine.procedure import uncover_gates
 
     with open_cluster(config) as (cluster, operations):
@@ -115,6 +117,7 @@ def resume_procedure(
                 _print_interruptions(interrupted, cluster.view().name, as_json)
                 return EXIT_SEVERAL_INTERRUPTED if interrupted else EXIT_OK
             (interruption,) = interrupted
+            cluster.wait(is_view_complete, SOURCES_TIMEOUT)  # to know which cluster this is
             procedure = uncover_gates(operations.resume(interruption))
         except NotAllowed as refusal:
             print_refusal(refusal, cluster.view(), as_json)

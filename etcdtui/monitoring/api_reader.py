@@ -45,6 +45,10 @@ class ApiReadings:
                 part: replace(last, problem=None, failing_since=None) for part, last in self._readings.items()
             }
 
+    def clear(self) -> None:
+        with self._lock:
+            self._readings = {}
+
     def _update(self, part: ApiPart, update: Callable[[Reading[Any]], Reading[Any]]) -> None:
         with self._lock:
             self._readings = {**self._readings, part: update(self._readings.get(part, Reading()))}

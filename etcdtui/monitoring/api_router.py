@@ -7,10 +7,10 @@ import threading
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
 from typing import Any, TypeVar
-from urllib.parse import urlsplit
 
 from etcdtui.errors import (
     AuthFailed,
+    ClusterMismatch,
     ConfigError,
     EtcdTuiError,
     Forbidden,
@@ -21,12 +21,11 @@ from etcdtui.errors import (
     WriteUnconfirmed,
 )
 from etcdtui.model.cluster.view import ClusterView, HostView
-from etcdtui.model.sources.unknown import get_seen
+from etcdtui.monitoring.cluster_identity import ClusterIdentity
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.readiness import has_lost_quorum
-from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, INFRASTRUCTURE_PATH, NODES_PATH
-from etcdtui.openshift.json_values import text_at
+from etcdtui.openshift.api_objects import NODES_PATH
 from etcdtui.remote.host_api_client import HostApiClient
 from etcdtui.remote.kubernetes.api_errors import (
     AnonymousForbidden,
@@ -36,13 +35,13 @@ from etcdtui.remote.kubernetes.api_errors import (
     StateForbidden,
 )
 from etcdtui.remote.kubernetes.base_client import READ_TIMEOUTS, BaseApiClient, Query
-from etcdtui.text import sanitize
 
 # An API server reports that it is not ready for longer than this before it restarts.
 READY_VALID_SECONDS = 60.0
 # Without quorum the API cannot answer, so oc is only started in case the verdict is wrong.
 NO_QUORUM_RETRY_INTERVAL = 120.0
 MAX_WRITE_DELAY_SECONDS = 3.0  # for finding a route
+_WRITE_VERBS = ("create", "patch", "update", "delete")
 
 T = TypeVar("T")
 Request = tuple[str, str]  # verb and path
@@ -74,7 +73,8 @@ def is_route_failure(error: EtcdTuiError) -> bool:
 class ApiRouter:
     """The API as procedures use it. The login comes first, and the hosts stand in while it fails.
 
-    They never stand in for a login that the API has restricted. Thread-safe.
+    They never stand in for a login that the API has restricted, or that leads to another cluster, because
+    the hosts may be what the user got wrong. Thread-safe.
     """
 
     def __init__(
@@ -84,7 +84,9 @@ class ApiRouter:
         open_host: Callable[[str], HostApiClient],
         get_view: Callable[[], ClusterView],
         monotonic: Callable[[], float],
+        identity: ClusterIdentity | None = None,
     ) -> None:
+        self.identity = identity or ClusterIdentity(state)
         self._state, self._login, self._open_host = state, login, open_host
         self._get_view, self._monotonic = get_view, monotonic
         self._lock = threading.Lock()
@@ -94,7 +96,6 @@ class ApiRouter:
         self._is_impersonating = login is not None and login.is_impersonating()
         self._host = ""
         self._ready_until: dict[str, float] = {}  # monotonic, by host
-        self._cluster_ids: dict[str, str] = {}  # by host
         self._no_quorum_retry_at: float | None = None
         self._publish()
 
@@ -174,8 +175,16 @@ class ApiRouter:
         return bool(self._host)
 
     def _call_login(self, login: Login, request: Request, send: Callable[[BaseApiClient], T]) -> T:
+        def check_and_send() -> T:
+            api = login.get_client()
+            if request[0] in _WRITE_VERBS:
+                self.identity.check_login_before_write(api)
+            else:
+                self.identity.check_login(api)
+            return send(api)
+
         try:
-            result = self.watch_for_refusal(request, lambda: send(login.get_client()))
+            result = self.watch_for_refusal(request, check_and_send)
         except EtcdTuiError as error:
             self.record_login_result(error)
             raise
@@ -208,8 +217,11 @@ class ApiRouter:
         """Record how a request of the login ended. Any answer for that login puts it back into use."""
         if self._login is not None and error is not None and is_route_failure(error):
             self._is_impersonating |= self._login.is_impersonating()  # the kubeconfig may have been edited
+            self.identity.note_login_failure()
         with self._lock:
-            if error is not None and is_route_failure(error):
+            if isinstance(error, ClusterMismatch):
+                self._login_error, self._host = error, ""
+            elif error is not None and is_route_failure(error):
                 self._login_error = error
             elif isinstance(error, WriteUnconfirmed):
                 self._has_login_lost_write = self.is_using_hosts
@@ -219,6 +231,8 @@ class ApiRouter:
 
     def can_stand_in(self, login_error: EtcdTuiError) -> bool:
         """Return whether a host is to be tried after this error of the login."""
+        if isinstance(login_error, ClusterMismatch):
+            return False
         return is_route_failure(login_error) and bool(self._list_hosts())
 
     def is_awaiting_hosts(self) -> bool:
@@ -257,7 +271,7 @@ class ApiRouter:
     def _list_candidates(self, view: ClusterView) -> list[HostView]:
         """Without a cluster ID to compare, a host that has no member may belong to another cluster."""
         hosts = self._list_hosts()
-        if self._find_cluster_id(view):
+        if self.identity.find_id_for_hosts(view):
             return hosts
         members = view.members.value.members if view.members.value else ()
         names = {host.name for member in members if (host := view.find_member_host(member))}
@@ -283,6 +297,7 @@ class ApiRouter:
             try:
                 api = self._open_checked_host(host.name, view)
             except EtcdTuiError as error:
+                self.identity.note_host_failure(host.name)
                 errors.append(error)
                 continue
             try:
@@ -290,6 +305,7 @@ class ApiRouter:
             except EtcdTuiError as error:
                 if is_route_failure(error) or isinstance(error, WriteUnconfirmed):
                     self._ready_until.pop(host.name, None)
+                    self.identity.note_host_failure(host.name)
                 if not is_route_failure(error):
                     self._use_host(host.name)
                     raise
@@ -301,7 +317,7 @@ class ApiRouter:
                 return result
         self._use_host(answering_host)
         # An outage is described best by the login. A rejected login must not hide one, which may pass.
-        if isinstance(login_error, Unreachable | TlsFailed):
+        if isinstance(login_error, Unreachable | TlsFailed | ClusterMismatch):
             raise login_error.with_traceback(None)
         raise errors[0] if errors else Unreachable("No host with oc can be reached, so neither can the API.")
 
@@ -330,47 +346,7 @@ class ApiRouter:
         if self._monotonic() >= self._ready_until.get(name, float("-inf")):
             self._ready_until.pop(name, None)
             api.require_ready()
-            self._require_same_server_name(name, api, view)
+            self.identity.check_server_name(api, self._login.server_name if self._login else "")
             self._ready_until[name] = self._monotonic() + READY_VALID_SECONDS
-        if expected := self._find_cluster_id(view):
-            if self._cluster_ids.get(name) != expected:
-                self._cluster_ids[name] = _read_text(api, CLUSTER_VERSION_PATH, "spec", "clusterID")
-            _require_same_cluster(name, self._cluster_ids[name], expected)
+        self.identity.check_host(name, api, view)
         return api
-
-    def _find_cluster_id(self, view: ClusterView) -> str:
-        """Return the ID that a host's API must have, or "". One that an earlier run saved may be outdated."""
-        stored = view.stored_openshift
-        from_etcd, from_api = stored.cluster_id if stored.version else "", _get_api_cluster_id(view)
-        # Without a login, the API's ID comes from a host, so it proves nothing.
-        return (from_api or from_etcd) if self.has_login else (from_etcd or from_api)
-
-    def _require_same_server_name(self, name: str, api: HostApiClient, view: ClusterView) -> None:
-        """Until the API has given its ID, only the name of its server ties the login to the hosts."""
-        expected = self._login.server_name if self._login else ""
-        # Any other name may be a tunnel or an alias.
-        if not expected.startswith("api.") or _get_api_cluster_id(view):
-            return
-        if url := _read_text(api, INFRASTRUCTURE_PATH, "status", "apiServerURL"):
-            _require_same_cluster(name, urlsplit(url).hostname or "", expected)
-
-
-def _get_api_cluster_id(view: ClusterView) -> str:
-    version = get_seen(view.last_platform.version, None)
-    return version.cluster_id if version else ""
-
-
-def _require_same_cluster(host: str, actual: str, expected: str) -> None:
-    if actual != expected:
-        raise ConfigError(
-            f"The oc of {host} is not used, because it serves the cluster "
-            f"{sanitize(actual) or 'without an ID'} and not {expected}.",
-            "Check that all hosts, and the kubeconfig if there is one, belong to the same cluster.",
-        )
-
-
-def _read_text(api: HostApiClient, path: str, *keys: str) -> str:
-    try:
-        return text_at(api.get(path), *keys)
-    except NotFound:
-        return ""

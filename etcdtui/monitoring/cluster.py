@@ -46,6 +46,7 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.storage.database_usage import SpaceUsage
     from etcdtui.model.space.inventory import KeyInventory
     from etcdtui.monitoring.api_router import ApiRouter
+    from etcdtui.monitoring.cluster_identity import ClusterIdentity
     from etcdtui.monitoring.listed_keys import ListedKeys
     from etcdtui.monitoring.logs.collector import LogReader
     from etcdtui.remote.host_api_client import HostApiClient
@@ -93,7 +94,14 @@ class Cluster:
             self._state, self.backup_locations, self.runner, self.get_layout, config.hosts
         )
         self._api_client = SharedApiClient(config, self._log)
-        self._transports = TransportPool(config, connect, self._log, self._api_client, self._state.view)
+        self._transports = TransportPool(
+            config,
+            connect,
+            self._log,
+            self.get_login_client,
+            self._state.view,
+            lambda: self.get_api_router().identity.raise_known_mismatch(),
+        )
         self._state.list_login_statuses = self._transports.list_login_statuses
         self.extends_waits = True  # false if the user has set a limit of their own
         saved_state = SavedClusterState(get_inventory_path(state, config.inventory_name), config.api_cluster)
@@ -102,7 +110,7 @@ class Cluster:
         )
         self._selector = self._watchers.selector
         # It is kept out of the watch list, because procedures wait for the polls of those watchers.
-        self._prometheus = PrometheusWatcher(config, self._state, self._api_client.get)
+        self._prometheus = PrometheusWatcher(config, self._state, self.get_login_client)
         self._profile_lock = threading.Lock()
         self._router_lock = threading.Lock()
         self._router: ApiRouter | None = None
@@ -341,8 +349,14 @@ class Cluster:
         return router
 
     def get_login_client(self) -> ApiClient:
-        """Return the client of the user's login alone. Raises the errors of ``SharedApiClient.get``."""
-        return self._api_client.get()
+        """Return the client of the user's login alone, for commands in pods. Blocks.
+
+        Raises ClusterMismatch, and the errors of logging in and of a request.
+        """
+        api = self._api_client.get()
+        self._watchers.wait_for_host_names()
+        self.get_api_router().identity.check_login(api)
+        return api
 
     def get_api_router(self) -> ApiRouter:
         """Return the router, whether or not it has a route. It is made late to speed up startup."""
@@ -362,9 +376,25 @@ class Cluster:
                         uses_token(kubeconfig, context),
                     )
                 self._router = ApiRouter(
-                    self._state, login, self._open_host_api, self._state.get_shared_view, time.monotonic
+                    self._state,
+                    login,
+                    self._open_host_api,
+                    self._state.get_shared_view,
+                    time.monotonic,
+                    self._make_identity(),
                 )
             return self._router
+
+    def _make_identity(self) -> ClusterIdentity:
+        from etcdtui.monitoring.cluster_identity import ClusterIdentity
+        from etcdtui.monitoring.hosts.stored_identity import StoredIdentityReader
+
+        reader = StoredIdentityReader(
+            self._watchers.registry.list_configured_names, self._state, self._transports, self._selector
+        )
+        return ClusterIdentity(
+            self._state, reader.read, self._api_client.read_kubeconfig_times, self._watchers.restart_discovery
+        )
 
     def _open_host_api(self, host: str) -> HostApiClient:
         from etcdtui.remote.host_api_client import HostApiClient

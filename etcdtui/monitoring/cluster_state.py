@@ -261,6 +261,15 @@ class ClusterState:
                 self._hosts[canonical_name] = replace(host, node=name)
         self._notify()
 
+    def forget_discoveries(self, host_names: Iterable[str]) -> None:
+        """Drop these hosts and the members, which may be those of another cluster."""
+        with self._lock:
+            for name in host_names:
+                self._hosts.pop(name, None)
+            self._members, self._has_live_member_list = Reading(), False
+            self._probes, self._network, self._history = {}, NetworkSurvey(), MetricHistory()
+        self._notify()
+
     def update_host(self, name: str, update: Callable[[HostView], HostView]) -> None:
         with self._lock:
             before = self._hosts.get(name)
@@ -374,6 +383,8 @@ class ClusterState:
     def record_api_failure(self, problem: Problem) -> None:
         log.info("the API request failed: %s", problem, extra={"about": "api"})
         with self._lock:
+            if problem.fault is Fault.OTHER_CLUSTER and self._api.value is not None:
+                self._api, self._prometheus, self._api_caches = Reading(), PrometheusData(), None
             self._api = self._api.with_problem(problem, self.clock())
         self._notify()
 

@@ -15,6 +15,7 @@ _FAULT_BY_ERROR_TYPE: tuple[tuple[type[errors.EtcdTuiError], Fault], ...] = (
     (errors.TlsFailed, Fault.TLS),
     (errors.HostKeyUnknown, Fault.HOST_KEY),
     (errors.HostKeyChanged, Fault.HOST_KEY_CHANGED),
+    (errors.ClusterMismatch, Fault.OTHER_CLUSTER),
     (errors.AuthFailed, Fault.LOGIN),
     (errors.Forbidden, Fault.PERMISSION),
     (errors.SudoRefused, Fault.LOGIN),

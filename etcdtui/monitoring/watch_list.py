@@ -239,17 +239,38 @@ class WatchList:
         """Merge discovered hosts that turn out to be the same machine as ``host``."""
         duplicates = self.registry.record_identity(host.name, access)
         for name, canonical_name in duplicates.items():
-            with self._lock:
-                # Leave the runner open, because a command may still be using it.
-                self.unknown_keys.record_key(name, None)
-                watchers: list[Watcher] = [self._link_watchers.pop(name), self._host_watchers.pop(name)]
-                self._watchers = [watcher for watcher in self._watchers if watcher not in watchers]
-            for watcher in watchers:
-                watcher.close()
-            self.selector.remove_candidate(name)
+            self._stop_watching_host(name)  # its runner stays open, because a command may still be using it
             self._state.merge_host(name, canonical_name)
         if duplicates:
             self.persist_inventory()
+
+    def _stop_watching_host(self, name: str) -> None:
+        with self._lock:
+            self.unknown_keys.record_key(name, None)
+            watchers = [self._link_watchers.pop(name, None), self._host_watchers.pop(name, None)]
+            self._watchers = [watcher for watcher in self._watchers if watcher not in watchers]
+        for watcher in filter(None, watchers):
+            watcher.close()
+        self.selector.remove_candidate(name)
+
+    def restart_discovery(self) -> None:
+        """Keep only the configured hosts, because another cluster's API may have named the rest."""
+        if not self._config.hosts:
+            return
+        with self._naming_lock:
+            names = {host.name for host in self._state.list_hosts()} - self.registry.list_configured_names()
+            self._watch_endpoints(())
+            for name in names:
+                self._stop_watching_host(name)
+                self.registry.remove(name)
+                self._transports.remove(name)
+            with self._save_lock:
+                self._state.forget_discoveries(names)
+                self._saved_state.clear_inventory()
+        with self._lock:
+            self._endpoints_by_host, self._former_members = {}, None
+            for watcher in self._host_watchers.values():
+                watcher.read_again()
 
     def _handle_host_access(self, host: ConfiguredHost, access: HostAccess) -> None:
         """Merge the host's duplicates, and watch the endpoints that its etcd.env lists.

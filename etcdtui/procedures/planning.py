@@ -17,6 +17,7 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.run_ids import make_run_id
 from etcdtui.procedures.kinds import get_kind, make_read_only_error
 from etcdtui.procedures.permission_check import require_permissions
+from etcdtui.procedures.same_cluster import get_live_cluster_id, require_same_cluster
 
 if TYPE_CHECKING:
     from etcdtui.monitoring import Cluster
@@ -60,6 +61,7 @@ def make_plan(request: PlanRequest, context: PlanContext) -> Procedure:
     """Make the plan for a request, unless it would write to a read-only cluster. Raises NotAllowed."""
     if context.view.read_only and get_kind(request.kind).writes:
         raise make_read_only_error(context.view.name)
+    require_same_cluster(context.view, request.kind)
     try:
         procedure = request.plan(context)
     except NotAllowed as refusal:
@@ -75,7 +77,11 @@ def make_plan(request: PlanRequest, context: PlanContext) -> Procedure:
     unread = (
         source for source in list_unread_sources(context.view) if source.kind is not SourceKind.CONTAINERS
     )
-    return replace(procedure, unread=merge_unread_sources(procedure.unread, unread))
+    return replace(
+        procedure,
+        unread=merge_unread_sources(procedure.unread, unread),
+        openshift_id=get_live_cluster_id(context.view),
+    )
 
 
 def _needs_refresh(view: ClusterView, now: float) -> bool:

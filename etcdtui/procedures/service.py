@@ -171,9 +171,14 @@ class Operations(RestoreOperations):
         """Return the procedure with which the run continues. Raises NotAllowed."""
         from etcdtui.procedures.engine.history import build_history
         from etcdtui.procedures.permission_check import require_permissions
+        from etcdtui.procedures.same_cluster import require_same_cluster
 
+        run = self._journal.read_run(interruption.id)
+        require_same_cluster(self._cluster.view(), run.kind, run.openshift_id)
+        if run.openshift_id:
+            self._cluster.get_api_router().identity.expect_cluster(run.openshift_id)
         procedure = self._interruptions.resume(interruption)
-        history = build_history(self._journal.read_run(interruption.id).entries)
+        history = build_history(run.entries)
         remaining_steps = (step for step in procedure.steps if not history.get_step(step.key).is_settled)
         require_permissions(self._cluster, remaining_steps)
         return procedure.with_api_identity(self._cluster.view())

@@ -65,7 +65,7 @@ class _Setup:
         config, log = clusters.load_config(self.config).get_cluster(None), CommandLog(time.time)
         view = ClusterView(config.name, 0.0)
         transport = TransportPool(
-            config, create_host_runner, log, SharedApiClient(config, log), lambda: view
+            config, create_host_runner, log, SharedApiClient(config, log).get, lambda: view
         ).add(config.hosts[0])
         return Refresher(transport, transport.host, transport.etcd_query_layout)
 

@@ -264,6 +264,7 @@ class ApiReader:
     """Answers the reads of the user's login at once, as far as the API can."""
 
     host = None
+    server = "api.prod:6443"
 
     def __init__(self, cluster):
         self._cluster, self._store = cluster, cluster.store

@@ -6,6 +6,7 @@ from etcdtui import errors
 from etcdtui.openshift import etcd_pod
 from etcdtui.remote.command_wrapping import split_sudo_prefix
 from etcdtui.remote.runner import CommandResult
+from tests.sim.api import ApiReader
 from tests.sim.shell import Shell
 
 CONNECT_TIMEOUT = 5.0
@@ -92,6 +93,7 @@ class ApiConnection(Connection):
     def __init__(self, cluster, name):
         super().__init__(cluster, name)
         self.may_use_debug_pod = False
+        self.check_login = lambda api: None
 
     def allow_debug_pod(self):
         self.may_use_debug_pod = True
@@ -120,6 +122,7 @@ class ApiConnection(Connection):
 
     def require_host(self, argv, timeout):
         host = super().require_host(argv, timeout)
+        self.check_login(ApiReader(self._cluster))
         if not etcd_pod.has_exec_prefix(argv) and self not in host.debug_pods:
             host.debug_pods.add(self)
             self._cluster.scheduler.wait(DEBUG_POD_START_SECONDS)

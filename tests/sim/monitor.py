@@ -13,6 +13,7 @@ from functools import partial
 from itertools import permutations
 
 from etcdtui.errors import ConfigError, EtcdTuiError, Unreachable
+from etcdtui.etcd.cluster_version import CLUSTER_VERSION_KEY, parse_value
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.lab.object_store import NODES
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -32,6 +33,7 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.api_reader import ApiReadings
 from etcdtui.monitoring.api_router import ApiRouter, Login
+from etcdtui.monitoring.cluster_identity import ClusterIdentity
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.problems import make_problem
@@ -74,7 +76,10 @@ class Monitor:
         )
         self._state = ClusterState(settings, self.now)
         login = Login(self._make_login_client) if self._has_api else None
-        self._router = ApiRouter(self._state, login, self._open_host_api, self._get_router_view, self.now)
+        self._identity = ClusterIdentity(self._state, partial(self._read_stored_identity, cluster))
+        self._router = ApiRouter(
+            self._state, login, self._open_host_api, self._get_router_view, self.now, self._identity
+        )
         self._is_reading_via_hosts = self._is_host_read_due = False
         self._login_error = None
         self._backups = BackupWatchers(self._state, locations, self.runner, self.get_layout)
@@ -168,6 +173,8 @@ class Monitor:
         cluster = self._cluster
         ssh, api = self._make_connections(name)
         ssh, api = ssh if self._uses_ssh else None, api if self._has_api else None
+        if api:
+            api.check_login = self._identity.check_login
         self.api_connections.append(api)
         self._transports[name] = HostTransport(
             LAYOUT, partial(etcd_pod.format_pod_name, name), ssh, api, self.runtime
@@ -217,6 +224,13 @@ class Monitor:
             if self._discovery:
                 self._discovery.read_etcd_env(host)
 
+    def _read_stored_identity(self, cluster):
+        """Only data on a host with SSH says which cluster this is."""
+        hosts = (cluster.hosts[name] for name in self._transports if self._uses_ssh and cluster.has_operator)
+        states = (host.data.state for host in hosts if host.is_on and not host.ssh_fault and host.data)
+        values = {state.keys.get(CLUSTER_VERSION_KEY.decode()) for state in states} - {None}
+        return parse_value(values.pop()) if len(values) == 1 else ClusterVersion()
+
     def _read_links(self):
         for name, transport in self._transports.items():
             changes = {"access_method": transport.access_method}
@@ -258,6 +272,8 @@ class Monitor:
         cluster = self._cluster
         if error := reader.find_error():
             raise error
+        if reader.host is None:
+            self._identity.check_login(reader)
         # Parsing takes most of a simulation's time, so it is skipped if nothing has changed.
         source = (
             cluster.etcd.quorum.state.objects,
@@ -280,7 +296,10 @@ class Monitor:
             part: reading if reading.problem else replace(reading, read_at=self.now())
             for part, reading in self._api_facts.readings.items()
         }
-        self._state.set_api_facts(replace(self._api_facts, readings=readings))
+        facts = replace(self._api_facts, readings=readings)
+        if reader.host is None:
+            self._identity.check_login_facts(reader.server, facts)
+        self._state.set_api_facts(facts)
         for node in get_seen(self._api_facts.nodes, ()):
             if node.name not in self._transports:
                 self._add_host(node.name)
@@ -492,10 +511,15 @@ class Monitor:
             raise ConfigError("No API is configured.")
         return self._router
 
+    def get_api_router(self):
+        return self._router
+
     def get_login_client(self):
         if not self._has_api:
             raise ConfigError("No kubeconfig is configured.")
-        return self._make_login_client()
+        api = self._make_login_client()
+        self._identity.check_login(api)
+        return api
 
 
 def _find_least_problem(cluster, host, sources):

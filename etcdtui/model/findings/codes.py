@@ -54,6 +54,7 @@ class FindingCode(StrEnum):
     WRITES_STALLED = "writes-stalled", 1
     REVISIONS_DIFFER = "revisions-differ", 2
     PEER_PORT_CLOSED = "peer-port-closed", 2
+    API_OTHER_CLUSTER = "api-other-cluster", 0, StepOrder.ACCESS
     API_STALE = "api-stale", 2
     MEMBER_ERROR = "member-error", 3
     LEARNER = "learner", 3

@@ -34,9 +34,19 @@ _STARTING_REASONS = ("PodInitializing", "ContainerCreating")
 
 
 def check_api(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Report an API that does not respond, rejects the login, or is not authenticated."""
+    """Report an API that is foreign, does not respond, rejects the login, or is not authenticated."""
     problem = view.api_problem
-    if problem is not None:
+    if problem is not None and problem.fault is Fault.OTHER_CLUSTER:
+        yield Finding(
+            FindingCode.API_OTHER_CLUSTER,
+            "api",
+            Severity.WARNING,
+            text.sanitize(problem.message, 400),
+            make_rows("Not checked", "nodes, pods, rollouts and the quorum guard")
+            + make_rows("Refused", "repairs, replacements and restores"),
+            make_manual_step(problem.hint),
+        )
+    elif problem is not None:
         is_bypassed = view.api.problem is None
         since = view.api.failing_since
         duration = "" if since is None else text.format_duration(view.now - since)

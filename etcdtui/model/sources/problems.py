@@ -20,6 +20,7 @@ class Fault(StrEnum):
     NO_QUORUM_READ = "no quorum read"  # responds, but cannot confirm reads with the others
     LOGIN = "login"  # SSH, sudo or the API refuses access
     PERMISSION = "missing right"  # the API accepts the login, but does not permit the request
+    OTHER_CLUSTER = "another cluster"  # the kubeconfig is not that of this cluster
     HOST_KEY = "host key"  # the host key of the SSH host is unknown
     HOST_KEY_CHANGED = "another host key"  # the SSH host has another key than before
     NO_TOOLS = "no tools"  # a required tool is missing on the host

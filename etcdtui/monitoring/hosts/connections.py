@@ -71,6 +71,11 @@ class SharedApiClient:
                 self._api.load()
             return self._api
 
+    def read_kubeconfig_times(self) -> object:
+        from etcdtui.remote.kubernetes.kubeconfig_loader import read_mtimes
+
+        return read_mtimes(self._config.kubeconfig or None)
+
     def close(self) -> None:
         """Close the client and refuse later requests for it. Safe to call before the first use, and more than
         once.

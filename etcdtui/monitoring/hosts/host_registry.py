@@ -46,6 +46,15 @@ class HostRegistry:
             if name in self._identities:
                 self._identities[new_name] = self._identities.pop(name)
 
+    def remove(self, name: str) -> None:
+        with self._lock:
+            self._hosts.pop(name, None)
+            self._identities.pop(name, None)
+            self._aliases = {alias: host for alias, host in self._aliases.items() if host != name}
+
+    def list_configured_names(self) -> set[str]:
+        return set(self._configured_names)
+
     def get_canonical_name(self, name: str) -> str:
         """Return the name under which the host called ``name`` is registered."""
         with self._lock:

@@ -10,6 +10,7 @@ from contextlib import suppress
 from typing import Protocol
 
 from etcdtui.errors import (
+    ClusterMismatch,
     ConnectionDropped,
     ConnectionRefused,
     EtcdTuiError,
@@ -59,8 +60,13 @@ class HostTransport:
         api: ApiHostRunner | None,
         runtime: Runtime = THREADED_RUNTIME,
         logins: LoginStatus | None = None,
+        check_api: Callable[[], None] = lambda: None,
     ) -> None:
-        """Set up the transport. ``get_pod_name`` returns the name of the etcd pod on the host."""
+        """Set up the transport. ``get_pod_name`` returns the name of the etcd pod on the host.
+
+        ``check_api`` raises an error if even the open connections through the API must not be used any more.
+        """
+        self._check_api = check_api
         any_runner = ssh or api
         assert any_runner is not None
         self.host = any_runner.host
@@ -104,6 +110,12 @@ class HostTransport:
         attempt = self._attempts.get(AccessMethod.SSH)
         is_promising = attempt is not None and attempt.error is None and not self._is_retrying_ssh
         return self._active_method is AccessMethod.API and is_promising
+
+    @property
+    def may_get_ssh(self) -> bool:
+        """Whether SSH is allowed, and has not failed so far."""
+        attempt = self._attempts.get(AccessMethod.SSH)
+        return self._ssh is not None and not self._is_retrying_ssh and not (attempt and attempt.error)
 
     @property
     def etcd_query_layout(self) -> Layout:
@@ -185,6 +197,7 @@ class HostTransport:
         if self._active_method is AccessMethod.SSH:
             self._pinger = self._pinger or self._make_pinger(AccessMethod.SSH)
             return self._pinger.ping(timeout)
+        self._check_api()
         if self._etcd_pod_missing and self._runtime.monotonic() > self._etcd_pod_recheck_at:
             self._etcd_pod_missing = False
             self._needs_new_pinger = True
@@ -279,7 +292,8 @@ class HostTransport:
         # An API server that is down says nothing about the host, and neither does SSH if it has never worked.
         api_did_not_answer = isinstance(api_error, ConnectionRefused | NameNotResolved | TimedOut)
         api_is_down = api_did_not_answer and not isinstance(api_error, RequestTimedOut)
-        prefer_ssh = self._ssh_has_worked or api_is_down or not (ssh_error or api_error)
+        is_api_useless = api_is_down or isinstance(api_error, ClusterMismatch)
+        prefer_ssh = self._ssh_has_worked or is_api_useless or not (ssh_error or api_error)
         self._active_method = AccessMethod.SSH if prefer_ssh else AccessMethod.API
         timeout_error = TimedOut(f"{self.host} is not responding over SSH or through the API.")
         self.ssh_error = None if prefer_ssh else ssh_error or timeout_error

@@ -5,17 +5,21 @@ from __future__ import annotations
 import threading
 from collections.abc import Callable
 from contextlib import suppress
+from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig, ConfiguredHost, SshOptions
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.monitoring.command_log import CommandLog, LoggedRunner
-from etcdtui.monitoring.hosts.connections import RunnerFactory, SharedApiClient, is_local
+from etcdtui.monitoring.hosts.connections import RunnerFactory, is_local
 from etcdtui.monitoring.hosts.discovery import is_loopback
 from etcdtui.monitoring.hosts.host_transport import ApiHostRunner, HostTransport
 from etcdtui.openshift import etcd_pod
 from etcdtui.remote.runner import LoginStatus
+
+if TYPE_CHECKING:
+    from etcdtui.remote.kubernetes.api_client import ApiClient
 
 
 class TransportPool:
@@ -29,13 +33,14 @@ class TransportPool:
         config: ClusterConfig,
         connect: RunnerFactory,
         log: CommandLog,
-        api: SharedApiClient,
+        get_api: Callable[[], ApiClient],
         get_view: Callable[[], ClusterView],
+        check_api: Callable[[], None] = lambda: None,
     ) -> None:
         self._config = config
         self._connect = connect
         self._log = log
-        self._api = api
+        self._get_api, self._check_api = get_api, check_api
         self._get_view = get_view
         self._lock = threading.Lock()
         self._transports: dict[str, HostTransport] = {}
@@ -66,10 +71,15 @@ class TransportPool:
         jobs_directory = host.layout.resolve(host.layout.jobs)
         api: LoggedApiHostRunner | None = None
         if can_use_api:
-            node_runner = NodeRunner(host.name, find_node_name, jobs_directory, self._api.get)
+            node_runner = NodeRunner(host.name, find_node_name, jobs_directory, self._get_api)
             api = LoggedApiHostRunner(node_runner, self._log)
         transport = HostTransport(
-            host.layout, lambda: etcd_pod.format_pod_name(find_node_name()), ssh, api, logins=logins
+            host.layout,
+            lambda: etcd_pod.format_pod_name(find_node_name()),
+            ssh,
+            api,
+            logins=logins,
+            check_api=self._check_api,
         )
         with self._lock:
             self._transports[host.name] = transport
@@ -85,6 +95,12 @@ class TransportPool:
         for runner in transport.runners:
             if isinstance(runner, LoggedRunner):
                 runner.host = new_name
+
+    def remove(self, name: str) -> None:
+        with self._lock:
+            transport = self._transports.pop(name, None)
+        if transport is not None:
+            transport.close()
 
     def find(self, name: str) -> HostTransport | None:
         with self._lock:
@@ -105,7 +121,7 @@ class TransportPool:
 
             # They exit by themselves, and the next run tries again.
             with suppress(EtcdTuiError):
-                delete_stale_pods(self._api.get())
+                delete_stale_pods(self._get_api())
 
         is_allowed = self._config.reach != "ssh" and not self._config.read_only
         if is_allowed and not self._cleanup_started:

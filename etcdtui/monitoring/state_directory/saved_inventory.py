@@ -57,6 +57,10 @@ class SavedClusterState:
         self._inventory = load_inventory(self._path, self._api_cluster)
         return self._inventory
 
+    def clear_inventory(self) -> None:
+        self._inventory = Inventory()
+        save_inventory(self._path, self._inventory)
+
     def save_if_changed(
         self, view: ClusterView, hosts: Iterable[ConfiguredHost], own_names: OwnNames | None = None
     ) -> None:

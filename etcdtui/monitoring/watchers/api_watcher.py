@@ -9,7 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from etcdtui.errors import AuthFailed, EtcdTuiError, Forbidden, NotFound, TimedOut
+from etcdtui.errors import AuthFailed, ClusterMismatch, EtcdTuiError, Forbidden, NotFound, TimedOut
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.sources.unknown import Unknown
@@ -133,7 +133,7 @@ class ApiWatcher(Watcher):
             HOST_RETRY_INTERVAL if has_errors else HOST_FACTS_INTERVAL
         )
         self._has_answer = True
-        self._publish(authenticated=True)
+        self._publish(None)
         self._on_response()
 
     def _read_parts_via_host(self, api: HostApiClient) -> bool:
@@ -157,6 +157,7 @@ class ApiWatcher(Watcher):
         def probe(api: ApiClient) -> None:
             # /version would not do, because it needs neither credentials nor etcd.
             self._get(api.get, NODES_PATH, (("limit", "1"),), (PROBE_TIMEOUT, PROBE_TIMEOUT))
+            self._router.identity.check_login(api)
 
         self._login_check = BackgroundCall("trying the login", partial(self._use_login, probe))
         self._login_check.wait_at_most(PROMPT_ANSWER_SECONDS)
@@ -165,6 +166,8 @@ class ApiWatcher(Watcher):
         try:
             self._log_in_and_query(query)
         except EtcdTuiError as error:
+            if isinstance(error, ClusterMismatch):
+                self._readings.clear()
             self._router.record_login_result(error)
             raise
         self._router.record_login_result(None)
@@ -211,6 +214,7 @@ class ApiWatcher(Watcher):
 
     def _query_api(self, api: ApiClient) -> None:
         """Read the API's facts if they are due, and otherwise only check that it responds."""
+        self._router.identity.check_login(api)
         is_due = time.monotonic() >= self._next_facts_at or self.poll_was_requested
         if self._is_healthy and not is_due:
             # The cheapest request is enough to see that the API responds.
@@ -248,7 +252,7 @@ class ApiWatcher(Watcher):
                 call.wait_at_most(started_at + seconds - time.monotonic()) for call in self._calls.values()
             ]
             self._is_collecting = False
-            self._publish(authenticated=api.is_server_verified)
+            self._publish(api)
             if Timeout() not in outcomes:
                 break
         errors = [outcome.error for outcome in outcomes if isinstance(outcome, Failure)]
@@ -263,19 +267,21 @@ class ApiWatcher(Watcher):
             if error is None:
                 self._has_answer, self._answer_seconds = True, time.monotonic() - started_at
             if not self._is_collecting:
-                self._publish(authenticated=api.is_server_verified)
+                self._publish(api)
             if error is not None:
                 raise error
 
     def _get(self, get: Callable[..., Any], path: str, *arguments: Any) -> Any:
         return self._router.watch_for_refusal(("get", path), partial(get, path, *arguments))
 
-    def _publish(self, *, authenticated: bool) -> None:
-        """Put the readings into the view, once the API has shown that it responds."""
+    def _publish(self, login: ApiClient | None) -> None:
+        """Put the readings into the view, once the API has shown that it responds. Raises ClusterMismatch."""
         with self._publish_lock:
             if not self._has_answer or self.closed.is_set():
                 return
-            facts = self._readings.combine(authenticated=authenticated)
+            facts = self._readings.combine(authenticated=login is None or login.is_server_verified)
+            if login is not None:
+                self._router.identity.check_login_facts(login.server, facts)
             self.state.set_api_facts(facts)
             if not isinstance(facts.nodes, Unknown):
                 self._on_nodes(facts.nodes)

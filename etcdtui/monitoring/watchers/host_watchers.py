@@ -183,6 +183,11 @@ class HostWatcher(Watcher):
         # Fill the cache in this thread, so that the UI does not have to.
         _ = self.state.get_shared_view().known_backups
 
+    def read_again(self) -> None:
+        """Read everything now, including the members that the host expects."""
+        self._access_read_at = float("-inf")
+        self.request_poll()
+
     def _read_facts(self) -> HostFacts:
         self._refresh_etcd_access(self._transport.etcd_query_layout)
         layout = self._transport.host_read_layout  # the access method may have changed since the last command

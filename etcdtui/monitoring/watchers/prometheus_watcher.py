@@ -12,6 +12,7 @@ from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, EtcdTuiError, Forbidden, PodMissing, UnexpectedOutput, Unreachable
 from etcdtui.model.cluster.measurements.history import GraphMetric, MetricHistory, Series
 from etcdtui.model.cluster.measurements.prometheus_data import HOUR, STEP_SECONDS_BY_SPAN, PrometheusData
+from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.watchers.watcher import Watcher
@@ -53,6 +54,10 @@ class PrometheusWatcher(Watcher):
         if self._config.reach == "ssh":
             raise ConfigError('Prometheus is not queried with reach = "ssh".')
         self.period = WAITING_FOR_API_INTERVAL
+        if view.api.problem is not None and view.api.problem.fault is Fault.OTHER_CLUSTER:
+            self._last_query_key = None
+            if self._data.alerts.read_at is not None:
+                self._publish(PrometheusData())
         if view.api.problem is not None or view.api_route.host:
             raise Unreachable("Prometheus is queried with your login to the API, which is failing.")
         if view.api.read_at is not None:

@@ -10,13 +10,22 @@ from collections.abc import Callable
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import cluster_version
 from etcdtui.model.cluster.platform_facts import VersionFacts
+from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.monitoring.cluster_state import ClusterState
-from etcdtui.monitoring.hosts.query_host import QueryHostSelector
+from etcdtui.monitoring.hosts.query_host import QueryHost, QueryHostSelector
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 
 RETRY_INTERVAL = 30.0  # seconds after a failure
+
+
+def read_stored_version(host: QueryHost, url: str) -> ClusterVersion:
+    """Read the version from the member at ``url``. Raises EtcdctlFailed and the Runner's errors."""
+    access = host.access.make_client_access(host.sudo).with_container_lookup
+    argv = cluster_version.make_read_command(access, url)
+    output = EtcdctlClient(host.runner).run("read the cluster version", argv)
+    return cluster_version.parse_etcdctl_output(output)
 
 
 class StoredVersionWatcher(Watcher):
@@ -50,15 +59,11 @@ class StoredVersionWatcher(Watcher):
         ):
             return
         self._next_attempt_at = time.monotonic() + RETRY_INTERVAL
-        query_host = self._selector.get_selected_host()
-        argv = cluster_version.make_read_command(
-            query_host.access.make_client_access(query_host.sudo).with_container_lookup, endpoint.url
-        )
         try:
-            output = EtcdctlClient(query_host.runner).run("read the cluster version", argv)
+            stored = read_stored_version(self._selector.get_selected_host(), endpoint.url)
         except EtcdctlFailed:
             return  # A later poll tries again.
-        self.state.set_stored_openshift(cluster_version.parse_etcdctl_output(output))
+        self.state.set_stored_openshift(stored)
         self.closed.set()
         self._on_version_read()
 

@@ -7,7 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from etcdtui.config.clusters import ClusterConfig
-from etcdtui.errors import AuthFailed, ConfigError, EtcdTuiError, Forbidden, NotFound
+from etcdtui.errors import AuthFailed, ClusterMismatch, ConfigError, EtcdTuiError, Forbidden, NotFound
 from etcdtui.model.cluster.api_route import HOST_IDENTITY
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift import debug_pod, etcd_pod, machine_api
@@ -65,6 +65,8 @@ def check_host_api(view: ClusterView, find_host: Callable[[], str]) -> list[Doct
         return [DoctorResult(Topic.API, DoctorCode.NOT_CONFIGURED, message)]
     try:
         identity = f"{HOST_IDENTITY} via {find_host()}"
+    except ClusterMismatch as error:
+        return [_explain_api_error(error, ())]
     except EtcdTuiError as error:
         # Beside a login, this is only a fallback, whose absence fails nothing.
         code = DoctorCode.NOT_CONFIGURED if route.has_login else DoctorCode.UNREACHABLE
@@ -163,6 +165,8 @@ def _explain_api_error(error: EtcdTuiError, login_commands: Commands) -> DoctorR
     # Only the anonymous user is forbidden to query its own permissions.
     if isinstance(error, AuthFailed | Forbidden):
         code, message = DoctorCode.LOGIN_REFUSED, "The API does not accept the login."
+    elif isinstance(error, ClusterMismatch):
+        code, message = DoctorCode.BAD_CONFIGURATION, "The kubeconfig is that of another cluster."
     elif isinstance(error, ConfigError):
         code, message = DoctorCode.BAD_CONFIGURATION, "The kubeconfig cannot be used."
     else:

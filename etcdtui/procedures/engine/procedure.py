@@ -515,6 +515,7 @@ class Procedure:
     warning: str = field(default="", compare=False)  # a reason not to run it at all
     unread: tuple[UnreadSource, ...] = field(default=(), compare=False)  # when the plan was made
     api_route: ApiRoute | None = field(default=None, compare=False)  # if it could write through a host's oc
+    openshift_id: str = field(default="", compare=False)  # of its cluster, if known
     alternative_command: ManualCommand | None = field(default=None, compare=False)  # to run in its place
     action: str = field(default="Start", compare=False)  # label of the Enter key on the plan
     noun: str = field(default="procedure", compare=False)  # as in "Stop the …"
@@ -570,7 +571,15 @@ class Procedure:
         parameters = asdict(self.decision) | {"debug_pods": self.debug_pods}
         steps = tuple(PlannedStep(step.key, step.title, step.host, step.argv) for step in self.steps)
         return RunHeader(
-            self.kind, self.cluster, self.title, parameters, steps, self.reasons, self.id, SCHEMA_VERSION
+            self.kind,
+            self.cluster,
+            self.title,
+            parameters,
+            steps,
+            self.reasons,
+            self.id,
+            SCHEMA_VERSION,
+            self.openshift_id,
         )
 
     def get_step(self, key: str) -> Step:

@@ -65,6 +65,7 @@ class RunHeader:
     reasons: tuple[str, ...] = ()
     id: str = ""  # ignored when reading; the file name is authoritative
     schema: int = 1
+    openshift_id: str = ""  # empty if unknown, as in all records up to 0.6.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -91,6 +92,11 @@ class RunRecord:
     def cluster_label(self) -> str:
         """The cluster's name in titles, messages and typed phrases."""
         return self.own_cluster_name or self.cluster
+
+    @property
+    def openshift_id(self) -> str:
+        """The ID of the cluster that the run was planned for, or "" if unknown."""
+        return next((entry.get_text("openshift_id") for entry in self.entries if entry.kind == "header"), "")
 
     @property
     def recorded_cluster(self) -> str:

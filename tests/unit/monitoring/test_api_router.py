@@ -146,7 +146,9 @@ def test_host_of_another_cluster_is_not_used_before_the_first_answer(stored):
 
 def make_router_after_failed_read(read_error, write_error):
     state = make_state(has_login=True, offers_api=True)
-    client = SimpleNamespace(get_list=fail_with(read_error), patch=fail_with(write_error))
+    client = SimpleNamespace(
+        server="api", get=FakeHostApi().get, get_list=fail_with(read_error), patch=fail_with(write_error)
+    )
     router = ApiRouter(state, Login(lambda: client), lambda _: FakeHostApi(), state.view, lambda: 0.0)
     router.get_list("/api/v1/nodes")
     return router

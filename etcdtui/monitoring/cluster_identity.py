@@ -1,0 +1,213 @@
+"""Decides whether an API belongs to the same cluster as the hosts.
+
+It compares OpenShift's cluster ID, which a restore keeps, and not etcd's, which a restore changes.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from contextlib import suppress
+from dataclasses import dataclass
+from typing import TYPE_CHECKING
+from urllib.parse import urlsplit
+
+from etcdtui.errors import ClusterMismatch, ConfigError, Forbidden, NotFound, RequestTimedOut
+from etcdtui.etcd.cluster_version import parse_resource
+from etcdtui.model.cluster.platform_facts import ApiPart, PlatformFacts
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.membership.cluster_version import ClusterVersion
+from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.monitoring.cluster_state import ClusterState
+from etcdtui.monitoring.problems import make_problem
+from etcdtui.monitoring.readiness import has_lost_quorum
+from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, INFRASTRUCTURE_PATH
+from etcdtui.openshift.json_values import text_at
+from etcdtui.remote.kubernetes.api_errors import ApiBusy, ServerError
+from etcdtui.text import sanitize
+
+if TYPE_CHECKING:
+    from etcdtui.remote.kubernetes.base_client import BaseApiClient
+
+# Seconds to connect and to answer. Unlike the default timeouts, these allow no retries.
+TIMEOUTS_FOR_READ, TIMEOUTS_FOR_WRITE = (3.0, 3.0), (3.0, 12.0)
+_MISMATCH_HINT = (
+    "Open the cluster with its own kubeconfig or with none, or correct the hosts "
+    "(--kubeconfig, --context, --ssh or clusters.toml)."
+)
+
+
+@dataclass(frozen=True, slots=True)
+class _LoginAnswer:
+    server: str
+    cluster_id: str  # empty if the API has said that it has none
+    kubeconfig_version: object
+    at: float
+
+
+class ClusterIdentity:
+    """An ID that cannot be read is never a mismatch. Any thread may call the methods, which may block.
+
+    ``read_hosts`` returns what the hosts' etcd holds, without using the API. It is empty if unknown.
+    ``get_kubeconfig_version`` returns a value that changes with the file. ``on_misled`` is called if a login
+    that was in use turns out to have been another cluster's all along.
+    """
+
+    def __init__(
+        self,
+        state: ClusterState,
+        read_hosts: Callable[[], ClusterVersion] = ClusterVersion,
+        get_kubeconfig_version: Callable[[], object] = tuple,
+        on_misled: Callable[[], None] = lambda: None,
+    ) -> None:
+        self._state, self._read_hosts, self._on_misled = state, read_hosts, on_misled
+        self._get_kubeconfig_version = get_kubeconfig_version
+        self._hosts_id = ""
+        self._assumed_id = ""  # from the login, for as long as the hosts cannot be read
+        self._planned_id = ""  # of a resumed run, until the login has shown it
+        self._login: _LoginAnswer | None = None
+        self._asked_version: object = None  # of the kubeconfig, or None if its API has to be asked again
+        self._mismatch: ClusterMismatch | None = None
+        self._ids_by_host: dict[str, str] = {}
+
+    def expect_cluster(self, cluster_id: str) -> None:
+        """Accept no login to another cluster than that of a resumed run."""
+        self._planned_id = cluster_id
+
+    # the login
+
+    def check_login(self, api: BaseApiClient) -> None:
+        """Raise ClusterMismatch, or the error of an API that cannot be reached.
+
+        The API is asked once, and again after an outage or a change of the kubeconfig.
+        """
+        version = self._get_kubeconfig_version()
+        has_reference = self._assumed_id or self._planned_id or self._state.list_hosts()
+        if has_reference and version != self._asked_version:
+            # One object that is slow or fails must not hide the others.
+            with suppress(RequestTimedOut, ServerError, ApiBusy):
+                self._ask_login(api, TIMEOUTS_FOR_READ)
+            self._asked_version = version
+        self.require_match()
+
+    def check_login_before_write(self, api: BaseApiClient) -> None:
+        """Like ``check_login``, but always ask, because a tunnel can be redirected unnoticed."""
+        self._ask_login(api, TIMEOUTS_FOR_WRITE)
+        self.require_match()
+
+    def check_login_facts(self, server: str, facts: PlatformFacts) -> None:
+        """Raise ClusterMismatch if these facts must stay out of the view."""
+        read_at = facts.readings[ApiPart.VERSION].read_at or 0.0
+        if not isinstance(facts.version, Unknown) and (self._login is None or read_at >= self._login.at):
+            cluster_id = facts.version.cluster_id if facts.version else ""
+            self._login = _LoginAnswer(server, cluster_id, self._get_kubeconfig_version(), read_at)
+        self.require_match()
+
+    def note_login_failure(self) -> None:
+        self._asked_version = None
+
+    def _ask_login(self, api: BaseApiClient, timeouts: tuple[float, float]) -> None:
+        version = self._get_kubeconfig_version()
+        with suppress(Forbidden):
+            self._login = _LoginAnswer(
+                api.server, _read_cluster_id(api, timeouts), version, self._state.clock()
+            )
+
+    def require_match(self) -> None:
+        """Raise ClusterMismatch if the login's last answer came from another cluster."""
+        login = self._login
+        if login is None or login.kubeconfig_version != self._get_kubeconfig_version():
+            self._mismatch = None
+            return
+        if not self._hosts_id or login.cluster_id != self._hosts_id:
+            self._refresh_hosts_id(login.cluster_id)
+        expected, subject = self._find_reference(login.cluster_id)
+        if expected and login.cluster_id != expected:
+            actual = (
+                f"cluster {sanitize(login.cluster_id, 60)}" if login.cluster_id else "no OpenShift cluster"
+            )
+            error = self._mismatch = ClusterMismatch(
+                f"The kubeconfig leads to {actual} at {sanitize(login.server, 100)}, "
+                f"but {subject} cluster {sanitize(expected, 60)}.",
+                _MISMATCH_HINT,
+            )
+            self._state.record_api_failure(make_problem(error))
+            raise error
+        self._assumed_id, self._planned_id, self._mismatch = login.cluster_id, "", None
+
+    def raise_known_mismatch(self) -> None:
+        """Repeat the last result of ``require_match`` without blocking."""
+        if mismatch := self._mismatch:
+            raise mismatch.with_traceback(None)
+
+    def _refresh_hosts_id(self, api_id: str) -> None:
+        """The hosts are read again before each refusal, because an administrator can change the ID."""
+        stored = self._read_hosts()
+        if stored.cluster_id in ("", self._hosts_id):
+            return
+        trusted_id = self._assumed_id or self._state.view().stored_openshift.cluster_id
+        was_misled = not self._hosts_id and stored.cluster_id != api_id == trusted_id != ""
+        self._hosts_id = stored.cluster_id
+        self._state.set_stored_openshift(stored)
+        if was_misled:
+            self._on_misled()
+
+    def _find_reference(self, actual: str) -> tuple[str, str]:
+        """Return the ID that the login must have, and the words that lead up to it in a message."""
+        if self._planned_id not in ("", actual):
+            return self._planned_id, "the run was planned for"
+        if self._hosts_id:
+            return self._hosts_id, "the hosts belong to"
+        if self._assumed_id:
+            return self._assumed_id, "etcdtui was opened on"
+        # A saved ID may be from before a reinstallation. But the API of a cluster without quorum is silent.
+        view = self._state.view()
+        saved_id = view.stored_openshift.cluster_id
+        return saved_id if saved_id and has_lost_quorum(view) else "", "the hosts last belonged to"
+
+    # the oc of a host
+
+    def find_id_for_hosts(self, view: ClusterView) -> str:
+        """Return the ID that a host's API must have, or "". One that an earlier run saved may be outdated."""
+        stored, version = view.stored_openshift, get_seen(view.last_platform.version, None)
+        from_etcd = stored.cluster_id if stored.version else ""
+        return from_etcd or (version.cluster_id if version else "") or self._planned_id
+
+    def check_host(self, name: str, api: BaseApiClient, view: ClusterView) -> None:
+        """Raise ConfigError unless the host's API is that of etcd and of the login, as far as is known."""
+        self.require_match()
+        expected = self.find_id_for_hosts(view)
+        if not expected or self._ids_by_host.get(name) == expected:
+            return
+        actual = self._ids_by_host[name] = _read_cluster_id(api, TIMEOUTS_FOR_WRITE)
+        if actual != expected:
+            self._refresh_hosts_id(actual)
+        if actual != expected and actual != self.find_id_for_hosts(self._state.view()):
+            raise ConfigError(
+                f"The oc of {name} is not used, because it serves the cluster "
+                f"{actual or 'without an ID'} and not {sanitize(expected, 60)}.",
+                "Check that all hosts, and the kubeconfig if there is one, belong to the same cluster.",
+            )
+
+    def note_host_failure(self, name: str) -> None:
+        self._ids_by_host.pop(name, None)
+
+    def check_server_name(self, api: BaseApiClient, login_server: str) -> None:
+        """Until the login has given an ID, only the name of its server ties it to a host's API."""
+        # Any other name may be a tunnel or an alias.
+        if self._login is not None or not login_server.startswith("api."):
+            return
+        with suppress(NotFound):
+            server = urlsplit(text_at(api.get(INFRASTRUCTURE_PATH), "status", "apiServerURL")).hostname
+            if server and server != login_server:
+                raise ClusterMismatch(
+                    f"The hosts belong to {sanitize(server)} and not {sanitize(login_server)}, "
+                    "which the kubeconfig names.",
+                    f"{_MISMATCH_HINT} If both are names of one cluster, log in again.",
+                )
+
+
+def _read_cluster_id(api: BaseApiClient, timeouts: tuple[float, float]) -> str:
+    try:
+        return parse_resource(api.get(CLUSTER_VERSION_PATH, (), timeouts)).cluster_id
+    except NotFound:
+        return ""

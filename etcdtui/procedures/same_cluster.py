@@ -1,0 +1,33 @@
+"""Refuses to start or resume a procedure while it is unclear which cluster the user means."""
+
+from __future__ import annotations
+
+from etcdtui.errors import NotAllowed
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.problems import Fault
+from etcdtui.procedures.kinds import get_kind
+from etcdtui.text import sanitize
+
+
+def get_live_cluster_id(view: ClusterView) -> str:
+    """Return OpenShift's cluster ID, or "" if it is unknown or only remembered."""
+    return "" if view.is_cluster_id_cached else view.openshift.cluster_id
+
+
+def require_same_cluster(view: ClusterView, kind_name: str, planned_id: str = "") -> None:
+    """Raise NotAllowed if the hosts, the kubeconfig and a resumed run are not of one cluster.
+
+    A wrong kubeconfig does not stop backups, which nobody may be watching.
+    """
+    kind, problem = get_kind(kind_name), view.api.problem
+    if problem is not None and problem.fault is Fault.OTHER_CLUSTER and (kind.needs_locks or kind.uses_api):
+        raise NotAllowed(problem.message, problem.hint, code=Refusal.OTHER_CLUSTER)
+    live_id = get_live_cluster_id(view)
+    if planned_id and live_id and planned_id != live_id:
+        raise NotAllowed(
+            f"The run was planned for cluster {sanitize(planned_id, 60)}, "
+            f"but {view.name} now leads to cluster {sanitize(live_id, 60)}.",
+            "Resume it with the kubeconfig and the hosts that it started with, or abandon it.",
+            code=Refusal.OTHER_CLUSTER,
+        )
