@@ -49,6 +49,9 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         metavar="CLUSTER",
         help="take over another machine's interrupted run; confirm with the cluster's name",
     )
+    command.add_argument(
+        "--close", action="store_true", help="close the run instead, if every member is healthy without it"
+    )
     command.set_defaults(run=_run_resume_command)
 
 
@@ -67,6 +70,7 @@ def _run_resume_command(options: argparse.Namespace) -> int:
         verbose=options.verbose,
         adopt=options.adopt,
         takeover_phrase=options.take_over or "",
+        close=options.close,
     )
 
 
@@ -79,6 +83,7 @@ def resume_procedure(
     verbose: bool = False,
     adopt: bool = False,
     takeover_phrase: str = "",
+    close: bool = False,
 ) -> int:
     """Resume an interrupted procedure and return the exit code.
 
@@ -103,7 +108,10 @@ def resume_procedure(
             if run_id:
                 interrupted = [operations.get_interruption(run_id)]
             elif takeover_phrase:
-                interrupted = [operations.take_over(_require_foreign_run(operations), takeover_phrase)]
+                foreign_run = _require_foreign_run(operations)
+                if close:
+                    _require_closable(foreign_run)
+                interrupted = [operations.take_over(foreign_run, takeover_phrase)]
             else:
                 interrupted = list(operations.list_interrupted_runs())
                 for unattributed_run in operations.list_unattributed_runs():
@@ -118,13 +126,37 @@ def resume_procedure(
                 return EXIT_SEVERAL_INTERRUPTED if interrupted else EXIT_OK
             (interruption,) = interrupted
             cluster.wait(is_view_complete, SOURCES_TIMEOUT)  # to know which cluster this is
+            if close:
+                return _close_run(operations, interruption, as_json)
             procedure = uncover_gates(operations.resume(interruption))
         except NotAllowed as refusal:
             print_refusal(refusal, cluster.view(), as_json)
             return EXIT_FAILED
         if not as_json:
             print_wrapped(sanitize(f"{interruption.message} {interruption.current_state}".strip(), 4000))
+            if interruption.should_close:
+                print_wrapped(
+                    f"Every member is healthy. To close the run: {format_cli_command('resume --close')}"
+                )
         return run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
+
+
+def _require_closable(run: Interruption) -> None:
+    if not run.should_close:
+        raise NotAllowed(
+            "The cluster may still need the remaining steps of that run.",
+            "Resume it, or abandon it in the dashboard with :resume.",
+            code=Refusal.UNFINISHED_RUN,
+        )
+
+
+def _close_run(operations: Operations, run: Interruption, as_json: bool) -> int:
+    from etcdtui.procedures.interruptions import CLOSE_REASON
+
+    _require_closable(run)
+    operations.abandon(run, CLOSE_REASON)
+    print(json.dumps({"event": "closed", "id": run.id}) if as_json else f"Closed the run {run.id}.")
+    return EXIT_OK
 
 
 def _require_foreign_run(operations: Operations) -> Interruption:
@@ -143,9 +175,11 @@ def _describe_foreign_run(operations: Operations) -> str:
         return str(refusal)
     if run is None:
         return ""
-    return (
-        f"{run.message} To take it over, run: {format_cli_command('resume --take-over', run.takeover_phrase)}"
-    )
+    if run.should_close:
+        command = format_cli_command("resume --close --take-over", run.takeover_phrase)
+        return f"{run.message} Every member is healthy. To close it, run: {command}"
+    command = format_cli_command("resume --take-over", run.takeover_phrase)
+    return f"{run.message} To take it over, run: {command}"
 
 
 def _print_interruptions(interruptions: Sequence[Interruption], cluster: str, as_json: bool) -> None:

@@ -60,7 +60,9 @@ class CommandLog:
     def record_start(self, host: str, argv: Sequence[str]) -> int:
         """Record the start of a command, and return its number."""
         from etcdtui.monitoring.read_only_commands import is_read_only_command  # keeps startup fast
+        from etcdtui.remote.lock_guard import strip_lock_guard
 
+        argv = strip_lock_guard(argv)
         with self._lock:
             self._count += 1
             number = self._count

@@ -8,10 +8,11 @@ from itertools import pairwise
 
 from etcdtui.config.user import get_backups_directory
 from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock
-from etcdtui.model.cluster.shared_run import find_shared_run
+from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_STALE_SECONDS
+from etcdtui.model.cluster.shared_run import SharedRun, find_shared_run
 from etcdtui.model.cluster.unread_sources import list_late_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring import Cluster
@@ -30,15 +31,16 @@ from etcdtui.procedures.engine.procedure import WARNING_FACT, HostCommand, HostJ
 from etcdtui.procedures.journal.migration import migrate_parameters
 from etcdtui.procedures.journal.ownership import ClusterJournal
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, RunRecord
-from etcdtui.procedures.kinds import make_read_only_error
+from etcdtui.procedures.kinds import get_kind, make_read_only_error
 from etcdtui.procedures.states import StepState
-from etcdtui.procedures.takeover.transfer import note_takeover, take_over_run
+from etcdtui.procedures.takeover.transfer import UNDO_REASON, note_takeover, take_over_run
 from etcdtui.remote import background_jobs
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 HOST_QUERY_TIMEOUT = 4.0  # seconds to wait for a host when describing an interrupted run
 # How long to wait for members and hosts, which show whether a run under a former name is this cluster's.
 SETTLE_TIMEOUT_SECONDS = 10.0
+CLOSE_REASON = "The cluster was healthy without its remaining steps."
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +60,8 @@ class Interruption:
     state_from_record: bool = False
     holds_lock: bool = False
     takeover_phrase: str = ""  # set for another machine's run, which has to be taken over first
+    should_close: bool = False  # the cluster is complete without its remaining steps
+    should_undo: bool = False  # it was abandoned for an undo, so it cannot be resumed
 
 
 @dataclass(frozen=True, slots=True)
@@ -89,14 +93,19 @@ class Interruptions:
                 if not run.abandon_reason:
                     note_takeover(self._cluster, self._journal, run)
         runs = self._journal.list_runs(self._cluster.name)
-        interrupted = [run for run in runs if run.is_resumable or run.is_half_done]
+        interrupted = [
+            run
+            for run in runs
+            if run.is_resumable or run.is_half_done or (query_hosts and self._awaits_undo(run))
+        ]
         return [self._describe_run(run, query_hosts=query_hosts) for run in interrupted]
 
     def find_foreign(self) -> Interruption | None:
         """Return another machine's run that can be taken over. Raises NotAllowed while it may be active."""
-        lock = self._find_foreign_lock()
-        if lock is None:
+        shared = self._find_foreign_run()
+        if shared is None:
             return None
+        lock = shared.lock
         silent = (host for host in self._cluster.view().hosts if host.link.problem)
         unread = join_with_and(
             [host.name for host in silent if (host.node or host.name) in lock.progress.nodes]
@@ -106,11 +115,18 @@ class Interruptions:
             if unread
             else ""
         )
+        outlook = "You can then resume or abandon it."
+        if shared.should_close:
+            outlook = "Every member is healthy, so you can then close it."
+        elif lock.is_abandoned:
+            outlook = "It was abandoned in order to be undone, and you can then do that."
         return Interruption(
             lock.run,
-            f"{lock.description} It was at “{lock.progress.step}”.{doubt} {lock.caution}",
-            "Once you have taken it over, its owner cannot continue it. You can then resume or abandon it.",
+            f"{lock.description} It was at “{lock.progress.step}”.{doubt} {shared.caution}".rstrip(),
+            f"Once you have taken it over, its owner cannot continue it. {outlook}",
             takeover_phrase=self._cluster.view().name,
+            should_close=shared.should_close,
+            should_undo=lock.is_abandoned,
         )
 
     def take_over(self, interruption: Interruption, phrase: str) -> Interruption:
@@ -122,25 +138,45 @@ class Interruptions:
                 "That does not match.", f"Type “{self._cluster.view().name}”.", code=Refusal.BAD_REQUEST
             )
         self._cluster.refresh_view(SETTLE_TIMEOUT_SECONDS)
-        lock = self._find_foreign_lock()
-        if lock is None or lock.run != interruption.id:
+        shared = self._find_foreign_run()
+        if shared is None or shared.lock.run != interruption.id:
             hint = f"See the cluster's state: {format_cli_command('status')}"
             raise NotAllowed("No host that answers has that run any more.", hint, code=Refusal.RUN_ENDED)
-        return self._describe_run(self._journal.read_run(take_over_run(self._cluster, self._journal, lock)))
+        run = self._journal.read_run(take_over_run(self._cluster, self._journal, shared.lock))
+        return replace(
+            self._describe_run(run), should_close=shared.should_close, should_undo=shared.lock.is_abandoned
+        )
 
-    def _find_foreign_lock(self) -> Lock | None:
+    def _find_foreign_run(self) -> SharedRun | None:
         view = self._cluster.wait(
             lambda view: is_view_complete(view) and not list_late_locks(view), SETTLE_TIMEOUT_SECONDS
         )
-        lock = find_shared_run(view)
-        if lock is None or any(run.id == lock.run for run in self._journal.list_runs(self._cluster.name)):
+        shared = find_shared_run(view)
+        if shared is None:
             return None
-        if not lock.is_stale:
-            remaining = format_duration(LOCK_STALE_SECONDS - lock.seconds_since_refresh)
+        lock = shared.lock
+        # Another process on this machine may have been left at a question too, as in a forgotten tmux.
+        own_runs = (run for run in self._journal.list_runs(self._cluster.name) if run.id == lock.run)
+        if any(not (run.is_alive and lock.is_unanswered) for run in own_runs):
+            return None
+        if not lock.may_be_taken_over:
+            remaining = format_duration(LOCK_STALE_SECONDS - lock.idle_seconds)
             action = "take it over" if lock.progress.can_be_taken_over else "break its lock"
-            hint = f"If it shows no activity for another {remaining}, you can {action}."
+            hint = f"You can {action} after {format_duration(LOCK_STALE_SECONDS)} without activity."
+            if lock.awaits_user or lock.is_abandoned or lock.idle_seconds > LOCK_INACTIVE_SECONDS:
+                hint = f"Unless its owner continues, you can {action} in {remaining}."
             raise NotAllowed(lock.description, hint, code=Refusal.LOCKED)
-        return lock
+        return shared
+
+    def _find_shared_state(self, run: RunRecord) -> SharedRun | None:
+        if not (get_kind(run.kind).attended and _has_locked_hosts(run)):
+            return None
+        shared = find_shared_run(self._cluster.wait(is_view_complete, HOST_QUERY_TIMEOUT))
+        return shared if shared and shared.lock.run == run.id else None
+
+    def _awaits_undo(self, run: RunRecord) -> bool:
+        shared = self._find_shared_state(run) if run.abandon_reason == UNDO_REASON else None
+        return shared is not None and shared.lock.is_abandoned
 
     def require_own(self, run_id: str) -> None:
         """Raise NotAllowed if the run was taken over, because its record lacks what has happened since."""
@@ -268,6 +304,12 @@ class Interruptions:
         from etcdtui.procedures.restore.remaining_summary import summarize_remaining
 
         run = _confine_local_rule(self._journal.read_run(interruption.id))
+        if run.abandon_reason == UNDO_REASON:
+            raise NotAllowed(
+                "It was abandoned in order to be undone, so it cannot be resumed.",
+                f"Undo it ({format_key(WriteKey.UNDO_RESTORE)}), or restore again.",
+                code=Refusal.RUN_ENDED,
+            )
         procedure = registry.rebuild_for_resume(run)
         if self._cluster.read_only and procedure.writes:
             raise make_read_only_error(self._cluster.view().name)
@@ -292,7 +334,7 @@ class Interruptions:
         return settled_steps
 
     def abandon(self, interruption: Interruption, reason: str) -> None:
-        """Abandon the run, and release its locks in the background.
+        """Abandon the run, and release its locks.
 
         Blocks while its hosts are queried. Raises NotAllowed if there is no reason, or while a command is
         running under its lock. Also raises JournalError.
@@ -316,7 +358,7 @@ class Interruptions:
                 )
         self._journal.abandon(interruption.id, reason.strip(), self._cluster.now())
         run = self._journal.read_run(interruption.id)
-        self._cluster.runtime.start_thread("unlock", lambda: release_leftover_locks(run, self._cluster))
+        release_leftover_locks(run, self._cluster)
 
     def _describe_run(self, run: RunRecord, *, query_hosts: bool = True) -> Interruption:
         """Describe when and where a run was interrupted. With ``query_hosts``, add its current state."""
@@ -324,7 +366,7 @@ class Interruptions:
         at_step = f" at “{sanitize(step.title)}”" if step else ""
         active_at, takeover_note = _find_last_activity(run)
         ago = format_duration(self._cluster.now() - active_at)
-        verb = "was interrupted" if run.is_resumable else "failed"
+        verb = "was interrupted" if run.is_resumable or run.abandon_reason else "failed"
         message = (
             f"“{sanitize(run.title)}” on {sanitize(run.cluster_label)} "
             f"{verb} {ago} ago{at_step}.{takeover_note}"
@@ -339,6 +381,7 @@ class Interruptions:
         can_undo = run.kind in RESTORE_KINDS and has_changes_to_undo(run)
         details = format_run_details(run, read_only=self._cluster.read_only)
         current_state = self._describe_current_state(run)
+        shared = self._find_shared_state(run)
         from_record = not current_state
         if from_record and run.last_message:
             current_state = f"Last known state: {sanitize(run.last_message, 1000)}"
@@ -350,6 +393,8 @@ class Interruptions:
             can_undo=can_undo,
             state_from_record=from_record,
             holds_lock=_has_locked_hosts(run),
+            should_close=shared is not None and shared.should_close,
+            should_undo=self._awaits_undo(run),
         )
 
     def _describe_current_state(self, run: RunRecord) -> str:

@@ -21,6 +21,7 @@ class ProcedureKind:
     needs_locks: bool = True  # no other run may change the cluster meanwhile
     # A failure leaves the cluster half changed, so the run keeps its lock and a person decides what to do.
     attended: bool = False
+    borrows_lock: bool = False  # it may run while a restore or a replacement waits
     exclusive: bool = False  # only one run at a time for each cluster on this machine
     uses_api: bool = False  # it may write to the API, even if none of its steps is an ApiWrites
 
@@ -30,16 +31,16 @@ KINDS: Mapping[str, ProcedureKind] = {
     "backup": ProcedureKind("backup.backup_plan", needs_locks=False, exclusive=True),
     "bring": ProcedureKind("backup.downloads.download_plan", needs_locks=False),
     "debt": ProcedureKind("replace.guard_reminder"),
-    "defragment": ProcedureKind("repair.defragment_plan"),
+    "defragment": ProcedureKind("repair.defragment_plan", borrows_lock=True),
     "fetch": ProcedureKind("backup.downloads.fetch_plan", writes=False, needs_locks=False),
     "leadership": ProcedureKind("member.leadership", needs_locks=False),
     "leftovers": ProcedureKind("leftover_data"),
     "maintenance": ProcedureKind("member.maintenance", writes=False, needs_locks=False),
-    "nospace": ProcedureKind("repair.nospace_plan"),
+    "nospace": ProcedureKind("repair.nospace_plan", borrows_lock=True),
     "prune": ProcedureKind("backup.prune_plan", needs_locks=False),
     "quorum-restore": ProcedureKind("restore.quorum_plan", attended=True, uses_api=True),
     "recover": ProcedureKind("recover.plan", needs_locks=False, uses_api=True),
-    "repair": ProcedureKind("repair.member_plan"),
+    "repair": ProcedureKind("repair.member_plan", borrows_lock=True),
     "replace": ProcedureKind("replace.replace_plan", attended=True, uses_api=True),
     "requests": ProcedureKind("node_csrs.csr_plan", needs_locks=False, uses_api=True),
     "restore": ProcedureKind("restore.plan", attended=True, uses_api=True),

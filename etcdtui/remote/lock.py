@@ -1,4 +1,4 @@
-"""Take, refresh, release, take over or break the lock on a host that keeps a second operator out.
+"""Take, refresh, release, borrow, take over or break the lock on a host that keeps a second operator out.
 
 A lock belongs to a run, identified by its id, so a run that is resumed in another process recognises its own
 lock.
@@ -6,7 +6,7 @@ lock.
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 
 from etcdtui.errors import CommandFailed, ConfigError, UnexpectedOutput
@@ -82,15 +82,44 @@ def read_lock(runner: Runner, layout: Layout, run: str, timeout: float) -> LockR
 
 
 def inherit_lock(
-    runner: Runner, layout: Layout, claim: LockClaim, other_run: str, timeout: float, shared: bytes
+    runner: Runner,
+    layout: Layout,
+    claim: LockClaim,
+    other_run: str,
+    timeout: float,
+    shared: bytes,
+    mark: str = "",
 ) -> LockReply:
     """Replace the stale lock of ``other_run``, and keep that run from ever locking this host again.
 
-    The result is TAKEN, HELD or GONE.
+    It need not be stale while it has ``mark``, from ``format_state_mark``. The result is TAKEN, HELD or GONE.
     """
     lock_fields = lock_state.format_lock_json_tail(claim.operator, claim.title, claim.cluster)
-    arguments = (claim.run, lock_fields, other_run, str(int(LOCK_STALE_SECONDS)), str(len(shared)), "heir")
+    arguments = (
+        claim.run,
+        lock_fields,
+        other_run,
+        str(int(LOCK_STALE_SECONDS)),
+        str(len(shared)),
+        "heir",
+        mark,
+    )
     return _run_lock_script(runner, layout, load_script("locks/break"), arguments, timeout, shared)
+
+
+def borrow_lock(
+    runner: Runner, layout: Layout, claim: LockClaim, other_run: str, timeout: float
+) -> LockReply:
+    """Replace the lock of ``other_run`` until this one is released. The result is TAKEN, MINE or HELD.
+
+    The caller must then check in the reply that the paused run is still idle. That run publishes its state
+    before it confirms its lock, so at least one of the two notices the other.
+    """
+    lock_fields = lock_state.format_lock_json_tail(
+        claim.operator, claim.title, claim.cluster, paused_run=other_run
+    )
+    arguments = (claim.run, lock_fields, other_run, "", "", "borrow")
+    return _run_lock_script(runner, layout, load_script("locks/break"), arguments, timeout)
 
 
 def release_lock(runner: Runner, layout: Layout, run: str, timeout: float) -> LockReply:
@@ -116,12 +145,13 @@ def break_stale_lock(
     reason: str,
     timeout: float,
     stale_seconds: float = LOCK_STALE_SECONDS,
+    mark: str = "",
 ) -> LockReply:
-    """Replace the lock of ``other_run`` if it still exists and is still stale.
+    """Replace the lock of ``other_run`` if it still exists and is still stale, or still has ``mark``.
 
     The new lock records ``reason``. The result is TAKEN, MINE or HELD.
     """
-    return _replace_lock(runner, layout, claim, other_run, reason, timeout, str(int(stale_seconds)))
+    return _replace_lock(runner, layout, claim, other_run, reason, timeout, str(int(stale_seconds)), mark)
 
 
 def _replace_lock(
@@ -132,6 +162,7 @@ def _replace_lock(
     reason: str,
     timeout: float,
     stale_seconds: str,
+    mark: str = "",
 ) -> LockReply:
     """Replace the lock of ``other_run``. If ``stale_seconds`` is empty, the lock need not be stale."""
     if other_run and not lock_state.RUN_ID_PATTERN.match(other_run):
@@ -141,7 +172,7 @@ def _replace_lock(
         runner,
         layout,
         load_script("locks/break"),
-        (claim.run, lock_fields, other_run, stale_seconds),
+        (claim.run, lock_fields, other_run, stale_seconds, "", "", mark),
         timeout,
     )
 
@@ -168,11 +199,15 @@ def _run_lock_script(
     line, _, shared = response.partition(b"\n")
     outcome, _, lock_text = line.decode("utf-8", "replace").partition(" ")
     try:
-        return LockReply(LockResult(outcome), lock_state.parse_lock(lock_text), shared.partition(b"\n")[2])
+        reply = LockReply(LockResult(outcome), lock_state.parse_lock(lock_text), shared.partition(b"\n")[2])
     except ValueError as exc:
         unreadable_text = outcome if marker else result.stdout_text().strip()
         excerpt = sanitize(unreadable_text, 80)
         raise UnexpectedOutput(f"{runner.host} returned an unreadable lock status: {excerpt!r}.") from exc
+    # The lock is printed last, so it shows a run that got in while the script was storing the progress.
+    if reply.result is LockResult.MINE and reply.lock and reply.lock.run not in ("", arguments[0]):
+        return replace(reply, result=LockResult.HELD)
+    return reply
 
 
 def _make_lock_error(runner: Runner, directory: str, result: CommandResult) -> CommandFailed:

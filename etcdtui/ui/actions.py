@@ -112,7 +112,7 @@ class AppActions(MemberActions, BackupActions, RestoreActions, JournalActions, C
         self.controller.plan(requests.make_csr_request)
 
     def action_defragment(self) -> None:
-        self.controller.plan(requests.make_defragment_request)
+        self.controller.plan_repair(requests.make_defragment_request)
 
     def action_move_leftovers(self) -> None:
         self.controller.plan(requests.make_leftovers_request)

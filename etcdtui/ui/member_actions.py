@@ -67,7 +67,7 @@ class MemberActions(BaseApp):
 
     def action_fix(self, member_name: str = "") -> None:
         if row := self._resolve_member(member_name):
-            self.controller.plan(partial(requests.make_repair_request, row.member.id))
+            self.controller.plan_repair(partial(requests.make_repair_request, row.member.id))
 
     def action_lead(self, member_name: str = "") -> None:
         if row := self._resolve_member(member_name):

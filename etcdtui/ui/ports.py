@@ -143,6 +143,9 @@ class EngineHandle(Protocol):
     def cancel(self) -> None:
         """Request a cancellation, with the effect described in the step's ``cancel``; returns at once."""
 
+    def leave(self) -> None:
+        """Stop following the run, which can then be resumed; returns at once."""
+
 
 class InterruptedRun(Protocol):
     """An earlier unfinished run."""
@@ -174,6 +177,10 @@ class InterruptedRun(Protocol):
     @property
     def holds_lock(self) -> bool:
         """Whether abandoning it releases a lock on hosts."""
+
+    @property
+    def should_close(self) -> bool:
+        """Whether the cluster is complete without its remaining steps."""
 
     @property
     def takeover_phrase(self) -> str:

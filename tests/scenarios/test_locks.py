@@ -64,6 +64,7 @@ def make_hanging_job_step(cluster):
 
 
 OTHER_PLAN = make_plan(make_removal("other"), run="other")
+NO_REPAIR = replace(OTHER_PLAN, kind="leftovers")  # a repair could borrow the lock
 
 
 def list_done(cluster):
@@ -129,7 +130,7 @@ def test_second_user_is_refused_and_shown_who_holds_the_lock(simulation, simulat
     jane.complete(
         make_plan(),
         User().at(
-            "second", StepState.WAITING, lambda: results.append((john.run(OTHER_PLAN), cluster.lock_holders))
+            "second", StepState.WAITING, lambda: results.append((john.run(NO_REPAIR), cluster.lock_holders))
         ),
     )
     ((refused, holders),) = results
@@ -283,7 +284,7 @@ def test_stopped_run_keeps_its_lock_until_it_is_resumed(simulation):
     finished = stop_halfway(etcdtui)
     assert (finished.ending, list(cluster.lock_holders)) == (Ending.STOPPED, ALL_NODES)
     assert finished.message.endswith("Its lock stays on the hosts until it is resumed or abandoned.")
-    other = etcdtui.run(OTHER_PLAN)
+    other = etcdtui.run(NO_REPAIR)
     assert other.ending is Ending.REFUSED
     assert "an interrupted run of your own" in other.message
     assert "It is no longer running: it was stopped." in other.message

@@ -10,9 +10,10 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.restore.change_report import list_changes, summarise_changes
-from etcdtui.procedures.restore.undo.undo_plan import ABANDON_REASON, UndoRequest
+from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.procedures.takeover import finished_restores
+from etcdtui.procedures.takeover.transfer import UNDO_REASON
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData
 from tests.sim.files import DATA, LAYOUT, MANIFESTS
@@ -73,7 +74,7 @@ def test_planning_the_undo_abandons_an_unfinished_restore_but_keeps_its_locks(si
     restore = etcdtui.prepared.plan
     plan_undo(etcdtui, restore)
     cluster.advance(10)
-    assert etcdtui.journal.read_run(restore.id).abandon_reason == ABANDON_REASON
+    assert etcdtui.journal.read_run(restore.id).abandon_reason == UNDO_REASON
     assert cluster.lock_holders == dict.fromkeys(ALL_NODES, restore.id)
 
 

@@ -33,6 +33,7 @@ class HostLock:
     refreshed_at: int
     fields: str = '"who": "ann@desk", "procedure": "A restore", "cluster": "prod"}'  # the end of its JSON
     shared: bytes = b""
+    paused: HostLock | None = None
 
 
 def _read_clock(shell):
@@ -99,6 +100,8 @@ def take_lock(shell, directory, run, fields, size=""):
 
 def refresh_lock(shell, directory, run, size=""):
     lock = shell.host.lock
+    if lock and lock.run != run:
+        lock = lock.paused
     if lock and lock.run == run:
         lock.refreshed_at = _read_clock(shell)
         lock.shared = (shell.stdin or lock.shared) if shell.host.disk.free else b""
@@ -117,21 +120,33 @@ def read_lock(shell, directory, run, limit):
 
 
 def release_lock(shell, directory, run):
-    if shell.host.lock and shell.host.lock.run == run:
-        shell.host.lock = None
+    lock = shell.host.lock
+    if lock and lock.run == run:
+        shell.host.lock = lock.paused
+    elif lock and lock.paused and lock.paused.run == run:
+        lock.paused = None
     return _print_lock(shell, "held" if shell.host.lock else "gone")
 
 
-def break_lock(shell, directory, run, fields, other_run, stale_seconds, size="", heir=""):
+def run_if_locked(shell, directory, run, is_held, *argv):
+    has_lock = shell.host.lock and shell.host.lock.run == run
+    if f"{directory}/lock.lost.{run}" in shell.files or (is_held and not has_lock):
+        return shell.fail("etcdtui: the run has lost its lock", 79)
+    return shell.run(argv)
+
+
+def break_lock(shell, directory, run, fields, other_run, stale_seconds, size="", mode="", mark=""):
+    now = _read_clock(shell)
     if lock := shell.host.lock:
-        is_active = stale_seconds and _read_clock(shell) - lock.refreshed_at <= int(stale_seconds)
-        if lock.run != other_run or is_active:
+        is_active = stale_seconds and now - lock.refreshed_at <= int(stale_seconds)
+        is_marked = mark and mark in format_lock(shell.host, shell.cluster.now)
+        if lock.run != other_run or (is_active and not is_marked):
             return _print_lock(shell, "held")
-    elif heir:
+    elif mode == "heir":
         return _print_lock(shell, "gone")
-    shell.host.lock = None
-    take_lock(shell, directory, run, fields)
-    if heir:
+    shell.host.lock = HostLock(run, now, now, fields, shell.stdin, lock if mode == "borrow" else None)
+    _print_lock(shell, "taken")
+    if mode == "heir":
         marker = format_lock(shell.host, shell.cluster.now).encode()
         shell.files[f"{directory}/lock.lost.{other_run}"] = File(marker, shell.cluster.now)
     return 0
@@ -142,9 +157,13 @@ def format_lock(host, now):
     lock = host.lock
     if lock is None:
         return ""
+    return "\t".join(_format_lock_file(x, now + host.clock_offset) for x in (lock, lock.paused) if x)
+
+
+def _format_lock_file(lock, now):
     content = f'{{"run": {json.dumps(lock.run)}, "since": {lock.since}, {lock.fields}'
     progress = lock.shared.partition(b"\n")[0].decode()
-    return f"{int(now + host.clock_offset)} {lock.refreshed_at} {content} {progress}"
+    return f"{int(now)} {lock.refreshed_at} {content} {progress}"
 
 
 def _print_lock(shell, result):
@@ -160,5 +179,6 @@ SCRIPTS = {
     load_script("locks/refresh"): refresh_lock,
     load_script("locks/read"): read_lock,
     load_script("locks/release"): release_lock,
+    load_script("locks/guard"): run_if_locked,
     load_script("locks/break"): break_lock,
 }

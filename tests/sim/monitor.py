@@ -215,7 +215,7 @@ class Monitor:
         for host in self._list_usable_hosts():
             has_host_access = self._transports[host.name].access_method.has_host_access
             facts = observations.read_host_facts(self._cluster, host, has_host_access=has_host_access)
-            if facts.lock and facts.lock.is_stale:  # reading the journal at every poll would be too slow
+            if facts.lock and facts.lock.main.is_interrupted:  # the journal is too slow for every poll
                 journal = Journal(self.backup_locations.directory.parent / "journal")
                 facts = replace(facts, lock=explain_lock(journal, facts.lock))
             self._state.update_host(host.name, partial(replace, facts=Reading(facts, self.now())))

@@ -454,6 +454,28 @@ async def test_run_of_another_machine_is_taken_over_on_request_after_a_phrase(mo
         await driver.wait_for_screen("ProcedureScreen")
 
 
+async def test_run_that_is_no_longer_needed_is_closed_without_a_reason() -> None:
+    procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun(should_close=True)])
+    async with drive_app(procedures=procedures) as driver:
+        await driver.wait_for_screen("QuestionScreen")
+        await driver.press("c")
+        await driver.wait_until(lambda: procedures.abandoned)
+        assert not procedures.started
+
+
+async def test_repair_is_planned_after_pausing_a_waiting_replacement() -> None:
+    procedures = fakes.FakeProcedures(planned=replace(fakes.make_backup_plan(), kind="replace"))
+    async with drive_app(procedures=procedures) as driver:
+        await run_to_gate(driver)
+        run = driver.app.controller.run
+        await driver.press("escape", *":fix masternode2", "enter")
+        await driver.wait_for_screen("QuestionScreen")
+        assert run.is_running
+        await driver.press("p")
+        await driver.wait_until(lambda: driver.app.controller.run is not run)
+        assert run.finished.ending is Ending.STOPPED and procedures.requests[-1].kind == "repair"
+
+
 async def test_abandoning_an_interrupted_procedure_requires_a_reason() -> None:
     procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun()])
     async with drive_app(procedures=procedures) as driver:

@@ -146,7 +146,7 @@ class Console:
         choices = question.choices
         if self._is_watch_only:
             self._needs_user = True
-            return UserAnswer(UserChoice.STOP, step=question.step)
+            return UserAnswer(UserChoice.STOP, step=question.step, is_automatic=True)
         step = self.procedure.get_step(question.step)
         if UserChoice.PROCEED in choices:
             gate = question.gate or step.gate
@@ -160,7 +160,7 @@ class Console:
             return UserAnswer(UserChoice.NO, step=question.step)
         if question.state is StepState.FAILED and UserChoice.SKIP in choices:
             return UserAnswer(UserChoice.SKIP, SKIP_REASON, question.step)
-        return UserAnswer(UserChoice.STOP, step=question.step)
+        return UserAnswer(UserChoice.STOP, step=question.step, is_automatic=True)
 
     def _print_json_event(self, event: Event) -> None:
         fields: dict[str, object]

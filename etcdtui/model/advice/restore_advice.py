@@ -231,7 +231,7 @@ def _assess_need(
             f"{manager.reason[:1].upper()}{manager.reason[1:]}.",
             (Alternative(manager.hint.rstrip(".")),),
         )
-    if run_step := assess_cluster(view).run_step:
+    if run_step := assess_cluster(view).blocking_run_step:
         alternative = Alternative("Let that run finish", run_step.message)
         return RestoreNeed.UNKNOWN, "Another run has not finished.", (alternative,)
     if health.is_electing:

@@ -21,9 +21,10 @@ from etcdtui.model.cluster.nodes import ClusterNode, find_member_node, join_node
 from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.findings.finding import Finding
 
 if TYPE_CHECKING:
+    from etcdtui.model.assessment.run_advice import RunAdvice
     from etcdtui.model.cluster.probes.probe import MemberProbeResult
     from etcdtui.model.diagnosis.causes import Cause
     from etcdtui.model.diagnosis.report import DiagnosisReport, Layer
@@ -40,19 +41,28 @@ class Assessment:
         return join_nodes(self.view)
 
     @cached_property
-    def run_step(self) -> NextStep | None:
-        """The step that replaces other advice while a restore or a replacement is unfinished."""
-        from etcdtui.model.assessment.run_advice import find_run_step
+    def _run_advice(self) -> RunAdvice | None:
+        from etcdtui.model.assessment.run_advice import RunAdvice
+        from etcdtui.model.cluster.shared_run import find_shared_run
 
-        return find_run_step(self.view, self.health)
+        run = find_shared_run(self.view)
+        return RunAdvice(run, self.health) if run else None
+
+    @property
+    def blocking_run_step(self) -> NextStep | None:
+        """The step of an open restore or replacement that may be the reason for the cluster's state."""
+        advice = self._run_advice
+        return advice.step if advice and not advice.run.holds_nothing else None
 
     @cached_property
     def problems(self) -> tuple[NodeProblem, ...]:
         """The problems of all nodes, in the order in which to solve them."""
-        from etcdtui.model.assessment.run_advice import defer_problem
         from etcdtui.model.problems.ordering import list_problems
 
-        return tuple(defer_problem(problem, self.run_step) for problem in list_problems(self.view))
+        return tuple(map(self._adapt_to_run, list_problems(self.view)))
+
+    def _adapt_to_run(self, problem: NodeProblem) -> NodeProblem:
+        return self._run_advice.adapt_problem(problem) if self._run_advice else problem
 
     @cached_property
     def findings_with_cures(self) -> tuple[Finding, ...]:
@@ -64,17 +74,9 @@ class Assessment:
     @cached_property
     def findings(self) -> tuple[Finding, ...]:
         """The problems, and everything else that is noteworthy, most serious first."""
-        from etcdtui.model.assessment.run_advice import defer_finding
-
-        if self.run_step is None:
+        if self._run_advice is None:
             return self.findings_with_cures
-        findings = (
-            finding
-            if finding.step in self.next_steps
-            else defer_finding(self.view, finding, self.run_step, is_first=index == 0)
-            for index, finding in enumerate(self.findings_with_cures)
-        )
-        return tuple(sorted(findings, key=lambda finding: list(Severity).index(finding.severity)))
+        return tuple(self._run_advice.adapt_findings(self.findings_with_cures, self.problems))
 
     @cached_property
     def next_steps(self) -> tuple[NextStep, ...]:
@@ -82,9 +84,13 @@ class Assessment:
 
         if self._has_failed_rule:
             return ()
-        if self.run_step:
-            return (*(problem.step for problem in self.problems if not problem.must_wait), self.run_step)
-        return list_next_steps(self.view, self.health, self.findings)
+        advice = self._run_advice
+        if advice is None:
+            return list_next_steps(self.view, self.health, self.findings, self.problems)
+        findings = [finding for finding in self.findings if finding.step != advice.step]
+        return advice.place_step(
+            list_next_steps(self.view, self.health, findings, self.problems), self.problems
+        )
 
     @cached_property
     def headline(self) -> tuple[str, HealthLevel]:
@@ -126,11 +132,9 @@ class Assessment:
 
     def get_step(self, member_id: int) -> NextStep | None:
         """Return the step for that diagnosis, or else for any other problem of the member."""
-        from etcdtui.model.assessment.run_advice import defer_problem
-
         diagnosis = self.get_diagnosis(member_id)
         problem = self.find_problem(member_id, diagnosis.cause) if diagnosis else self.find_problem(member_id)
-        return defer_problem(problem, self.run_step).step if problem else None
+        return self._adapt_to_run(problem).step if problem else None
 
     def choose_cure(self, diagnosis: DiagnosisReport) -> NextStep | None:
         """Return the step that cures this fault of a member, whatever comes before it in the cluster."""
@@ -154,8 +158,8 @@ class Assessment:
     def advise_on_violation(self, violation: InvariantCheck) -> str:
         from etcdtui.model.problems.violations import advise_on_violation
 
-        if self.run_step:
-            return self.run_step.message
+        if self.blocking_run_step:
+            return self.blocking_run_step.message
         return advise_on_violation(self.view, self.health, violation)
 
     def is_diagnosis_final(self, member_id: int, probe: MemberProbeResult, *, profiling: bool) -> bool:

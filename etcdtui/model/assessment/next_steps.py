@@ -8,37 +8,54 @@ from dataclasses import replace
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.nodes import find_member_node, join_nodes
-from etcdtui.model.cluster.unread_sources import may_procedure_be_running
+from etcdtui.model.cluster.shared_run import do_emergencies_come_first, find_shared_run
+from etcdtui.model.cluster.unread_sources import find_running_lock, list_late_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.findings.codes import FindingCode, StepOrder
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
 from etcdtui.model.problems.ordering import find_problem, list_problems
+from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.remedies import choose_remedy
 
 
 def list_next_steps(
-    view: ClusterView, health: ClusterHealth, findings: Sequence[Finding]
+    view: ClusterView, health: ClusterHealth, findings: Sequence[Finding], problems: Sequence[NodeProblem]
 ) -> tuple[NextStep, ...]:
     """Return the steps that are possible now. Taking the first may make further ones possible."""
     if health.is_electing:  # its result decides what is wrong
         return tuple(f.step for f in findings if f.code is FindingCode.ELECTION and f.step)
     if any(finding.code is FindingCode.ROLLOUT_STUCK for finding in findings):
         findings = [finding for finding in findings if finding.code is not FindingCode.OPERATOR_PROGRESSING]
-    ready = [problem for problem in list_problems(view) if not problem.must_wait]
+    ready = [problem for problem in problems if not problem.must_wait]
     candidates = [(StepOrder.NODES, problem.step) for problem in ready]
     candidates += [(_get_order(f), step) for f in findings if (step := _complete_step(view, health, f))]
+    if do_emergencies_come_first(view):
+        candidates = [
+            (StepOrder.NODES if order is StepOrder.INTERRUPTED_PROCEDURE else order, step)
+            for order, step in candidates
+        ]
     candidates.sort(key=lambda candidate: candidate[0])
     is_settled = health.level is HealthLevel.HEALTHY and not any(step.wait_seconds for _, step in candidates)
     steps = [problem.step for problem in ready if problem.keeps_learner_down]
     steps += [step for order, step in candidates if is_settled or order <= StepOrder.OTHER]
-    if may_procedure_be_running(view):  # it may have caused the problems on purpose, and will deal with them
+    if _may_unknown_run_be_active(
+        view
+    ):  # it may have caused the problems on purpose, and will deal with them
         steps = [step for step in steps if _changes_nothing(step)]
     unique_steps: dict[tuple[str, str], NextStep] = {}
     for step in steps:
         is_cluster_wide = has_trait(step.problem, Trait.CLUSTER_WIDE) or step.problem == FindingCode.LOCK_HELD
         unique_steps.setdefault((step.problem, "" if is_cluster_wide else step.node), step)
     return _move_api_steps_forward(list(unique_steps.values()))
+
+
+def _may_unknown_run_be_active(view: ClusterView) -> bool:
+    """A restore or a replacement says what it changes, and has held that back already."""
+    lock, shared = find_running_lock(view), find_shared_run(view)
+    if lock is None:
+        return bool(list_late_locks(view))
+    return shared is None or shared.lock.run != lock.run
 
 
 def _move_api_steps_forward(steps: list[NextStep]) -> tuple[NextStep, ...]:

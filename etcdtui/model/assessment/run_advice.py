@@ -1,54 +1,150 @@
-"""The one rule for advice during a restore or a replacement: that run is the next step.
+"""Advice beside an open restore or replacement.
 
-It stops members, moves files and needs hosts to stay off, so the usual cures would work against it.
+The run's step takes the place of advice that would undo its changes or repeat its work. Other cures stay.
 """
 
 from __future__ import annotations
 
-from dataclasses import replace
+from collections.abc import Sequence
+from dataclasses import dataclass, replace
+from functools import cached_property
 
-from etcdtui.guidance.next_step import NextStep
+from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
-from etcdtui.model.cluster.shared_run import find_shared_run
-from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.cluster.shared_run import SharedRun
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
+from etcdtui.model.findings.codes import FindingCode, StepOrder
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.findings.locks import make_run_step
 from etcdtui.model.problems.problem import NodeProblem
 
-# Their advice changes nothing in the cluster.
-_HARMLESS_CODES = (
-    FindingCode.LOCK_HELD,
-    FindingCode.LOCK_LEFT,
-    FindingCode.NO_HOST_REACHABLE,
-    FindingCode.EXEC_FORBIDDEN,
-    FindingCode.INTERNAL_ERROR,
-)
+# These need the lock, and cannot borrow it.
+_LOCKING_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE, NextStepKind.GUARD, NextStepKind.LEFTOVERS)
+_LOCK_CODES = (FindingCode.LOCK_HELD, FindingCode.LOCK_LEFT)
 _OWN_CHANGE_CODES = (FindingCode.QUORUM_GUARD_OFF, FindingCode.RESTORE_POD)
+# What a change of members brings about, whichever node it is reported for
+_EFFECT_CODES = (
+    *_OWN_CHANGE_CODES,
+    FindingCode.STATE_UNKNOWN,
+    FindingCode.NO_TOLERANCE,
+    FindingCode.MEMBERS_MISSING,
+    FindingCode.LEARNER,
+    FindingCode.CLUSTER_IDS_DIFFER,
+    FindingCode.OPERATOR_DEGRADED,
+    FindingCode.OPERATOR_ENDPOINTS,
+    FindingCode.OPERATOR_DISAGREES,
+    FindingCode.ROLLOUT_DUE,
+    FindingCode.ROLLOUT_STUCK,
+    FindingCode.NODES_DIFFER,
+    FindingCode.NODE_LEAVING,
+    FindingCode.MACHINE_SET_STUCK,
+    FindingCode.MACHINE_FAILED,
+    FindingCode.MACHINE_UNLINKED,
+    FindingCode.HOST_SHARED,
+    FindingCode.CSRS_PENDING,
+)
 
 
-def find_run_step(view: ClusterView, health: ClusterHealth) -> NextStep | None:
-    """Return the step that takes the place of all others. A replacement cannot go on without quorum."""
-    lock = find_shared_run(view)
-    if lock is None or (lock.is_replacement and health.level is HealthLevel.NO_QUORUM):
-        return None
-    return make_run_step(view, lock)
+@dataclass(frozen=True, eq=False)
+class RunAdvice:
+    run: SharedRun
+    health: ClusterHealth
 
+    @cached_property
+    def step(self) -> NextStep:
+        return make_run_step(self.run)
 
-def defer_problem(problem: NodeProblem, run_step: NextStep | None) -> NodeProblem:
-    """The run may be waiting for a new member that its host keeps from starting, so that advice stays."""
-    if run_step is None or problem.keeps_learner_down:
-        return problem
-    return replace(problem, step=run_step, must_wait=True)
+    def adapt_problem(self, problem: NodeProblem) -> NodeProblem:
+        """The run may be waiting for a new member that its host keeps from starting, so that advice stays."""
+        if not problem.keeps_learner_down and self._holds_back(problem.step, problem.node.name):
+            return replace(problem, step=self.step, must_wait=True)
+        return replace(problem, step=self._adapt_fallback(problem.step))
 
+    def adapt_findings(self, findings: Sequence[Finding], problems: Sequence[NodeProblem]) -> list[Finding]:
+        """``problems`` are already adapted."""
+        cures = [problem.step for problem in problems if not problem.must_wait]
+        adapted = []
+        for finding in findings:
+            step = finding.step and self._adapt_fallback(finding.step)
+            if step in cures or not self._holds_back_finding(finding):
+                adapted.append(replace(finding, step=step))
+            else:
+                adapted.append(self._defer_finding(finding, is_first=not adapted))
+        return sorted(adapted, key=lambda finding: list(Severity).index(finding.severity))
 
-def defer_finding(view: ClusterView, finding: Finding, run_step: NextStep, *, is_first: bool) -> Finding:
-    lock = find_shared_run(view)
-    if lock is None or finding.code in _HARMLESS_CODES or finding.host_key or not finding.next_step:
-        return finding
-    if finding.code in _OWN_CHANGE_CODES and not lock.is_interrupted:
-        finding = replace(finding, severity=Severity.ADVICE)
-    if is_first:  # it may be the only one in view, as the banner
-        return replace(finding, step=run_step, caution="", is_step_shown=True)
-    caution = f"Leave this until the {lock.noun} has finished."
-    return replace(finding, step=run_step, caution=caution, is_step_shown=False)
+    def place_step(self, steps: Sequence[NextStep], problems: Sequence[NodeProblem]) -> tuple[NextStep, ...]:
+        """Put the run's step among the others: after the emergencies, unless it is changing something now."""
+        lock = self.run.lock
+        if self.run.holds_nothing and lock.is_idle and self.health.level is HealthLevel.NO_QUORUM:
+            return (*steps, self.step)
+        first = [problem.step for problem in problems if problem.keeps_learner_down and not problem.must_wait]
+        others = [step for step in steps if step not in first]
+        if lock.is_idle:
+            first += [step for step in others if self._is_urgent(step, problems)]
+        later = [step for step in others if step not in first]
+        if not self.run.holds_nothing:  # the run does its own waiting
+            later = [step for step in later if step.kind is not NextStepKind.WAIT]
+        return (*first, self.step, *later)
+
+    def _is_urgent(self, step: NextStep, problems: Sequence[NodeProblem]) -> bool:
+        if step.problem in _LOCK_CODES:  # of a repair that has borrowed the lock
+            return True
+        if any(step.problem == code and code.step_order is StepOrder.ACCESS for code in FindingCode):
+            return True
+        if step.kind is NextStepKind.WAIT or has_trait(step.problem, Trait.SLOW):
+            return False
+        if has_trait(step.problem, Trait.EARLY_WARNING):  # ending an outage matters more
+            return step.problem == Cause.DISK_ALMOST_FULL and self.health.quorum.has_majority
+        is_node_step = any(problem.step == step for problem in problems)
+        return is_node_step or step.kind is NextStepKind.REPAIR or has_trait(step.problem, Trait.AFFECTS_API)
+
+    def _holds_back(self, step: NextStep, subject: str = "") -> bool:
+        run = self.run
+        if step.kind in _LOCKING_KINDS or step.problem == FindingCode.LOCK_HELD:
+            return True
+        if step.kind is NextStepKind.RESTORE:
+            return run.lock.is_restore or not run.holds_nothing
+        if run.holds_nothing:
+            return False
+        if has_trait(step.problem, Trait.CHANGES_MEMBERS) or step.problem in _EFFECT_CODES:
+            return True
+        if run.lock.is_restore and run.held_nodes:
+            # Its stopped members explain the API's faults, and what the other members suffer without quorum.
+            is_own_fault = step.kind is NextStepKind.REPAIR or has_trait(step.problem, Trait.CURE_LEAVES_ETCD)
+            if has_trait(step.problem, Trait.AFFECTS_API) or not (
+                self.health.quorum.has_majority or is_own_fault
+            ):
+                return True
+        return any(
+            run.holds_back_cure(name, step.problem) for name in (step.node, step.host, subject) if name
+        )
+
+    def _adapt_fallback(self, step: NextStep) -> NextStep:
+        if step.fallback is None:
+            return step
+        is_held = self._holds_back(step.fallback)
+        return replace(step, fallback=self.step if is_held else self._adapt_fallback(step.fallback))
+
+    def _holds_back_finding(self, finding: Finding) -> bool:
+        code, step = finding.code, finding.step
+        is_about_access = code.step_order is StepOrder.ACCESS or finding.host_key
+        if is_about_access or code in (*_LOCK_CODES, FindingCode.INTERNAL_ERROR) or not finding.next_step:
+            return False
+        if code in _EFFECT_CODES and not self.run.holds_nothing:
+            return True
+        row = None if finding.member_id is None else self.health.find_member(finding.member_id)
+        return step is not None and self._holds_back(
+            replace(step, problem=step.problem or finding.cause or code),
+            row.member.name if row else finding.subject,
+        )
+
+    def _defer_finding(self, finding: Finding, *, is_first: bool) -> Finding:
+        lock = self.run.lock
+        if finding.code in _OWN_CHANGE_CODES and not lock.is_interrupted:
+            finding = replace(finding, severity=Severity.ADVICE)
+        if is_first:  # it may be the only one in view, as the banner
+            return replace(finding, step=self.step, caution="", is_step_shown=True)
+        caution = f"Leave this until the {lock.noun} has finished."
+        if self.run.holds_nothing:
+            caution = f"The open {lock.noun} has the lock, so deal with that first."
+        return replace(finding, step=self.step, caution=caution, is_step_shown=False)

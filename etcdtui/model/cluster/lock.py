@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from dataclasses import dataclass, replace
+from enum import StrEnum
 
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.text import format_duration, join_with_and, sanitize
+from etcdtui.text import format_duration, sanitize
 
 LOCK_REFRESH_INTERVAL = 30.0  # seconds between refreshes by the lock's owner
 # After this long without a refresh, the owner is considered inactive.
@@ -14,6 +15,8 @@ LOCK_INACTIVE_SECONDS = 2 * LOCK_REFRESH_INTERVAL
 LOCK_STALE_SECONDS = 300.0
 # On bare metal, a run may take 90 minutes to inspect and install a server. Several rollouts follow.
 LOCK_OVERDUE_SECONDS = 3 * 3600.0
+# After a pause this long, what the user confirmed may no longer be what they want.
+LONG_PAUSE_SECONDS = 3600.0
 MAX_VOTERS = 9
 
 
@@ -26,6 +29,20 @@ def make_successor_id(run_id: str, token: str) -> str:
     return f"{get_first_run_id(run_id)}_{token}"
 
 
+class RunState(StrEnum):
+    """What a run was doing when it last wrote to its lock. The values are stored on the hosts."""
+
+    UNKNOWN = "unknown"  # 0.6.0 and earlier publish none
+    PREPARING = "preparing"
+    CHANGING = "changing"
+    WAITING = "waiting"  # for the cluster
+    MANUAL = "manual"  # for its user to do something, such as to provide a server
+    ASKING = "asking"
+    STOPPED = "stopped"
+    FAILED = "failed"
+    ABANDONED = "abandoned"  # in order to be undone
+
+
 @dataclass(frozen=True, slots=True)
 class RunProgress:
     """What a run tells other users. It is empty for the runs of 0.5.0 and earlier."""
@@ -35,6 +52,13 @@ class RunProgress:
     voters: int = 0  # that it aims at; nothing else records a deleted node of a control plane that has grown
     nodes: tuple[str, ...] = ()  # those that have its lock until it ends
     can_be_taken_over: bool = False
+    state: RunState = RunState.UNKNOWN
+    state_since: int = 0  # epoch seconds by its owner's clock, so it only tells one question from the next
+    state_seconds: float = 0.0  # from then until the lock's last refresh
+    earlier_pause_seconds: float = 0.0  # before a takeover or a resume after which it has done nothing
+    changed_nodes: tuple[str, ...] | None = None  # None if unknown
+    # It has yet to see its members join. If the cluster is complete anyway, somebody else has finished it.
+    awaits_members: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -56,6 +80,7 @@ class Lock:
     # The action that resumes or undoes the stopped run, if there is one.
     recovery_key: WriteKey | None = None
     progress: RunProgress = RunProgress()
+    paused: Lock | None = None  # the run from which this repair has borrowed the lock
 
     @property
     def is_restore(self) -> bool:
@@ -73,19 +98,57 @@ class Lock:
         return "replacement" if self.is_replacement else "procedure"
 
     @property
-    def is_interrupted(self) -> bool:
-        return self.is_stale or bool(self.end_reason)
+    def main(self) -> Lock:
+        """The lock as it is without any repair that has borrowed it."""
+        return self.paused or self
 
     @property
-    def caution(self) -> str:
-        """What must not be touched until a restore or a replacement has finished."""
-        if self.progress.keep_off:
-            return f"Keep {join_with_and(self.progress.keep_off)} off, and restart no other node."
-        return "Do not start, restart or repair any control plane node."
+    def state_age(self) -> float:
+        return self.progress.state_seconds + self.seconds_since_refresh
+
+    @property
+    def is_stopped(self) -> bool:
+        return self.progress.state in (RunState.STOPPED, RunState.FAILED)
+
+    @property
+    def is_abandoned(self) -> bool:
+        return self.progress.state is RunState.ABANDONED
+
+    @property
+    def is_interrupted(self) -> bool:
+        return self.is_stale or self.is_stopped or self.is_abandoned or bool(self.end_reason)
+
+    @property
+    def awaits_user(self) -> bool:
+        return self.progress.state in (RunState.ASKING, RunState.MANUAL)
+
+    @property
+    def is_unanswered(self) -> bool:
+        return self.awaits_user and self.state_age > LOCK_STALE_SECONDS
+
+    @property
+    def is_unattended(self) -> bool:
+        return self.is_interrupted or self.is_unanswered
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether its run must confirm the lock before it changes anything more. A job may still run."""
+        return self.is_interrupted or self.awaits_user or self.progress.state is RunState.WAITING
+
+    @property
+    def idle_seconds(self) -> float:
+        return self.state_age if self.awaits_user else self.seconds_since_refresh
+
+    @property
+    def may_be_broken(self) -> bool:
+        return self.is_stale or self.is_unanswered
+
+    @property
+    def may_be_taken_over(self) -> bool:
+        return self.may_be_broken or self.is_stopped
 
     @property
     def is_stale(self) -> bool:
-        """Whether others may break the lock."""
         return self.seconds_since_refresh > LOCK_STALE_SECONDS
 
     @property
@@ -95,7 +158,10 @@ class Lock:
     def advance_by(self, seconds: float) -> Lock:
         """Return the lock as it would be ``seconds`` after it was read."""
         return replace(
-            self, age=self.age + seconds, seconds_since_refresh=self.seconds_since_refresh + seconds
+            self,
+            age=self.age + seconds,
+            seconds_since_refresh=self.seconds_since_refresh + seconds,
+            paused=self.paused and self.paused.advance_by(seconds),
         )
 
     @property
@@ -108,8 +174,11 @@ class Lock:
         break_note = (
             f" The previous lock was broken: {sanitize(self.break_reason)}." if self.break_reason else ""
         )
-        if not self.end_reason and self.seconds_since_refresh <= LOCK_INACTIVE_SECONDS:
-            return f"{owner} is running {task}, started {format_duration(self.age)} ago.{break_note}"
+        if not self.is_interrupted and self.seconds_since_refresh <= LOCK_INACTIVE_SECONDS:
+            waited = (
+                f" It has waited {format_duration(self.state_age)} for its user." if self.awaits_user else ""
+            )
+            return f"{owner} is running {task}, started {format_duration(self.age)} ago.{waited}{break_note}"
         history = (
             f"{owner} started {task} {format_duration(self.age)} ago and was last active "
             f"{format_duration(self.seconds_since_refresh)} ago."

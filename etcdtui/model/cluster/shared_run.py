@@ -1,21 +1,150 @@
-"""Finds the restore or replacement that the cluster is in the middle of, whoever runs it."""
+"""The restore or replacement that the cluster is in the middle of, whoever runs it, and what it holds back.
+
+The advice, the takeover and the lock's refusals are all derived from ``SharedRun``.
+"""
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+from functools import cached_property
+
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.health_rules import assess_cluster_health
+from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.model.cluster.identity_key import cache_per_view
-from etcdtui.model.cluster.lock import Lock
-from etcdtui.model.cluster.unread_sources import find_running_lock
+from etcdtui.model.cluster.lock import LONG_PAUSE_SECONDS, Lock, RunState
+from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
+from etcdtui.model.cluster.operators.open_items import find_restore_pods
+from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Trait, has_trait
+from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.text import join_with_and
+
+
+@dataclass(frozen=True, eq=False)
+class SharedRun:
+    view: ClusterView
+    lock: Lock
+
+    @property
+    def has_changed_nothing(self) -> bool:
+        return self.lock.progress.changed_nodes == ()
+
+    @cached_property
+    def should_close(self) -> bool:
+        """Whether nobody attends it, and the cluster is complete without its remaining steps."""
+        lock, operator = self.lock, get_seen(self.view.platform.etcd_operator, None)
+        if not lock.is_unattended or not is_cluster_complete(self.view):
+            return False
+        if lock.idle_seconds + lock.progress.earlier_pause_seconds > LONG_PAUSE_SECONDS:
+            return True
+        return lock.progress.awaits_members and operator is not None and not operator.quorum_guard_off
+
+    @property
+    def holds_nothing(self) -> bool:
+        """Whether no advice could undo its work. A replacement cannot go on without quorum."""
+        if self.should_close or (self.has_changed_nothing and self.lock.is_unattended):
+            return True
+        return self.lock.is_replacement and assess_cluster_health(self.view).level is HealthLevel.NO_QUORUM
+
+    @cached_property
+    def held_nodes(self) -> tuple[ClusterNode, ...]:
+        """The nodes whose state is the run's work, or may be."""
+        return () if self.holds_nothing else tuple(filter(self._holds_node, join_nodes(self.view)))
+
+    def holds_back_cure(self, name: str, problem: str) -> bool:
+        """Return whether curing this problem of a node or its host could undo the run's changes."""
+        if self.holds_nothing or has_trait(problem, Trait.CLUSTER_WIDE):
+            return False
+        host = self.view.find_host(name)
+        names = (name, host.name, host.node) if host else (name,)
+        if _share_a_host(names, self.lock.progress.keep_off):
+            return True
+        if has_trait(problem, Trait.CURE_LEAVES_ETCD):
+            return False
+        nodes = [node for node in join_nodes(self.view) if _share_a_host(names, _list_names(node))]
+        if not nodes:  # the run may have deleted its Node and its member
+            return host is not None or _share_a_host(names, self.lock.progress.changed_nodes or ())
+        return any(node in self.held_nodes for node in nodes)
+
+    @property
+    def caution(self) -> str:
+        """What must not be touched until it has finished, or ""."""
+        if self.holds_nothing:
+            return ""
+        if keep_off := self.lock.progress.keep_off:
+            return f"Keep {join_with_and(keep_off)} off, and restart no other node."
+        if not self.held_nodes or self.lock.is_replacement:
+            return "Do not reboot other nodes."
+        if len(self.held_nodes) == len(join_nodes(self.view)):
+            return "Do not start etcd by hand, or reboot any node."
+        names = join_with_and([node.name or "the missing node" for node in self.held_nodes])
+        return f"Do not start etcd on {names} by hand, or reboot any node."
+
+    def _holds_node(self, node: ClusterNode) -> bool:
+        lock, progress, names = self.lock, self.lock.progress, _list_names(node)
+        if _share_a_host(names, progress.keep_off) or node.row is None or node.row.member.learner:
+            return True
+        if progress.changed_nodes is not None and not _share_a_host(names, progress.changed_nodes):
+            return False
+        if not (lock.is_interrupted or lock.awaits_user):
+            return True
+        # A run stops a member by moving its manifest. With the usual one there, a fault has another cause.
+        facts = self.view.observe_host_files(node.host) if node.host else None
+        if isinstance(facts, Unknown) or facts is None:
+            return True
+        return "etcd-pod.yaml" not in facts.manifests or facts.restore_pod is not None
 
 
 @cache_per_view
-def find_shared_run(view: ClusterView) -> Lock | None:
-    """Return its freshest lock, if it is running or this user can continue it."""
-    locks = [lock for host in view.hosts if isinstance(lock := view.observe_lock(host), Lock)]
-    lock = min(locks, key=lambda lock: lock.seconds_since_refresh, default=find_running_lock(view))
+def find_shared_run(view: ClusterView) -> SharedRun | None:
+    """Return the run if it is active, or if this user can continue, undo or close it."""
+    locks = [lock.main for lock in list_known_locks(view)]
+    lock = min(locks, key=lambda lock: lock.seconds_since_refresh, default=None)
     if lock is None or not (lock.is_restore or lock.is_replacement):
         return None
-    if not lock.is_interrupted or lock.recovery_key is WriteKey.RESUME:
-        return lock
-    return lock if lock.progress.can_be_taken_over and not view.has_run_ended(lock) else None
+    # A host with a full disk keeps the lock fresh, but has no progress.
+    with_state = (x for x in locks if x.run == lock.run and x.progress.state is not RunState.UNKNOWN)
+    freshest = min(with_state, key=lambda x: x.seconds_since_refresh, default=lock)
+    if freshest.is_stale == lock.is_stale:
+        lock = freshest
+    is_open = lock.progress.can_be_taken_over and not view.has_run_ended(lock)
+    if is_open or not lock.is_interrupted or lock.recovery_key is WriteKey.RESUME:
+        return SharedRun(view, lock)
+    return None
+
+
+def do_emergencies_come_first(view: ClusterView) -> bool:
+    """Return whether an interrupted run must not be the first step merely because it has the lock.
+
+    A repair that was interrupted a moment ago is usually about the fault at hand.
+    """
+    if find_shared_run(view):
+        return True
+    is_down = assess_cluster_health(view).level is HealthLevel.NO_QUORUM
+    return all(
+        not lock.is_restore and lock.may_be_broken and (is_down or lock.idle_seconds > LONG_PAUSE_SECONDS)
+        for lock in list_known_locks(view)
+    )
+
+
+def is_cluster_complete(view: ClusterView) -> bool:
+    """Return whether etcd is seen to be healthy, with a voter in its usual pod on every node."""
+    health = assess_cluster_health(view)
+    if health.level is not HealthLevel.HEALTHY or not health.is_confirmed_by_etcd or find_restore_pods(view):
+        return False
+    nodes = join_nodes(view)
+    planned_sizes = {lock.main.progress.voters for lock in list_known_locks(view)} - {0}
+    if planned_sizes and len(nodes) not in planned_sizes:
+        return False
+    return all(node.row is not None and node.row.is_voting and not node.is_being_deleted for node in nodes)
+
+
+def _list_names(node: ClusterNode) -> tuple[str, ...]:
+    return node.name, node.host.name if node.host else "", node.row.member.name if node.row else ""
+
+
+def _share_a_host(names: tuple[str, ...], others: tuple[str, ...]) -> bool:
+    return any(name and other and is_same_host(name, other) for name in names for other in others)

@@ -68,12 +68,17 @@ def list_late_locks(view: ClusterView) -> tuple[Unknown, ...]:
     return select_late(view.observe_lock(host) for host in _list_cluster_hosts(view))
 
 
-def find_running_lock(view: ClusterView) -> Lock | None:
-    """Return the lock of a running procedure. While no host's lock can be read, the last ones seen count."""
+def list_known_locks(view: ClusterView) -> list[Lock]:
+    """List the hosts' locks. While none can be read, those of runs that were last seen active count."""
     locks = [view.observe_lock(host) for host in view.hosts]
     if all(isinstance(lock, Unknown) for lock in locks):
-        locks = [view.recall_lock(host) for host in view.hosts]
-    return next((x for x in locks if isinstance(x, Lock) and not (x.is_stale or x.end_reason)), None)
+        return [lock for lock in map(view.recall_lock, view.hosts) if lock and not lock.is_interrupted]
+    return [lock for lock in locks if isinstance(lock, Lock)]
+
+
+def find_running_lock(view: ClusterView) -> Lock | None:
+    """Return the lock of a procedure that is running, unless it has long been waiting for its user."""
+    return next((lock for lock in list_known_locks(view) if not lock.is_unattended), None)
 
 
 def may_procedure_be_running(view: ClusterView) -> bool:

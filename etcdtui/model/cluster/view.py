@@ -222,8 +222,8 @@ class ClusterView:
     @property
     def required_voters(self) -> int:
         """How many voters the install-config or an unfinished replacement calls for, or 0 if unknown."""
-        locks = (host.facts.value.lock for host in self.hosts if host.facts.value)
-        sizes = (x.progress.voters for x in locks if x and x.progress.voters and not self.has_run_ended(x))
+        locks = (lock.main for lock in map(self.recall_lock, self.hosts) if lock)
+        sizes = (x.progress.voters for x in locks if x.progress.voters and not self.has_run_ended(x))
         planned_count = max((self.planned_voters, *sizes))
         return max(self.last_platform.seen_etcd_operator.replicas, planned_count)
 
@@ -308,11 +308,12 @@ class ClusterView:
 
     def has_run_ended(self, lock: Lock) -> bool:
         """Return whether the lock is only left over, as on a host that was away when its run ended."""
-        if lock.end_reason:
+        awaits_undo = lock.is_abandoned and lock.recovery_key is WriteKey.UNDO_RESTORE
+        if lock.end_reason and not awaits_undo:
             return lock.recovery_key is not WriteKey.RESUME
         others = (self.observe_lock(host) for host in self.hosts if host.node in lock.progress.nodes)
         return any(
-            other is None or get_first_run_id(other.run) != get_first_run_id(lock.run)
+            other is None or get_first_run_id(other.main.run) != get_first_run_id(lock.run)
             for other in others
             if not isinstance(other, Unknown)
         )

@@ -166,7 +166,8 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         "Start the kubelet",
         START_KUBELET_COMMAND,
         repair=Repair(RepairKind.START_KUBELET, "start the kubelet"),
-        traits=Trait.HIDDEN_RISK
+        traits=Trait.CURE_LEAVES_ETCD
+        | Trait.HIDDEN_RISK
         | Trait.PREVENTS_RESTART
         | Trait.COMES_FIRST
         | Trait.NEEDS_SSH
@@ -176,13 +177,13 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         RecommendedAction.REPAIR,
         "Keep the member. Find out why its kubelet cannot run",
         "systemctl status kubelet",
-        traits=Trait.HIDDEN_RISK | Trait.PREVENTS_RESTART | Trait.HOLDS_PODS,
+        traits=Trait.CURE_LEAVES_ETCD | Trait.HIDDEN_RISK | Trait.PREVENTS_RESTART | Trait.HOLDS_PODS,
     ),
     "RUNTIME_DOWN": CauseInfo(
         RecommendedAction.REPAIR,
         "Keep the member. Find out why its container runtime fails",
         "systemctl status crio",
-        traits=Trait.HIDDEN_RISK | Trait.PREVENTS_RESTART | Trait.HOLDS_PODS,
+        traits=Trait.CURE_LEAVES_ETCD | Trait.HIDDEN_RISK | Trait.PREVENTS_RESTART | Trait.HOLDS_PODS,
     ),
     "POD_BLOCKED": CauseInfo(
         RecommendedAction.REPAIR,
@@ -349,7 +350,8 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         "sudo chronyc makestep",
         repair=Repair(RepairKind.SYNC_CLOCK, "sync it with its time server"),
         finding_code="clock-off",
-        traits=Trait.CLOCK
+        traits=Trait.CURE_LEAVES_ETCD
+        | Trait.CLOCK
         | Trait.COMES_FIRST
         | Trait.BREAKS_NEW_MEMBER
         | Trait.NEEDS_SSH
@@ -361,7 +363,7 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         "sudo systemctl restart chronyd",
         repair=Repair(RepairKind.SYNC_CLOCK, "start or check chrony"),
         finding_code="no-time-server",
-        traits=Trait.EARLY_WARNING | Trait.CLOCK | Trait.NEEDS_SSH,
+        traits=Trait.CURE_LEAVES_ETCD | Trait.EARLY_WARNING | Trait.CLOCK | Trait.NEEDS_SSH,
     ),
     "DISK_FULL": CauseInfo(
         RecommendedAction.REPAIR,
@@ -369,7 +371,8 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         "sudo du -xhd2 {disk} | sort -h | tail",
         repair=Repair(RepairKind.FREE_DISK, "free space"),
         finding_code="disk-full",
-        traits=Trait.ENDANGERS_VOTE
+        traits=Trait.CURE_LEAVES_ETCD
+        | Trait.ENDANGERS_VOTE
         | Trait.COMES_FIRST
         | Trait.BREAKS_NEW_MEMBER
         | Trait.NEEDS_SSH
@@ -381,7 +384,7 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         "sudo du -xhd2 {disk} | sort -h | tail",
         repair=Repair(RepairKind.FREE_DISK, "free space"),
         finding_code="disk-low",
-        traits=Trait.EARLY_WARNING | Trait.NEEDS_SSH,
+        traits=Trait.CURE_LEAVES_ETCD | Trait.EARLY_WARNING | Trait.NEEDS_SSH,
     ),
     "SLOW_DISK": CauseInfo(
         RecommendedAction.REPAIR,

@@ -9,13 +9,23 @@ from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_OVERDUE_SECONDS, LOCK_STALE_SECONDS, Lock
+from etcdtui.model.cluster.lock import (
+    LOCK_INACTIVE_SECONDS,
+    LOCK_OVERDUE_SECONDS,
+    LOCK_STALE_SECONDS,
+    Lock,
+    RunState,
+)
 from etcdtui.model.cluster.nodes import join_nodes
-from etcdtui.model.cluster.shared_run import find_shared_run
+from etcdtui.model.cluster.shared_run import SharedRun, find_shared_run
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
+
+_VERB_BY_STATE = {RunState.STOPPED: "was stopped", RunState.FAILED: "failed"}
+_NOTE = "While it is held, other procedures that change the cluster are refused."
+_SHARED_NOTE = "A repair can run while it waits. Other procedures that change the cluster are refused."
 
 
 def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
@@ -42,35 +52,50 @@ def check_locks(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             continue
         host_lock = host_lock.advance_by(host.facts.age(view.now) or 0.0)
         # The most recently refreshed copy of the lock is current.
-        freshest, host_names = locks_by_run.get(host_lock.run, (host_lock, []))
-        locks_by_run[host_lock.run] = (
-            min(freshest, host_lock, key=lambda lock: lock.seconds_since_refresh),
-            [*host_names, name],
-        )
-    for run, (lock, host_names) in locks_by_run.items():
-        is_abandoned = lock.is_interrupted
+        for lock in filter(None, (host_lock, host_lock.paused)):
+            freshest, host_names = locks_by_run.get(lock.run, (lock, []))
+            freshest = min(freshest, lock, key=lambda lock: lock.seconds_since_refresh)
+            locks_by_run[lock.run] = freshest, [*host_names, name]
+    shared = find_shared_run(view)
+    for run, (freshest, host_names) in locks_by_run.items():
+        lock = shared.lock if shared and shared.lock.run == run else freshest
+        needs_attention = lock.is_interrupted or lock.is_overdue or _is_answer_overdue(lock)
         yield Finding(
-            FindingCode.LOCK_LEFT if is_abandoned else FindingCode.LOCK_HELD,
+            FindingCode.LOCK_LEFT if lock.is_interrupted else FindingCode.LOCK_HELD,
             f"lock-{run}",
-            Severity.WARNING if is_abandoned or lock.is_overdue else Severity.ADVICE,
+            Severity.WARNING if needs_attention else Severity.ADVICE,
             _summarize_lock(lock),
             (
                 EvidenceRow("Lock", lock.description),
                 *make_rows("Step", lock.progress.step),
+                *_make_state_rows(lock),
                 EvidenceRow("Held on", text.join_with_and(host_names)),
-                EvidenceRow(
-                    "Note", "While it is held, other procedures that change the cluster are refused."
-                ),
+                EvidenceRow("Note", _SHARED_NOTE if shared and lock is shared.lock else _NOTE),
             ),
-            _choose_step(view, lock),
+            make_run_step(shared) if shared and lock is shared.lock else _choose_step(view, lock),
         )
 
 
+def _make_state_rows(lock: Lock) -> Iterator[EvidenceRow]:
+    progress = lock.progress
+    if progress.state is not RunState.UNKNOWN:
+        label = "Last state" if lock.is_interrupted else "State"
+        yield EvidenceRow(label, f"{progress.state}, since {text.format_duration(lock.state_age)} ago")
+    if lock.is_restore or lock.is_replacement:
+        nodes = progress.changed_nodes
+        yield EvidenceRow("Changed", "unknown" if nodes is None else text.join_with_and(nodes) or "nothing")
+
+
+def _is_answer_overdue(lock: Lock) -> bool:
+    """A manual step can take hours, as when a server is installed."""
+    if lock.progress.state is RunState.MANUAL:
+        return lock.state_age > LOCK_OVERDUE_SECONDS
+    return lock.is_unanswered
+
+
 def _choose_step(view: ClusterView, lock: Lock) -> NextStep:
-    if (shared := find_shared_run(view)) and shared.run == lock.run:
-        return make_run_step(view, lock)
     advice = _advise_on_lock(lock, view.read_only, view.hints)
-    if not lock.is_interrupted:
+    if not lock.is_unattended:
         if lock.is_overdue:
             return make_manual_step(advice, changes_nothing=True)
         message = f"{advice} Do not reboot other nodes."
@@ -81,25 +106,51 @@ def _choose_step(view: ClusterView, lock: Lock) -> NextStep:
     return NextStep(kind, advice, command=view.hints.format_command(lock.recovery_key))
 
 
-def make_run_step(view: ClusterView, lock: Lock) -> NextStep:
+def make_run_step(run: SharedRun) -> NextStep:
     """Say where a restore or a replacement is, what must not be touched, and how it goes on."""
+    lock, view = run.lock, run.view
     position = f" at “{lock.progress.step}”" if lock.progress.step else ""
-    advice = _advise_on_lock(lock, view.read_only, view.hints)
     resume = view.hints.format_write_key(WriteKey.RESUME, view.read_only)
-    if lock.is_interrupted:
+    advice, key = _advise_on_lock(lock, view.read_only, view.hints), WriteKey.RESUME
+    caution = "It has changed nothing." if run.has_changed_nothing and not run.caution else run.caution
+    if run.should_close:
+        state, advice = "is still open, but every member is healthy", f"Close it ({resume})."
+    elif lock.is_abandoned and lock.recovery_key is not None:
+        state, key = f"was abandoned{position}", lock.recovery_key
+    elif lock.is_abandoned:
+        state, advice = (
+            f"was abandoned{position}",
+            f"Unless its owner undoes it, take it over and undo it ({resume}).",
+        )
+    elif lock.is_interrupted:
+        state = f"{_VERB_BY_STATE.get(lock.progress.state, 'was interrupted')}{position}"
         if lock.recovery_key is None:
             advice = f"Unless its owner continues, take it over ({resume})."
-        message = f"The {lock.noun} was interrupted{position}. {lock.caution} {advice}"
-        command = view.hints.format_command(WriteKey.RESUME)
-        return NextStep(NextStepKind.RESUME, message, command=command, problem=FindingCode.LOCK_LEFT)
-    state = f"is{position or ' running'}"
-    if lock.seconds_since_refresh > LOCK_INACTIVE_SECONDS and lock.progress.can_be_taken_over:
-        remaining = text.format_duration(LOCK_STALE_SECONDS - lock.seconds_since_refresh)
+    elif _is_answer_overdue(lock):
+        state = f"has waited {text.format_duration(lock.state_age)} for its user{position}"
+        advice = f"Continue it where it is running, or take it over ({resume})."
+    else:
+        return _make_active_run_step(run, position, resume)
+    return NextStep(
+        NextStepKind.UNDO if key is WriteKey.UNDO_RESTORE else NextStepKind.RESUME,
+        " ".join(filter(None, (f"The {lock.noun} {state}.", caution, advice))),
+        command=view.hints.format_command(key),
+        problem=FindingCode.LOCK_LEFT if lock.is_interrupted else FindingCode.LOCK_HELD,
+    )
+
+
+def _make_active_run_step(run: SharedRun, position: str, resume: str) -> NextStep:
+    lock = run.lock
+    state, advice = f"is{position or ' running'}", _advise_on_lock(lock, run.view.read_only, run.view.hints)
+    if lock.is_unanswered:
+        advice = f"Wait for its owner, or take it over ({resume})."
+    elif lock.seconds_since_refresh > LOCK_INACTIVE_SECONDS and lock.progress.can_be_taken_over:
+        remaining = text.format_duration(LOCK_STALE_SECONDS - lock.idle_seconds)
         state, advice = (
             f"has gone silent{position}",
             f"Ask its owner, or take it over in {remaining} ({resume}).",
         )
-    message = f"The {lock.noun} {state}. {lock.caution} {advice}"
+    message = " ".join(filter(None, (f"The {lock.noun} {state}.", run.caution, advice)))
     if lock.is_overdue:
         return NextStep(NextStepKind.MANUAL, message, problem=FindingCode.LOCK_HELD, changes_nothing=True)
     return NextStep(
@@ -113,6 +164,8 @@ def _summarize_lock(lock: Lock) -> str:
     owner, title = text.sanitize(lock.owner, 60), text.sanitize(lock.title, 60)
     if lock.is_interrupted:
         return f"Interrupted: “{title}” by {owner}, {text.format_duration(lock.seconds_since_refresh)} ago."
+    if lock.is_unanswered:
+        return f"Waiting: “{title}” by {owner}, for {text.format_duration(lock.state_age)}."
     return f"Running: “{title}” by {owner}, for {text.format_duration(lock.age)}."
 
 
@@ -131,9 +184,9 @@ def _advise_on_lock(lock: Lock, read_only: bool, hints: HintStyle) -> str:
         return f"Continue it ({resume}), or abandon it ({abandon})."
     if lock.end_reason:
         return "No action needed: your next procedure takes over the lock."
-    if lock.is_stale:
+    if lock.may_be_broken:
         return "Contact its owner. Your next procedure will offer to break the lock."
-    if lock.seconds_since_refresh > LOCK_INACTIVE_SECONDS:
+    if lock.is_stopped or lock.seconds_since_refresh > LOCK_INACTIVE_SECONDS:
         return (
             "Contact its owner. The lock can be broken after "
             f"{text.format_duration(LOCK_STALE_SECONDS)} of inactivity."

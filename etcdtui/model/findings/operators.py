@@ -137,8 +137,16 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
     if name == "etcd" and is_guard_blocking(view.platform.etcd_report, health):
         notes.append(EvidenceRow("Effect", "The quorum guard blocks new revisions."))
     severity, run = Severity.WARNING, find_shared_run(view)
-    if run and not run.is_interrupted and meanings and all(meaning.follows_member for meaning in meanings):
-        severity, summary = Severity.ADVICE, f"{_describe_state(operator)}, as is usual during the {run.noun}"
+    if (
+        run
+        and not run.lock.is_interrupted
+        and meanings
+        and all(meaning.follows_member for meaning in meanings)
+    ):
+        severity, summary = (
+            Severity.ADVICE,
+            f"{_describe_state(operator)}, as is usual during the {run.lock.noun}",
+        )
     return Finding(
         FindingCode.OPERATOR_DEGRADED,
         f"operator-{name}",

@@ -14,6 +14,7 @@ from etcdtui.model.cluster.health import (
     advise_on_api_access,
 )
 from etcdtui.model.cluster.nodes import join_nodes
+from etcdtui.model.cluster.shared_run import do_emergencies_come_first
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
@@ -51,7 +52,8 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         if health.is_stalled_with_leader:
             summary = "Requests are timing out, although the members still follow a leader."
         # An interrupted run may have stopped the members on purpose, and is the first of the next steps.
-        left_locks = (f for f in check_locks(view, health) if f.code is FindingCode.LOCK_LEFT)
+        locks = () if do_emergencies_come_first(view) else check_locks(view, health)
+        left_locks = (f for f in locks if f.code is FindingCode.LOCK_LEFT)
         interrupted = next((f for f in left_locks if f.step and f.step.is_due), None)
         yield Finding(
             FindingCode.QUORUM_LOST,

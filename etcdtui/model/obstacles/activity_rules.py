@@ -21,11 +21,12 @@ def require_no_running_procedure(situation: Situation) -> Iterator[Obstacle]:
         hint = f"Waiting for {describe_unknown(late)}."
         yield Obstacle.from_missing_data("it is unknown whether a procedure is running", hint)
     locks = [lock for lock in map(view.observe_lock, view.hosts) if isinstance(lock, Lock)]
+    locks += [lock.paused for lock in locks if lock.paused]
     # A run may hold a lock on several hosts. Keep the one that was refreshed last.
     locks.sort(key=lambda lock: lock.seconds_since_refresh)
     for lock in {lock.run: lock for lock in reversed(locks)}.values():
         description = lock.description.removesuffix(".")
-        if lock.end_reason or lock.is_stale:
+        if lock.is_interrupted:
             yield Obstacle.from_warning(Refusal.UNFINISHED_RUN, f"a procedure was interrupted: {description}")
         else:
             yield Obstacle(Refusal.BUSY, f"a procedure is running: {description}", _WAIT_HINT)

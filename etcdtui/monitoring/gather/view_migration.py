@@ -11,7 +11,7 @@ from typing import Any
 
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import BackupCopy
-from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.lock import Lock, RunProgress
 from etcdtui.model.cluster.measurements.log_review import LogReview
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.cluster.platform_facts import PlatformFacts
@@ -89,6 +89,13 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
     3: (
         Added(ClusterView, "former_name", ""),
         Added(HostView, "former_name", ""),
+        Added(Lock, "paused", None),
+        Added(RunProgress, "state", "UNKNOWN"),
+        Added(RunProgress, "state_since", 0),
+        Added(RunProgress, "state_seconds", 0.0),
+        Added(RunProgress, "earlier_pause_seconds", 0.0),
+        Added(RunProgress, "changed_nodes", None),
+        Added(RunProgress, "awaits_members", False),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Any
 
 from etcdtui.errors import EtcdTuiError
@@ -33,6 +34,7 @@ from etcdtui.procedures.engine.step_outcome import (
     raise_for_answer,
 )
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
+from etcdtui.remote.runner import Runner
 from etcdtui.text import format_duration
 
 READING_CLUSTER_MESSAGE = "Reading the state of the cluster"
@@ -46,6 +48,11 @@ class RunContext:
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._cluster, name)  # everything that ``ClusterAccess`` declares
+
+    def with_runners(self, get_runner: Callable[[str], Runner]) -> RunContext:
+        context = RunContext(self._cluster, self._history)
+        vars(context)["runner"] = get_runner
+        return context
 
     def get_step_output(self, step: str) -> str:
         return self.get_step_history(step).last_output

@@ -20,6 +20,7 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.answers import Mailbox
 from etcdtui.procedures.engine.api_writes import run_api_writes
 from etcdtui.procedures.engine.checks import Checker, RunContext
+from etcdtui.procedures.engine.cluster_changes import has_changed_cluster
 from etcdtui.procedures.engine.events import Event, Finished, UserAnswer
 from etcdtui.procedures.engine.executor import Executor
 from etcdtui.procedures.engine.finished_runs import keep_finished_run
@@ -28,6 +29,7 @@ from etcdtui.procedures.engine.history import StepHistory, build_history
 from etcdtui.procedures.engine.item_groups import read_item_groups
 from etcdtui.procedures.engine.jobs.job_cleanup import clean_up_job_records
 from etcdtui.procedures.engine.jobs.job_follower import CommandOutcome, JobBackend, describe_command_failure
+from etcdtui.procedures.engine.late_gate import find_pause_to_confirm, make_late_gate
 from etcdtui.procedures.engine.locking.locks import RunLocks
 from etcdtui.procedures.engine.procedure import (
     ALREADY_DONE_FACT,
@@ -47,6 +49,7 @@ from etcdtui.procedures.engine.step_guard import StepGuard
 from etcdtui.procedures.engine.step_outcome import (
     AlreadyDone,
     EndRun,
+    GateRejected,
     Retry,
     SameAttempt,
     Skipped,
@@ -164,7 +167,9 @@ class _StepSequence:
         self._checker = Checker(session, RunContext(cluster, session.history))
         self._locks = RunLocks(procedure, cluster, session, journal)
         self._guard = StepGuard(procedure, session, self._checker, self._locks)
-        self._executor = Executor(procedure.id, session, jobs, self._checker.context)
+        self._executor = Executor(
+            procedure.id, session, jobs, self._checker.context, self._locks.guard_runner
+        )
         self._current_step: Step | None = None
         self._work_result = CheckResult(True, "")  # result of the last LocalWork or ApiWrites
 
@@ -177,7 +182,7 @@ class _StepSequence:
             self._guard.close_watches()
         if finished.ending is Ending.DONE:
             keep_finished_run(self._procedure, self._cluster, self._session.history)
-        return self._locks.release(finished)
+        return self._locks.release(finished, has_open_job=bool(self._busy_host))
 
     def _append_changes(self, finished: Finished) -> Finished:
         """If the run ended early, append a description of the changes made so far to its message."""
@@ -196,6 +201,8 @@ class _StepSequence:
         """Run the remaining steps, and turn every way in which they can end into the run's result."""
         try:
             return self._make_done_result(self._run_all_steps())
+        except GateRejected as end:
+            return self._end_unchanged_run() or end.finished
         except EndRun as end:
             return end.finished
         except LeftRunning:
@@ -410,6 +417,10 @@ class _StepSequence:
     def _check_and_confirm(self, step: Step, step_history: StepHistory) -> None:
         """Check the step and get its confirmation. If that was asked for, check again."""
         self._enforce_checks(step, step_history)
+        if late_gate := self._resolve_late_gate(step):
+            confirm_gate(self._session, step, late_gate)
+            self._checker.invalidate_refresh()
+            self._enforce_checks(step, step_history)
         since_checks = Stopwatch(self._session.runtime)
         gate = self._resolve_gate(step)
         while gate.kind is not GateKind.NONE:
@@ -424,6 +435,15 @@ class _StepSequence:
                 break
         if since_checks.seconds > self._session.intervals.max_precheck_age:
             self._enforce_checks(step, step_history)
+
+    def _resolve_late_gate(self, step: Step) -> Gate | None:
+        procedure, history = self._procedure, self._session.history
+        pause = find_pause_to_confirm(procedure, step, history, self._cluster.view())
+        if pause is None:
+            return None
+        return self._resolve_gate(
+            replace(step, action=None, make_gate=partial(make_late_gate, procedure, step, history, pause))
+        )
 
     def _resolve_gate(self, step: Step) -> Gate:
         try:
@@ -461,10 +481,22 @@ class _StepSequence:
             raise EndRun(Ending.STOPPED, f"{message} {format_key(WriteKey.RESUME)} offers to run it again.")
         raise EndRun(Ending.CANCELLED, message)
 
+    def _end_unchanged_run(self) -> Finished | None:
+        """End a run that its user has stopped for good, if it has only prepared. Otherwise, return None."""
+        procedure, step = self._procedure, self._current_step
+        if step is None or not procedure.needs_locks or self._busy_host:
+            return None
+        if has_changed_cluster(procedure, self._session.history):
+            return None
+        with suppress(JournalError):
+            self._session.set_step_state(step, StepState.CANCELLED, "Stopped.")
+        self._clean_up_jobs()
+        return Finished(Ending.CANCELLED, f"Stopped at “{step.title}”. The cluster is unchanged.")
+
     def _make_cancelled_result(self) -> Finished:
         if not self._session.history.has_side_effects:
             return Finished(Ending.CANCELLED, "Stopped. Nothing has run.")
-        return Finished(
+        return self._end_unchanged_run() or Finished(
             Ending.STOPPED, f"Stopped. Completed steps are not undone. {self._describe_position()}".strip()
         )
 

@@ -23,6 +23,7 @@ class UserAnswer:
     choice: UserChoice
     text: str = ""
     step: str = ""
+    is_automatic: bool = False  # nobody was there to decide
 
 
 @dataclass(frozen=True, slots=True)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable
+from functools import partial
 
 from etcdtui.errors import ConnectionDropped, EtcdTuiError, KubeletUnreachable, PodMissing, Unreachable
 from etcdtui.guidance.check_result import CheckResult
@@ -22,6 +23,7 @@ from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import prompt_after_failure, prompt_after_unknown_result
 from etcdtui.procedures.journal.reader import JournalError
 from etcdtui.procedures.states import StepState
+from etcdtui.remote.runner import Runner
 
 
 class Executor:
@@ -30,13 +32,21 @@ class Executor:
     After a failure it asks the user what to do, and raises the StepOutcome for their answer.
     """
 
-    def __init__(self, procedure_id: str, session: RunSession, jobs: JobBackend, context: RunContext) -> None:
+    def __init__(
+        self,
+        procedure_id: str,
+        session: RunSession,
+        jobs: JobBackend,
+        context: RunContext,
+        guard_runner: Callable[[Step, str], Runner],
+    ) -> None:
+        self._guard_runner = guard_runner
         self._procedure_id, self._session, self._jobs, self._context = procedure_id, session, jobs, context
 
     def run_command(self, step: Step, timeout: float) -> CommandOutcome:
         """Run a short command to its end."""
         session = self._session
-        runner = self._context.runner(step.host)
+        runner = self._guard_runner(step, step.host)
         session.start_step_clock()
         session.set_step_state(step, StepState.RUNNING)
         session.write_entry("command", step, host=step.host, argv=list(step.argv))
@@ -79,9 +89,10 @@ class Executor:
         session.set_step_state(step, StepState.RUNNING)
         facts = {"passing": True} if step.transient else {}  # the journal's word for transient
         session.write_entry("work", step, **facts)
+        context = self._context.with_runners(partial(self._guard_runner, step))
         while True:
             try:
-                result = Worker(session, self._context, step, may_continue).run(work)
+                result = Worker(session, context, step, may_continue).run(work)
             except ChecksOutdated:
                 repeat_checks()
                 continue
@@ -156,4 +167,6 @@ class Executor:
     def _make_follower(self, step: Step, step_history: StepHistory) -> JobFollower:
         job = make_job(self._procedure_id, step, step_history.attempt, step_history.job_id)
         runner = self._context.runner(step.host)
-        return JobFollower(self._session, self._jobs, runner, step, job, self._context)
+        return JobFollower(
+            self._session, self._jobs, runner, step, job, self._context, self._guard_runner(step, step.host)
+        )

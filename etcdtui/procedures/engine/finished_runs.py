@@ -40,7 +40,7 @@ def keep_finished_run(procedure: Procedure, cluster: ClusterAccess, history: Run
     """Store the run on the hosts that it has locked. A failure does not change its result."""
     if not get_kind(procedure.kind).attended:
         return
-    publisher = RunPublisher(procedure, history)
+    publisher = RunPublisher(procedure, history, cluster.now)
     publisher.note_hosts(cluster.view())
     _, _, record = publisher.pack(()).partition(b"\n")
     started_at, who = history.entries[0].at, get_current_process()

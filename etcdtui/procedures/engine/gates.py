@@ -6,7 +6,7 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.procedure import Gate, Step
 from etcdtui.procedures.engine.session import RunSession
-from etcdtui.procedures.engine.step_outcome import Declined, EndRun
+from etcdtui.procedures.engine.step_outcome import Declined, EndRun, GateRejected
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.text import sanitize
 
@@ -22,7 +22,7 @@ def confirm_gate(session: RunSession, step: Step, gate: Gate) -> None:
     while True:
         answer = session.prompt(step, StepState.WAITING, prompt, choices, gate)
         if answer.choice is UserChoice.STOP:
-            raise _stop_before(session, step)
+            raise _stop_before(session, step, EndRun if answer.is_automatic else GateRejected)
         if answer.choice is UserChoice.NO:
             raise Declined
         if gate.kind is not GateKind.PHRASE or answer.text.strip() == gate.phrase:
@@ -33,10 +33,10 @@ def confirm_gate(session: RunSession, step: Step, gate: Gate) -> None:
         session.write_entry("accepted", step, values=dict(gate.accepts))
 
 
-def _stop_before(session: RunSession, step: Step) -> EndRun:
+def _stop_before(session: RunSession, step: Step, outcome: type[EndRun]) -> EndRun:
     """Return the ending for a user who stops at a gate. It is resumable if anything has run."""
     if session.history.has_side_effects:
-        return EndRun(
+        return outcome(
             Ending.STOPPED,
             f"Stopped before “{step.title}”. {format_key(WriteKey.RESUME)} continues from there.",
         )

@@ -507,6 +507,13 @@ class Procedure:
     retired_hosts: tuple[str, ...] = ()  # gone once it is done, so that their locks do not matter
     planned_voters: int = 0  # the size that it aims at
     keep_off: tuple[str, ...] = ()  # the nodes that nobody may switch on meanwhile
+    replaced_nodes: tuple[str, ...] = ()  # those whose member it removes or adds
+    preparation: frozenset[str] = frozenset()  # keys of steps that write only its own files
+    inherits_changes: bool = False  # it starts from what an unfinished run has left
+    # The keys of the step that confirms a loss of data, and of the one that brings it about
+    confirmation: str = ""
+    irreversible_step: str = ""
+    cured_cause: str = ""  # of a member's repair
     debug_pods: Mapping[str, str] = field(default_factory=dict)  # host -> node
     # Describes what an early end leaves changed, and how to undo it.
     describe_changes: Callable[[Procedure, RunHistory], str] | None = field(default=None, compare=False)

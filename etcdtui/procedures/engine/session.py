@@ -90,6 +90,7 @@ class RunSession:
         self.runtime = runtime
         self.intervals = intervals
         self.answer_count = 0
+        self.on_prompt: Callable[[], None] = lambda: None
         self._emit, self._now = emit, now
         self._output_chars = 0
         self._step_started = self.runtime.monotonic()
@@ -276,6 +277,7 @@ class RunSession:
         """Ask a question without waiting for the answer. Answers to earlier questions are dropped."""
         self.mailbox.clear_answers()
         self.set_step_state(step, state, message, choices, gate=gate)
+        self.on_prompt()
 
     def accept_answer(
         self, step: Step, state: StepState, answer: UserAnswer, choices: tuple[UserChoice, ...]

@@ -76,6 +76,10 @@ class EndRun(StepOutcome):
         self.finished = Finished(ending, message, code=code)
 
 
+class GateRejected(EndRun):
+    """The user said no at a gate that the run must pass."""
+
+
 def build_choices(step: Step, *leading: UserChoice) -> tuple[UserChoice, ...]:
     """Return the ``leading`` choices, then SKIP if the step allows it, and then STOP."""
     if step.skippable:

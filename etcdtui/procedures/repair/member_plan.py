@@ -174,6 +174,7 @@ def build(
         ),
         conditions=get_repair_strategy(decision.cause).make_conditions(decision, changing_keys),
         noun="repair",
+        cured_cause=decision.cause,
     )
 
 

@@ -449,6 +449,7 @@ def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple
             member.host for member in decisions if member.platform.rebuild is not MachineReplacement.NONE
         ),
         planned_voters=decisions[0].platform.lasting_size,
+        replaced_nodes=tuple(member.target.name or member.host or member.name for member in decisions),
         action=verb,
         noun=noun,
     )

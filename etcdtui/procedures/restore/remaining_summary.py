@@ -7,6 +7,7 @@ from etcdtui.procedures.restore.chosen_backup import add_verified_facts
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.outage import API_STEP_KEY, describe_expected_outage
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
+from etcdtui.procedures.restore.steps.checks.stale_watches import describe_current_loss, describe_loss
 from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
 from etcdtui.procedures.restore.steps.usual_pod import REPLACE_STEP_KEY
 from etcdtui.procedures.restore.undo.undo_plan import UndoDecision
@@ -23,6 +24,11 @@ def summarize_remaining(procedure: Procedure, context: StepContext) -> LabelledL
     current = {"Down": _describe_remaining_outage(procedure, decision, context, open_keys)}
     if isinstance(decision, RestoreDecision):
         current["Backup"] = f"{decision.backup.when}, {add_verified_facts(decision, context).backup_state}"
+        if decision.may_have_had_quorum and not decision.old_data:  # it has kept writing since the plan
+            is_counted = context.get_fact("safe", "revision") is not None
+            current["Lost"] = (
+                describe_current_loss(decision, context) if is_counted else describe_loss(decision, 0)
+            )
         if open_keys.isdisjoint(step.key for step in make_ovn_restart_steps(decision)):
             current["Network"] = ""
     rows = ((label, current.get(label, text)) for label, text in procedure.summary)

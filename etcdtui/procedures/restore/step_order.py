@@ -7,7 +7,8 @@ those declarations. With ``added_later``, a restore that was started without the
 from __future__ import annotations
 
 from collections.abc import Iterator
-from itertools import chain
+from dataclasses import replace
+from itertools import chain, takewhile
 
 from etcdtui.procedures.accept_steps import make_accept_risk_step
 from etcdtui.procedures.engine.procedure import Procedure, Step
@@ -26,6 +27,7 @@ from etcdtui.procedures.restore.phases import (
 )
 from etcdtui.procedures.restore.questions import merge_questions
 from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.bring_up_api import make_bring_up_steps
 from etcdtui.procedures.restore.steps.checks.check_hosts import (
@@ -157,7 +159,7 @@ def make_restore_procedure(
 ) -> Procedure:
     """Return the procedure with these steps. ``source_row`` is the summary row that says what is restored."""
     skipped = decision.backup.skipped if isinstance(decision, RestoreDecision) else ""
-    return add_change_report(
+    return mark_restore_stages(
         Procedure(
             kind,
             procedure_id,
@@ -181,4 +183,17 @@ def make_restore_procedure(
             noun="restore",
             keep_off=tuple(node.node or node.host for node in decision.powered_off_others),
         )
+    )
+
+
+def mark_restore_stages(procedure: Procedure) -> Procedure:
+    """Tell the engine where a restore or an undo asks, first stops a pod, and gives up data."""
+    preparation = takewhile(
+        lambda step: not any(change.path for change in step.changes or ()), procedure.steps
+    )
+    return replace(
+        add_change_report(procedure),
+        preparation=frozenset(step.key for step in preparation),
+        confirmation="begin",
+        irreversible_step=SCRIPT_STEP_KEY,
     )

@@ -1,15 +1,17 @@
 # shellcheck shell=sh disable=SC2046
-# Arguments: DIRECTORY ID REST THEIRS STALE SIZE HEIR
+# Arguments: DIRECTORY ID REST THEIRS STALE SIZE MODE MARK
 # Replaces the lock of run THEIRS, if it has been silent for more than STALE seconds; without STALE always.
+# It need not be silent while its progress contains MARK.
 # Only one process at a time, so that none removes a lock that another has just taken. One that was killed
 # does not block others for long.
-# With HEIR, run ID continues THEIRS, which must still have the lock and can never take it again.
+# In MODE heir, run ID continues THEIRS, which must still have the lock and can never take it again.
+# In MODE borrow, THEIRS gets the lock back when run ID releases it.
 . ./common.sh
 
-d=$1; id=$2; rest=$3; theirs=$4; stale=$5; size=$6; heir=$7
+d=$1; id=$2; rest=$3; theirs=$4; stale=$5; size=$6; mode=$7; mark=$8
 ours
 f=$d/lock
-[ -z "$heir" ] || there || answer gone
+[ "$mode" != heir ] || there || answer gone
 # The record comes first, so that a lost connection leaves THEIRS as it was.
 trap '[ -z "$s" ] || rm -f "$s"' EXIT
 receive
@@ -25,16 +27,20 @@ trap 'rmdir "$b"; [ -z "$s" ] || rm -f "$s"' EXIT
 if there; then
   is "$theirs" "$f" || answer held
   set -- $(stamp | cut -d ' ' -f 1,2)
+  if [ -n "$mark" ]; then case $(stamp) in *"$mark"*) stale=;; esac; fi
   [ -z "$stale" ] || [ $(($1 - $2)) -gt "$stale" ] || answer held
   # A lock that names its run is a file: replaced in one step, it is never free.
   if [ -n "$theirs" ]; then
     new
-    [ -z "$heir" ] || ln -f "$n" "$f.lost.$theirs" || { rm -f "$n"; failed; }
+    case $mode in
+      heir) ln -f "$n" "$f.lost.$theirs";;
+      borrow) rm -f "$f.paused"; ln "$f" "$f.paused";;
+    esac || { rm -f "$n"; failed; }
     mv -f "$n" "$f" || { rm -f "$n"; exit 1; }
     share
     answer taken
   fi
   remove "" || { there && answer held; }
 fi
-[ -z "$heir" ] || answer gone
+[ "$mode" != heir ] || answer gone
 take

@@ -27,7 +27,15 @@ receive() {
 # share: stores that input beside the lock. After a failure, no file is safer than an outdated one.
 share() {
   receive
-  if [ -f "$s" ]; then mv -f "$s" "$f.run"; elif [ -n "$s" ]; then rm -f "$f.run"; fi
+  if is "$id" "$f"; then locate_shared "$f"; elif paused "$id"; then r=$f.run; else rm -f "$s"; return 0; fi
+  if [ -f "$s" ]; then mv -f "$s" "$r"; elif [ -n "$s" ]; then rm -f "$r"; fi
+}
+# paused: whether a repair has borrowed the lock of run $1.
+paused() { regular "$f" && regular "$f.paused" && is "$1" "$f.paused" && grep -qF "\"paused\": \"$1\"" "$f"; }
+# keep: if run $id has the lock or has lent it, refreshes it and ends the script.
+keep() {
+  if is "$id" "$f" && touch -c "$f" 2>/dev/null; then share; answer mine; fi
+  if paused "$id" && touch -c "$f.paused"; then share; answer held; fi
 }
 # remove: removes the lock of run $1; fails if it belongs to another one meanwhile.
 remove() {
@@ -52,7 +60,7 @@ take() {
     if there; then break; fi
   done
   rm -f "$n"
-  if is "$id" "$f" && touch -c "$f" 2>/dev/null; then share; answer mine; fi
+  keep
   if there; then answer held; fi
   echo "${why:-it cannot be linked}" >&2
   exit 1

@@ -6,6 +6,6 @@ d=$1; id=$2; size=$3
 ours
 f=$d/lock
 fence
-if is "$id" "$f" && touch -c "$f"; then share; answer mine; fi
+keep
 if there; then answer held; fi
 answer gone

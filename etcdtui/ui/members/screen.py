@@ -127,7 +127,7 @@ class MemberScreen(DocumentScreen):
             self._start_probe()
 
     def action_fix(self) -> None:
-        self.app.controller.plan(lambda: requests.make_repair_request(self.member_id))
+        self.app.controller.plan_repair(lambda: requests.make_repair_request(self.member_id))
 
     def action_replace(self) -> None:
         self.app.post_message(ReplaceRequested(self.member_id))

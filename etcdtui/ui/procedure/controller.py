@@ -13,6 +13,7 @@ from typing import TYPE_CHECKING
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.measurements import history
+from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp, BaseScreen
@@ -47,6 +48,7 @@ class ProcedureController:
         self._planning = False
         self._started: list[Procedure] = []
         self._result_unseen = False  # the run finished while its screen was closed
+        self._plan_after_pause: Callable[[], PlanRequest] | None = None
         self.interrupted = InterruptedRuns(app, self)
 
     @property
@@ -118,6 +120,43 @@ class ProcedureController:
                 partial(self._handle_planning_error, plan_again=plan_again, handle_error=handle_error),
                 name="plan",
             )
+
+    def plan_repair(self, make_request: Callable[[], PlanRequest]) -> None:
+        """Work like ``plan``, but offer to pause a restore or a replacement that is waiting."""
+        from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
+
+        run = self.run
+        if run is None or not self._can_pause(run):
+            self.plan(make_request)
+            return
+
+        def handle_choice(choice: str | None) -> None:
+            if choice != "pause":
+                return
+            if run.handle is not None and self._can_pause(run):
+                self._plan_after_pause = make_request
+                run.handle.leave()
+            else:
+                self.plan(make_request)
+
+        noun = run.procedure.noun
+        question = QuestionScreen(
+            f"“{run.procedure.title}” is waiting.",
+            (f"A repair can run while the {noun} is paused. Continue it afterwards with :resume.",),
+            (
+                AnswerOption("stay", "esc", "Keep running"),
+                AnswerOption("pause", "p", "Pause and plan the repair"),
+            ),
+            title=f"Pause the {noun}?",
+        )
+        self.app.push_screen(question, handle_choice)
+
+    @staticmethod
+    def _can_pause(run: DisplayedRun) -> bool:
+        step = run.current_step
+        if step is None or not (run.is_running and get_kind(run.procedure.kind).attended):
+            return False
+        return run.records[step.key].state is not StepState.RUNNING or not step.needs_condition
 
     def show_screen(self) -> None:
         from etcdtui.ui.procedure.screen import ProcedureScreen
@@ -207,6 +246,9 @@ class ProcedureController:
             self._result_unseen = not self._find_procedure_screen()
             if run.finished.ending is not Ending.DONE:
                 self._read_changes(run)
+            if make_request := self._plan_after_pause:
+                self._plan_after_pause = None
+                self.plan(make_request)
         self._update_screens()
         return not was_finished and run is not None and run.finished is not None
 

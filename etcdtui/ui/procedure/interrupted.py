@@ -117,12 +117,40 @@ class InterruptedRuns:
 
     def _show_next_offer(self) -> None:
         offer = self._offers.pop(0)
+        if offer.run.takeover_phrase:
+            self._ask_to_take_over(offer.run)
+        elif offer.run.should_close and not self.app.cluster.read_only:
+            self._ask_to_close(offer)
+        else:
+            self._show_run(offer)
+
+    def _show_run(self, offer: _Offer) -> None:
         if offer.plan is not None:
             self._pages.show_plan(offer.plan)
-        elif offer.run.takeover_phrase:
-            self._ask_to_take_over(offer.run)
         else:
             self._explain_refusal(offer)
+
+    def _ask_to_close(self, offer: _Offer) -> None:
+        from etcdtui.procedures.interruptions import CLOSE_REASON
+        from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
+
+        def handle_choice(choice: str | None) -> None:
+            if choice == "close":
+                self._abandon(offer.run, CLOSE_REASON, "The run is closed.")
+            elif choice == "show":
+                self._show_run(offer)
+
+        options = (
+            AnswerOption("leave", "esc", "Decide later"),
+            AnswerOption("close", "c", "Close the run"),
+            AnswerOption("show", "s", "Show what remains"),
+        )
+        advice = (
+            "Every member is healthy, so it may have been finished by hand. "
+            "Closing it frees its lock, and leaves out its remaining steps."
+        )
+        question = QuestionScreen(offer.run.message, (advice,), options, title="Close this run?")
+        self.app.push_screen(question, handle_choice)
 
     def _explain_refusal(self, offer: _Offer) -> None:
         from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
@@ -180,22 +208,25 @@ class InterruptedRuns:
         """Ask for a reason, and abandon the run."""
         from etcdtui.ui.dialogs.reason import ReasonScreen
 
-        def report_abandoned(_: object) -> None:
-            if run.can_undo:
-                message = "The files that it moved stay where they are. Use :undo to move them back."
-                self.app.notify(message, timeout=12, markup=False)
-            self._finish_work()
-
         def handle_reason(reason: str | None) -> None:
             if reason:
-                self._is_working = True
-                self._pages.close_screen()
-                run_in_background(
-                    self.app,
-                    lambda: self.procedures.abandon(run, reason),
-                    report_abandoned,
-                    self._show_error,
-                    name="abandon",
-                )
+                notice = "The files that it moved stay where they are. Use :undo to move them back."
+                self._abandon(run, reason, notice if run.can_undo else "")
 
         self.app.push_screen(ReasonScreen("Why abandon it?", run.message), handle_reason)
+
+    def _abandon(self, run: InterruptedRun, reason: str, notice: str) -> None:
+        def report_abandoned(_: object) -> None:
+            if notice:
+                self.app.notify(notice, timeout=12, markup=False)
+            self._finish_work()
+
+        self._is_working = True
+        self._pages.close_screen()
+        run_in_background(
+            self.app,
+            lambda: self.procedures.abandon(run, reason),
+            report_abandoned,
+            self._show_error,
+            name="abandon",
+        )

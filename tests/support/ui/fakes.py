@@ -550,6 +550,9 @@ class FakeHandle:
     def cancel(self) -> None:
         self.cancelled = True
 
+    def leave(self) -> None:
+        self.emit(Finished(Ending.STOPPED, "Left the run."))
+
 
 @dataclass
 class FakeInterruptedRun:
@@ -561,6 +564,7 @@ class FakeInterruptedRun:
     can_undo: bool = False
     holds_lock: bool = False
     takeover_phrase: str = ""
+    should_close: bool = False
 
 
 @dataclass

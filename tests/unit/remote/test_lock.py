@@ -16,10 +16,10 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.errors import CommandFailed, ConfigError, UnexpectedOutput
+from etcdtui.errors import CommandFailed, ConfigError, NotAllowed, UnexpectedOutput
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health_rules import assess_cluster_health
-from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock, RunProgress
+from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock, RunProgress, RunState
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.all_rules import collect_findings
 from etcdtui.model.findings.finding import Finding, Severity
@@ -28,11 +28,12 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.openshift.host.host_clock import RequestTimes
 from etcdtui.openshift.host.host_output import parse_full_probe
 from etcdtui.openshift.host.host_scripts import build_full_probe_script
-from etcdtui.openshift.host.lock_state import format_progress, parse_lock
+from etcdtui.openshift.host.lock_state import format_progress, format_state_mark, parse_lock
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote import lock
 from etcdtui.remote.local import LocalRunner
 from etcdtui.remote.lock import LockClaim, LockResult
+from etcdtui.remote.lock_guard import GuardedRunner
 from etcdtui.remote.runner import CommandResult
 from tests.support.clusters.views import NOW, make_healthy_view, make_host_view
 from tests.support.restore.builders import make_view_without_quorum
@@ -420,3 +421,69 @@ def test_takeover_that_loses_its_connection_changes_nothing(runner, layout: Layo
         lock.inherit_lock(runner, layout, JOHN, JANE.run, WAIT_TIMEOUT, b"{}\nnew")
     assert lock.read_lock(runner, layout, JANE.run, WAIT_TIMEOUT).record == b"old"
     assert sorted(os.listdir(layout.jobs)) == ["lock", "lock.run"]
+
+
+REPAIR = LockClaim("repair-1", "john@desk", "Repair m2", "prod")
+ASKING = RunProgress("Remove m3", state=RunState.ASKING, state_since=7, changed_nodes=("m3",))
+
+
+def publish(runner, layout, claim, progress=ASKING):
+    return lock.acquire_lock(runner, layout, claim, WAIT_TIMEOUT, format_progress(claim.run, progress))
+
+
+def test_borrowed_lock_shows_both_runs_and_returns_with_the_newest_progress(runner, layout):
+    publish(runner, layout, JANE)
+    assert lock.borrow_lock(runner, layout, REPAIR, JANE.run, WAIT_TIMEOUT).lock.paused.progress == ASKING
+    assert publish(runner, layout, REPAIR, replace(ASKING, step="Delete")).result is LockResult.MINE
+    changing = replace(ASKING, state=RunState.CHANGING)
+    reply = publish(runner, layout, JANE, changing)
+    assert (reply.result, reply.lock.progress.step) == (LockResult.HELD, "Delete")
+    returned = lock.release_lock(runner, layout, REPAIR.run, WAIT_TIMEOUT).lock
+    assert (returned.run, returned.progress, returned.paused) == (JANE.run, changing, None)
+    assert sorted(os.listdir(layout.jobs)) == ["lock", "lock.run"]
+
+
+def test_run_that_ends_during_a_repair_does_not_get_its_lock_back(runner, layout):
+    publish(runner, layout, JANE)
+    lock.borrow_lock(runner, layout, REPAIR, JANE.run, WAIT_TIMEOUT)
+    assert lock.release_lock(runner, layout, JANE.run, WAIT_TIMEOUT).lock.run == REPAIR.run
+    lock.release_lock(runner, layout, REPAIR.run, WAIT_TIMEOUT)
+    assert not os.listdir(layout.jobs)
+
+
+def test_paused_run_is_forgotten_when_the_lock_of_its_repair_is_replaced(runner, layout):
+    publish(runner, layout, JANE)
+    lock.borrow_lock(runner, layout, REPAIR, JANE.run, WAIT_TIMEOUT)
+    assert lock.take_over_lock(runner, layout, JOHN, REPAIR.run, WAIT_TIMEOUT).lock.paused is None
+    assert lock.release_lock(runner, layout, JOHN.run, WAIT_TIMEOUT).result is LockResult.GONE
+
+
+@pytest.mark.parametrize(("since", "result"), [(7, LockResult.TAKEN), (70, LockResult.HELD)])
+def test_fresh_lock_is_inherited_only_at_the_same_question(runner, layout, since, result):
+    publish(runner, layout, JANE, replace(ASKING, state_since=since))
+    mark = format_state_mark(ASKING)
+    assert lock.inherit_lock(runner, layout, JOHN, JANE.run, WAIT_TIMEOUT, b"", mark).result is result
+
+
+def test_guarded_command_runs_only_while_its_run_has_the_lock(runner, layout):
+    def run_guarded(claim, *, is_locked=True):
+        guarded = GuardedRunner(runner, layout, claim.run, is_locked, lambda: None)
+        try:
+            return guarded.run(("cat",), timeout=WAIT_TIMEOUT, stdin=b"input").stdout
+        except NotAllowed:
+            return None
+
+    assert (run_guarded(JANE), run_guarded(JANE, is_locked=False)) == (None, b"input")
+    publish(runner, layout, JANE)
+    assert (run_guarded(JANE), run_guarded(JOHN)) == (b"input", None)
+    lock.inherit_lock(runner, layout, JOHN, JANE.run, WAIT_TIMEOUT, b"", format_state_mark(ASKING))
+    lock.release_lock(runner, layout, JOHN.run, WAIT_TIMEOUT)
+    assert run_guarded(JANE, is_locked=False) is None
+
+
+@pytest.mark.parametrize(
+    "damage", [{"state": "newer"}, {"changed": "m3"}, {"state_seconds": 1e999}, {"state_since": None}]
+)
+def test_unreadable_state_is_unknown_and_keeps_the_other_progress(damage):
+    progress = json.dumps(json.loads(format_progress("r", ASKING)) | damage)
+    assert parse_lock(f'9 9 {{"run": "r", "since": 1}} {progress}').progress == RunProgress("Remove m3")

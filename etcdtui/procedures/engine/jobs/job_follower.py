@@ -159,7 +159,9 @@ class JobFollower:
         step: Step,
         job: Job,
         context: StepContext | None = None,
+        guarded_runner: Runner | None = None,
     ) -> None:
+        self._guarded_runner = guarded_runner or runner  # to start and to cancel the job
         self._session, self._jobs, self._runner = session, jobs, runner
         self._step, self._job = step, job
         action = step.action
@@ -230,7 +232,7 @@ class JobFollower:
         timeout = self._session.intervals.request_timeout
         self._session.run_with_progress(
             self._step,
-            lambda: self._jobs.start_job(self._runner, self._job, timeout),
+            lambda: self._jobs.start_job(self._guarded_runner, self._job, timeout),
             "Starting the command",
             interruptible=False,
         )
@@ -393,7 +395,7 @@ class JobFollower:
         session.write_entry("cancelling", step)
         session.set_step_state(step, StepState.RUNNING, f"Stopping the command on {step.host} …")
         self._retry_until_reachable(
-            lambda: self._jobs.cancel_job(self._runner, self._job, session.intervals.cancel_timeout),
+            lambda: self._jobs.cancel_job(self._guarded_runner, self._job, session.intervals.cancel_timeout),
             "Stopping the command",
         )
         state = self._retry_until_reachable(self._fetch_state, "Reading its final output")

@@ -29,6 +29,8 @@ def explain_run_end(journal: Journal, run_id: str) -> str:
 
 def explain_lock(journal: Journal, lock: Lock) -> Lock:
     """Return ``lock`` with what this machine's journal knows about its run."""
+    if lock.paused:
+        lock = replace(lock, paused=explain_lock(journal, lock.paused))
     with suppress(JournalError):
         run = journal.read_run(lock.run)
         recovery_key: WriteKey | None = None

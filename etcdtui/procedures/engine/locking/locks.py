@@ -8,8 +8,7 @@ the repair of the others.
 
 from __future__ import annotations
 
-import shlex
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager, suppress
 from dataclasses import dataclass, field, replace
 from functools import partial
@@ -18,31 +17,32 @@ from typing import TypeVar
 from etcdtui.config.operator_process import get_current_process
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.lock import Lock
-from etcdtui.model.cluster.shared_run import find_shared_run
-from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS
+from etcdtui.model.cluster.lock import Lock, RunState
+from etcdtui.openshift.host.lock_state import format_state_mark
 from etcdtui.parallel import Failure, Outcome, Value, call_for_each
+from etcdtui.procedures.engine.cluster_changes import has_changed_cluster
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.engine.history import build_history
-from etcdtui.procedures.engine.jobs.job_follower import is_job_of_run
 from etcdtui.procedures.engine.jobs.unfinished_jobs import describe_known_running_job, list_unfinished_jobs
-from etcdtui.procedures.engine.locking.leftover_locks import explain_run_end
+from etcdtui.procedures.engine.locking.borrowing import can_be_paused, is_compatible, must_be_returned
+from etcdtui.procedures.engine.locking.leftover_locks import explain_lock
+from etcdtui.procedures.engine.locking.lock_conflict import LockConflict
 from etcdtui.procedures.engine.locking.shared_record import RunPublisher
 from etcdtui.procedures.engine.procedure import ClusterAccess, ManualTask, Procedure, Step
 from etcdtui.procedures.engine.session import RunSession
-from etcdtui.procedures.engine.step_outcome import EndRun, Retry
+from etcdtui.procedures.engine.step_outcome import EndRun
 from etcdtui.procedures.journal.reader import JournalError, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import get_kind
-from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.procedures.states import Ending
 from etcdtui.remote import lock
 from etcdtui.remote.lock import LockClaim, LockReply, LockResult
+from etcdtui.remote.lock_guard import GuardedRunner
+from etcdtui.remote.runner import Runner
 from etcdtui.text import join_with_and, sanitize
 
 T = TypeVar("T")
@@ -58,6 +58,28 @@ def release_leftover_locks(run: RunRecord, cluster: ClusterAccess) -> dict[str, 
     """
     release, hosts = partial(_release_host, cluster, run.id), sorted(build_history(run.entries).locked_hosts)
     return _list_failures(call_for_each("releasing the lock", release, hosts, runtime=cluster.runtime))
+
+
+def publish_state(
+    cluster: ClusterAccess,
+    run_id: str,
+    publisher: RunPublisher,
+    hosts: Collection[str],
+    ask_hosts: Callable[[Callable[[str], LockReply], Sequence[str]], object],
+) -> None:
+    """Tell the hosts that answer how a run has ended. On the others, its lock becomes stale."""
+    view = cluster.view()
+    publisher.note_hosts(view)
+    usable = (host for host in view.hosts if host.link.problem is None and host.access_method.has_host_access)
+    names = [host.name for host in usable if host.name in hosts]
+    shared = publisher.pack(names)
+
+    def publish_on(host: str) -> LockReply:
+        return lock.refresh_lock(
+            cluster.runner(host), cluster.get_layout(host), run_id, RELEASE_TIMEOUT, shared
+        )
+
+    ask_hosts(publish_on, names)
 
 
 def describe_takeover(successor: Lock | None) -> str:
@@ -108,14 +130,21 @@ class RunLocks:
     ) -> None:
         self._procedure, self._cluster, self._session, self._journal = procedure, cluster, session, journal
         self._held_hosts: set[str] = set()
-        self._publisher = RunPublisher(procedure, session.history)
+        self._confirmed_hosts: set[str] = set()  # by the last attempt
+        self._publisher = RunPublisher(procedure, session.history, cluster.now)
+        self._conflict = LockConflict(procedure, cluster, session, journal, self._break_lock)
+        self._paused_run = ""  # set while a host confirms that this run has borrowed its lock
+        self._has_borrowed = False
         self._takeover_message = ""  # set once a host says that the run was taken over
         self._reported_failures: dict[str, str] = {}
         self._is_displaced = False  # whether another run has locked a host
         self._request_locks: dict[str, AbstractContextManager[object]] = {}  # by host
         self._run_finished = session.runtime.make_flag()
+        self._refresh_due = session.runtime.make_flag()
         self._is_refreshing = False
+        session.on_prompt = self._refresh_due.set
         if session.history.has_side_effects:  # a resumed run must show others that it is active
+            self._refresh_due.set()
             self._start_refreshing()
 
     def acquire(self, step: Step, on_new_lock: Callable[[], None]) -> CheckResult:
@@ -130,15 +159,15 @@ class RunLocks:
         host_names = sorted({*self._list_lockable_hosts(), *({step.host} & session.history.locked_hosts)})
         if set(host_names) - session.history.locked_hosts:
             session.write_entry("lock", hosts=sorted(host_names))  # recorded before the lock exists on a host
-        self._publisher.acting = step.key
+        self._publisher.note_acting(step)
         attempt = session.run_with_progress(
             step, lambda: self._lock_all_hosts(host_names), "Locking the hosts", interruptible=False
         )
-        self._is_displaced = attempt.other_lock is not None
+        self._is_displaced = attempt.other_lock is not None and not self._is_lent(attempt.other_lock)
         if self._takeover_message:
             raise EndRun(Ending.REFUSED, self._takeover_message, Refusal.LOCKED)
         if attempt.other_lock is not None:
-            self._handle_other_lock(step, attempt.host, attempt.other_lock)
+            return self._conflict.resolve(step, attempt.host, attempt.other_lock)
         if attempt.newly_locked:
             on_new_lock()
         if self._held_hosts:
@@ -162,6 +191,17 @@ class RunLocks:
         )
         return not (attempt.other_lock or self._takeover_message) and _judge_attempt(attempt, step).allowed
 
+    def guard_runner(self, step: Step, host_name: str) -> Runner:
+        """Return the runner for a step's changes, whose host checks the lock with each command."""
+        runner = self._cluster.runner(host_name)
+        if not self._needs_locks(step) or not step.needs_condition:
+            return runner
+        layout, is_locked = self._cluster.get_layout(host_name), host_name in self._confirmed_hosts
+        return GuardedRunner(runner, layout, self._procedure.id, is_locked, self._refresh_due.set)
+
+    def _is_lent(self, other_lock: Lock | None) -> bool:
+        return other_lock is not None and other_lock.main.run == self._procedure.id
+
     def _needs_locks(self, step: Step) -> bool:
         # A transient step opens access to a host, so it has to run before that host can be locked.
         action = step.action
@@ -178,9 +218,10 @@ class RunLocks:
     def stop_refreshing(self) -> None:
         """Neither take nor refresh a lock from now on. Locks that stay on the hosts become stale."""
         self._run_finished.set()
+        self._refresh_due.set()
 
-    def release(self, finished: Finished) -> Finished:
-        """Release the locks, unless the run ended halfway and can be resumed.
+    def release(self, finished: Finished, *, has_open_job: bool = False) -> Finished:
+        """Release the locks, unless the run has left the cluster half changed and can be resumed.
 
         Return ``finished``, with a note in its message if any lock remains.
         """
@@ -195,9 +236,14 @@ class RunLocks:
             return finished
         is_half_done = finished.ending is Ending.FAILED and get_kind(self._procedure.kind).attended
         can_be_resumed = is_half_done or finished.ending is Ending.STOPPED
-        if can_be_resumed and self._session.history.has_side_effects:
+        is_needed = has_changed_cluster(self._procedure, self._session.history) and not self._has_borrowed
+        if can_be_resumed and (is_needed or has_open_job):
             if self._is_displaced:
                 return finished
+            self._publisher.end_state = RunState.FAILED if is_half_done else RunState.STOPPED
+            publish_state(
+                self._cluster, self._procedure.id, self._publisher, self._held_hosts or hosts, self._ask_hosts
+            )
             lock_note = "Its lock stays on the hosts until it is resumed or abandoned."
             return replace(finished, message=f"{finished.message} {lock_note}")
         retired_hosts = self._list_retired_hosts() if finished.ending is Ending.DONE else set()
@@ -247,7 +293,7 @@ class RunLocks:
         newly_locked: list[str] = []
         failures: dict[str, str] = {}
         unreachable_hosts: set[str] = set()
-        hint = ""
+        hint = self._paused_run = ""
         self._publisher.note_hosts(self._cluster.view())
         lock_host = partial(self._lock_host, self._publisher.pack({*host_names} - {*self._reported_failures}))
         for group in (held_hosts, *new_hosts):
@@ -268,8 +314,10 @@ class RunLocks:
                 self._held_hosts.add(host_name)
             if other_locks:
                 self._release_hosts(newly_locked)
-                self._held_hosts.difference_update(newly_locked, other_locks)
+                lost_hosts = [name for name, other in other_locks.items() if not self._is_lent(other)]
+                self._held_hosts.difference_update(newly_locked, lost_hosts)
                 return _LockAttempt(*next(iter(other_locks.items())))
+        self._confirmed_hosts = set(host_names) - set(failures)
         return _LockAttempt(
             failures=failures,
             hint=hint,
@@ -296,15 +344,52 @@ class RunLocks:
         runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
         acquire = partial(lock.acquire_lock, runner, layout, self._claim, timeout, shared)
         reply = acquire()
+        if reply.result is LockResult.HELD and reply.lock and self._is_overdue_loan(reply.lock):
+            lock.release_lock(runner, layout, reply.lock.run, timeout)
+            reply = acquire()
+        if reply.result is LockResult.MINE and reply.lock and reply.lock.paused:
+            self._paused_run, self._has_borrowed = reply.lock.paused.run, True
         if reply.result is LockResult.LOST:
             self._takeover_message = describe_takeover(reply.lock)
         elif reply.result is LockResult.HELD and (other := reply.lock):
             if other.run in self._session.history.predecessors:  # the takeover missed this host
-                reply = lock.inherit_lock(runner, layout, self._claim, other.run, timeout, shared)
+                reply = lock.inherit_lock(
+                    runner, layout, self._claim, other.run, timeout, shared, mark=other.run
+                )
                 return acquire() if reply.result is LockResult.GONE else reply
-            if self._is_leftover_lock(other):
+            is_leftover = self._is_leftover_lock(other)
+            if (other.is_abandoned or not is_leftover) and (borrowed := self._borrow_lock(host_name, other)):
+                return borrowed
+            if is_leftover:
                 reply = lock.take_over_lock(runner, layout, self._claim, other.run, timeout)
                 acquire()  # stores the shared file
+        return reply
+
+    def _is_overdue_loan(self, other: Lock) -> bool:
+        return must_be_returned(self._cluster.view(), other) or bool(
+            other.paused and self._is_leftover_lock(other)
+        )
+
+    def _borrow_lock(self, host_name: str, other: Lock) -> LockReply | None:
+        """Return None if this run may not pause the other one."""
+        if not (get_kind(self._procedure.kind).borrows_lock and (other.is_restore or other.is_replacement)):
+            return None
+        cluster, intervals = self._cluster, self._session.intervals
+        view = cluster.view() if self._held_hosts else cluster.refresh_view(intervals.refresh_timeout)
+        is_paused = other.run == self._paused_run  # on another host, which is enough to hold it
+
+        def may_pause(current: Lock) -> bool:
+            return is_paused or can_be_paused(view, explain_lock(self._journal, current))
+
+        if not (is_paused or is_compatible(self._procedure, view, other)) or not may_pause(other):
+            return None
+        runner, layout = cluster.runner(host_name), cluster.get_layout(host_name)
+        reply = lock.borrow_lock(runner, layout, self._claim, other.run, intervals.request_timeout)
+        if reply.result is LockResult.TAKEN and reply.lock and (paused := reply.lock.paused):
+            if not may_pause(paused):  # it has just begun a step
+                lock.release_lock(runner, layout, self._procedure.id, intervals.request_timeout)
+                return LockReply(LockResult.HELD, paused)
+            self._has_borrowed = True
         return reply
 
     def _is_leftover_lock(self, other_lock: Lock) -> bool:
@@ -320,7 +405,11 @@ class RunLocks:
         return False
 
     def _refresh_lock_loop(self) -> None:
-        while not self._run_finished.wait(self._session.intervals.lock_refresh_interval):
+        while True:
+            self._refresh_due.wait(self._session.intervals.lock_refresh_interval)
+            self._refresh_due.clear()
+            if self._run_finished.is_set():
+                return
             hosts = sorted(self._held_hosts or self._list_previously_locked_hosts())
             if not self._held_hosts:
                 self._publisher.note_hosts(self._cluster.view())
@@ -344,7 +433,7 @@ class RunLocks:
         if reply.result is LockResult.LOST:
             self._is_displaced, self._takeover_message = True, describe_takeover(reply.lock)
             self._session.mailbox.request_leave()
-        elif reply.result is LockResult.HELD:
+        elif reply.result is LockResult.HELD and not self._is_lent(reply.lock):
             self._is_displaced = True
         elif reply.result is LockResult.GONE:
             # Someone removed the lock by hand while this run is still active.
@@ -359,93 +448,25 @@ class RunLocks:
         procedure = self._procedure
         return LockClaim(procedure.id, str(get_current_process()), procedure.title, procedure.cluster)
 
-    # -- When another run holds the lock
-
-    def _handle_other_lock(self, step: Step, host: str, other_lock: Lock) -> None:
-        """Show whose lock it is, and offer to break it if it is stale. Always raises a StepOutcome."""
-        end_reason = explain_run_end(self._journal, other_lock.run) if other_lock.run else ""
-        other_lock = replace(other_lock, end_reason=end_reason)
-        busy_host = job_id = ""
-        if other_lock.is_stale:
-            busy_host, job_id = self._session.run_with_progress(
-                step, lambda: self._find_running_job(other_lock.run), "Looking for its commands"
-            )
-        message = (
-            f"{other_lock.description} Its lock is on {sanitize(host)}. "
-            f"{self._advise_on_lock(other_lock, busy_host, job_id)}"
-        )
-        # Even if its owner is gone, its command may still be running.
-        if busy_host or not other_lock.is_stale:
-            self._refuse_or_prompt(step, message, (UserChoice.RETRY, UserChoice.STOP))
-        answer = self._session.prompt(
-            step, StepState.FAILED, message, (UserChoice.BREAK_LOCK, UserChoice.RETRY, UserChoice.STOP)
-        )
-        if answer.choice is UserChoice.BREAK_LOCK:
-            self._break_lock(step, other_lock, answer.text.strip())
-        if answer.choice is UserChoice.STOP:
-            raise self._make_locked_ending(step, message)
-        raise Retry
-
-    def _refuse_or_prompt(self, step: Step, message: str, choices: tuple[UserChoice, ...]) -> None:
-        """Refuse the run if it has not run a command yet. Otherwise, ask the user whether to retry or stop.
-
-        Always raises a StepOutcome.
-        """
-        if not self._session.history.has_side_effects:
-            self._session.set_step_state(step, StepState.FAILED, message)
-            raise EndRun(Ending.REFUSED, message, Refusal.LOCKED)
-        if self._session.prompt(step, StepState.FAILED, message, choices).choice is UserChoice.STOP:
-            raise self._make_locked_ending(step, message)
-        raise Retry
-
-    def _make_locked_ending(self, step: Step, message: str) -> EndRun:
-        ending = Ending.STOPPED if self._session.history.has_side_effects else Ending.REFUSED
-        return EndRun(ending, f"Stopped before “{step.title}”: {message}", Refusal.LOCKED)
-
-    def _find_running_job(self, run_id: str) -> tuple[str, str]:
-        """Return the host and ID of a job of that run that is known to be running, or empty strings."""
-        with suppress(EtcdTuiError):
-            view = self._cluster.refresh_view(self._session.intervals.refresh_timeout)
-            for host in view.hosts:
-                facts = host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS)
-                running_jobs = facts.running_jobs if facts is not None else ()
-                for job_id in running_jobs:
-                    if run_id and is_job_of_run(job_id, run_id):
-                        return host.name, job_id
-        return "", ""
-
-    def _advise_on_lock(self, other_lock: Lock, busy_host: str, job_id: str) -> str:
-        """Say what to do about another run's lock. ``busy_host`` still runs a command of that run."""
-        with suppress(JournalError):
-            run = self._journal.read_run(other_lock.run)
-            if run.is_resumable or run.is_retriable:
-                return "It belongs to an interrupted run of your own. Resume that run, or abandon it."
-        running = f"One of its commands is still running on {sanitize(busy_host)}. " if busy_host else ""
-        shared = find_shared_run(self._cluster.view())
-        if other_lock.is_stale and shared and shared.run == other_lock.run:
-            goal = "to stop that command or to finish the run" if busy_host else "so that no step is left out"
-            return f"{running}Take that run over ({format_key(WriteKey.RESUME)}), {goal}."
-        if busy_host:
-            layout = self._cluster.get_layout(busy_host)
-            pid_file = shlex.quote(sanitize(f"{layout.resolve(layout.jobs)}/{job_id}/pid"))
-            command = f"sudo kill -- -$(sudo cut -d ' ' -f 1 {pid_file})"
-            return f"{running}Wait for it to finish, or end it there: {command}"
-        if other_lock.is_stale:
-            return "Two procedures at once can break quorum. Break the lock only if no other one is running."
-        return "Two procedures at once can break quorum. Wait for it to finish."
-
     def _break_lock(self, step: Step, other_lock: Lock, reason: str) -> None:
-        """Replace the other run's stale locks on all hosts. The next attempt reports any that remain."""
+        """Replace the other run's unattended locks on all hosts. The next attempt reports any that remain."""
         session = self._session
         message = f"Broke the lock of {other_lock.owner or 'somebody'} (“{other_lock.title}”): {reason}"
         session.write_entry(
             "lock broken", run=other_lock.run, who=other_lock.owner, reason=reason, sentence=message
         )
+        mark = format_state_mark(other_lock.progress) if other_lock.is_unanswered else ""
 
         def break_on_host(host_name: str) -> None:
             runner, layout = self._cluster.runner(host_name), self._cluster.get_layout(host_name)
             lock.break_stale_lock(
-                runner, layout, self._claim, other_lock.run, reason, session.intervals.request_timeout
+                runner,
+                layout,
+                self._claim,
+                other_lock.run,
+                reason,
+                session.intervals.request_timeout,
+                mark=mark,
             )
 
         def break_in_order() -> None:

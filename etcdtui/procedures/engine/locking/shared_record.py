@@ -3,22 +3,25 @@
 from __future__ import annotations
 
 import zlib
-from collections.abc import Collection, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
+from itertools import pairwise
 from typing import Any
 
 import msgspec
 
 from etcdtui import __version__
-from etcdtui.model.cluster.lock import RunProgress
+from etcdtui.model.cluster.lock import RunProgress, RunState
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.host.lock_state import MAX_RECORD_BYTES, format_progress
+from etcdtui.procedures.engine.cluster_changes import awaits_members, list_changed_hosts
 from etcdtui.procedures.engine.history import RunHistory
-from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.engine.procedure import ManualTask, Procedure, Step
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry
 from etcdtui.procedures.journal.writer import redact_secrets
 from etcdtui.procedures.kinds import get_kind
+from etcdtui.procedures.states import StepState
 
 MAX_UNPACKED_BYTES = 8 << 20
 # Only what ``RunHistory`` needs. That leaves out command lines, checks and typed answers.
@@ -63,11 +66,17 @@ def unpack_record(data: bytes) -> SharedRecord | None:
 class RunPublisher:
     """Makes the contents of the shared file. Any thread may call it while the run goes on."""
 
-    def __init__(self, procedure: Procedure, history: RunHistory) -> None:
-        self._procedure, self._history = procedure, history
+    def __init__(self, procedure: Procedure, history: RunHistory, now: Callable[[], float]) -> None:
+        self._procedure, self._history, self._now = procedure, history, now
         self._hosts = dict(history.host_identities)
         self._entries: tuple[int, tuple[JournalEntry, ...]] = (0, ())  # how many were read, and those kept
-        self.acting = ""
+        self._acting = ("", len(history.entries))  # the step's key, and the number of entries before it
+        self._state_start: tuple[object, float] = (None, 0.0)
+        self.end_state: RunState | None = None
+
+    def note_acting(self, step: Step) -> None:
+        """Publish from now on that this step may be making its change."""
+        self._acting = step.key, len(self._history.entries)
 
     def note_hosts(self, view: ClusterView) -> None:
         """A host may leave the view during the run."""
@@ -75,7 +84,12 @@ class RunPublisher:
 
     def pack(self, locked_hosts: Collection[str]) -> bytes:
         procedure, histories = self._procedure, self._history.steps
-        record = self._pack_record() if get_kind(procedure.kind).attended else b""
+        idle_state, entry = (self.end_state, None) if self.end_state else self._find_idle_state()
+        acting = "" if idle_state else self._acting[0]
+        changed_hosts = list_changed_hosts(procedure, self._history, acting)
+        state = idle_state or (RunState.CHANGING if changed_hosts else RunState.PREPARING)
+        since = self._track_state(state, entry)
+        record = self._pack_record(acting) if get_kind(procedure.kind).attended else b""
         steps = procedure.steps
         open_steps = (s for s in steps if s.key not in histories or not histories[s.key].is_settled)
         step = next(open_steps, steps[-1])
@@ -89,14 +103,40 @@ class RunPublisher:
                 if node and host in locked_hosts and host not in procedure.retired_hosts
             ),
             can_be_taken_over=bool(record),
+            state=state,
+            state_since=int(since),
+            state_seconds=max(0.0, self._now() - since),
+            earlier_pause_seconds=_measure_earlier_pause(self._history.entries),
+            changed_nodes=tuple(self._hosts.get(host, ("", ""))[0] or host for host in changed_hosts),
+            awaits_members=awaits_members(procedure, self._history),
         )
         return format_progress(procedure.id, progress) + record
+
+    def _find_idle_state(self) -> tuple[RunState | None, JournalEntry | None]:
+        """Return what the run waits for, and the entry that says so. It locks again before a change."""
+        entries = reversed(self._history.entries[self._acting[1] :])
+        entry = next((entry for entry in entries if entry.kind in ("state", "answer")), None)
+        if entry is None or entry.kind == "answer":
+            return None, None
+        step, state = self._procedure.get_step(entry.step), entry.get_text("state")
+        if entry.facts.get("choices"):
+            is_manual = isinstance(step.action, ManualTask) and state == StepState.WAITING
+            return RunState.MANUAL if is_manual else RunState.ASKING, entry
+        only_reads = state == StepState.RUNNING and not (step.needs_condition or step.is_protective)
+        return (RunState.WAITING, entry) if state == StepState.VERIFYING or only_reads else (None, None)
+
+    def _track_state(self, state: RunState, entry: JournalEntry | None) -> float:
+        """Return when the state began. A reminder repeats its question, and an answer ends it."""
+        question = entry and (entry.step, sum(other.kind == "answer" for other in self._history.entries))
+        if self._state_start[0] != (state, question):
+            self._state_start = (state, question), entry.at if entry else self._now()
+        return self._state_start[1]
 
     @cached_property
     def _parameters(self) -> dict[str, Any]:
         return dict(redact_secrets(msgspec.to_builtins(self._procedure.decision)))
 
-    def _pack_record(self) -> bytes:
+    def _pack_record(self, acting: str) -> bytes:
         procedure, (count, entries) = self._procedure, self._entries
         new_entries = self._history.entries[count:]
         count, entries = self._entries = count + len(new_entries), (*entries, *_select_shared(new_entries))
@@ -110,7 +150,7 @@ class RunPublisher:
             tuple(step.key for step in procedure.steps if not step.transient),
             self._hosts,
             entries,
-            self.acting,
+            acting,
             self._history.predecessors,
         )
         try:
@@ -119,6 +159,16 @@ class RunPublisher:
             return b""
         data = zlib.compress(text, 1)
         return data if len(data) <= MAX_RECORD_BYTES and len(text) <= MAX_UNPACKED_BYTES else b""
+
+
+def _measure_earlier_pause(entries: Sequence[JournalEntry]) -> float:
+    seconds = 0.0
+    for previous, entry in pairwise(entries):
+        if entry.kind in ("resumed", "takeover"):
+            seconds += max(0.0, entry.at - previous.at)
+        elif entry.kind in ("command", "accepted"):
+            seconds = 0.0
+    return seconds
 
 
 def _select_shared(entries: Sequence[JournalEntry]) -> Iterator[JournalEntry]:

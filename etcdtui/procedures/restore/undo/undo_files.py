@@ -44,6 +44,7 @@ class UndoParameters:
     beside: tuple[str, ...] | None = None
     failed_before_etcd: bool = False  # every attempt of the script ended before it could start etcd
     has_quorum: bool = False  # when the undo was planned
+    was_restore_finished: bool = False
     started_at: float = 0.0  # of the restore; 0 in older records
     owner: str = ""  # who ran the restore
 

@@ -30,7 +30,7 @@ from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.permission_check import require_permissions
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.registry import read_decision, rebuild_procedure
-from etcdtui.procedures.restore.change_report import add_change_report, has_changes_to_undo
+from etcdtui.procedures.restore.change_report import has_changes_to_undo
 from etcdtui.procedures.restore.conditions import iter_restore_conditions
 from etcdtui.procedures.restore.decision import (
     UNDO_KIND,
@@ -46,7 +46,11 @@ from etcdtui.procedures.restore.earlier_runs import (
 )
 from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
-from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_steps_for_decision
+from etcdtui.procedures.restore.step_order import (
+    make_backup_restore_steps,
+    make_steps_for_decision,
+    mark_restore_stages,
+)
 from etcdtui.procedures.restore.steps.checks.final_checks import describe_missing_nodes
 from etcdtui.procedures.restore.steps.move_back import check_manifest_usable
 from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
@@ -75,11 +79,12 @@ from etcdtui.procedures.restore.undo.undo_gate import (
     make_undo_gate,
 )
 from etcdtui.procedures.restore.undo.undo_steps import list_move_back_conditions, make_move_back_steps
+from etcdtui.procedures.states import Ending
 from etcdtui.procedures.takeover.finished_restores import import_finished_restores
+from etcdtui.procedures.takeover.transfer import abandon_for_undo
 from etcdtui.text import sanitize
 
 KIND = UNDO_KIND
-ABANDON_REASON = "It is being undone."  # recorded when an unfinished restore is abandoned for its undo
 _WAIT_FOR_SCRIPT_HINT = "Resume that run until its result is known, then undo it."
 
 
@@ -128,7 +133,7 @@ class UndoRequest:
         # that over, so that nobody else can get in between.
         if must_abandon:
             require_permissions(context.cluster, procedure.steps)
-            context.journal.abandon(run.id, ABANDON_REASON, context.now)
+            abandon_for_undo(context.cluster, context.journal, run)
         return procedure
 
 
@@ -212,6 +217,7 @@ def _make_undo_parameters(
         started_at=run.started_at,
         owner=str(run.who),
         ran=script.has_started,
+        was_restore_finished=run.ending is Ending.DONE and not any(map(has_changes_to_undo, earlier_undos)),
         since=max(script_start_times, default=0.0),
         open=tuple(job for record in (run, *earlier_undos) for job in list_unfinished_jobs(record.entries)),
         beside=tuple(
@@ -337,11 +343,12 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         warning=f"{outlook.warning} {origin.doubt}".strip(),
         was_reordered=True,
         noun="undo",
+        inherits_changes=not decision.undo.was_restore_finished,
         keep_off=tuple(
             n.node or n.host for n in (second_restore.powered_off_others if second_restore else ())
         ),
     )
-    return add_change_report(procedure)
+    return mark_restore_stages(procedure)
 
 
 def _make_second_restore_steps(

@@ -1,0 +1,62 @@
+"""Tells a run's changes to the cluster from its preparation, such as taking or copying a backup."""
+
+from __future__ import annotations
+
+from etcdtui.procedures.engine.effects import Effect
+from etcdtui.procedures.engine.history import RunHistory, StepHistory
+from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, ManualTask, Procedure, Step
+from etcdtui.procedures.states import StepState
+
+
+def changes_cluster(procedure: Procedure, step: Step) -> bool:
+    is_preparation = step.key in procedure.preparation or Effect.WRITES_BACKUP in step.effects
+    return step.needs_condition and not is_preparation
+
+
+def has_changed_cluster(procedure: Procedure, history: RunHistory) -> bool:
+    if procedure.inherits_changes:
+        return history.has_side_effects
+    return bool(_list_started_changes(procedure, history))
+
+
+def list_changed_hosts(procedure: Procedure, history: RunHistory, acting: str = "") -> tuple[str, ...]:
+    """List the hosts or nodes that the run may have changed, once the step ``acting`` has run too."""
+    steps = _list_started_changes(procedure, history, acting)
+    if procedure.inherits_changes:
+        steps = [step for step in procedure.steps if changes_cluster(procedure, step)]
+    if steps and procedure.replaced_nodes:  # its other hosts only run etcdctl
+        return procedure.replaced_nodes
+    hosts = [step.host for step in steps if step.host]
+    if steps and not hosts:
+        hosts = [step.host for step in procedure.steps if step.host]
+    return tuple(dict.fromkeys(hosts))
+
+
+def awaits_members(procedure: Procedure, history: RunHistory) -> bool:
+    """Return whether the run has changed the cluster, and no member can join it with the quorum guard on."""
+    guard_on_steps = (step for step in procedure.steps if step.is_protective and step.undoes)
+    return has_changed_cluster(procedure, history) and any(
+        _read_step(history, step.key).state is None
+        and _read_step(history, step.undoes).state is not StepState.SKIPPED
+        for step in guard_on_steps
+    )
+
+
+def _list_started_changes(procedure: Procedure, history: RunHistory, acting: str = "") -> list[Step]:
+    return [
+        step
+        for step in procedure.steps
+        if changes_cluster(procedure, step)
+        and (step.key == acting or _may_have_acted(step, _read_step(history, step.key)))
+    ]
+
+
+def _may_have_acted(step: Step, step_history: StepHistory) -> bool:
+    if isinstance(step.action, ManualTask):
+        return step_history.state is StepState.DONE and not step_history.facts.get(ALREADY_DONE_FACT)
+    return step_history.has_started
+
+
+def _read_step(history: RunHistory, key: str) -> StepHistory:
+    """Unlike ``get_step``, this adds nothing, so any thread may call it."""
+    return history.steps.get(key) or StepHistory()
