@@ -48,8 +48,9 @@ class Operations(RestoreOperations):
         from etcdtui.procedures.planning import PlanContext, make_plan
 
         cluster = self._cluster
-        if get_kind(request.kind).attended and (run_id := getattr(request, "run_id", "")):
-            self._interruptions.require_own(run_id)  # of the restore to undo
+        restore_to_undo = getattr(request, "run_id", "") if get_kind(request.kind).attended else ""
+        if restore_to_undo:
+            self._interruptions.require_own(restore_to_undo)
         view = view or cluster.view()
         # Right after startup, wait until every source has answered once.
         remaining_seconds = view.started + FIRST_POLL_TIMEOUT - view.now
@@ -59,7 +60,20 @@ class Operations(RestoreOperations):
         if view.api_route.host and (view.api.age(view.now) or 0.0) > MAX_PLAN_API_AGE_SECONDS:
             fresh = cluster.refresh_view(FIRST_POLL_TIMEOUT)
             view = replace(view, api=fresh.api, api_route=fresh.api_route)
+        if restore_to_undo:
+            self._import_finished_restores()
         return make_plan(request, PlanContext(cluster, view, self._journal, cluster.now()))
+
+    def find_restore_to_undo(self, run_id: str = "") -> RunRecord | None:
+        """Include the restores that other machines have finished. Raises JournalError and NotAllowed."""
+        if not run_id:
+            self._import_finished_restores()
+        return super().find_restore_to_undo(run_id)
+
+    def _import_finished_restores(self) -> None:
+        from etcdtui.procedures.takeover.finished_restores import import_finished_restores
+
+        import_finished_restores(self._cluster, self._journal)
 
     def list_guard_reminders(self) -> Sequence[GuardReminder]:
         """List the reminders that earlier runs left the quorum guard turned off, newest first."""

@@ -81,14 +81,12 @@ class RestoreOperations:
     def find_restore_to_undo(self, run_id: str = "") -> RunRecord | None:
         """Return the run with that ID, or else the newest restore that moved files and was not undone.
 
-        Raises JournalError, and NotAllowed if that restore may belong to another cluster, or is unreadable.
+        Raises JournalError, and NotAllowed if that restore may belong to another cluster.
         """
         from etcdtui.procedures.restore.earlier_runs import find_newest_restore_to_undo
-        from etcdtui.procedures.takeover.finished_restores import import_finished_restores
 
         if run_id:
             return self._journal.read_run(run_id)
-        import_finished_restores(self._cluster, self._journal)
         runs = [*self._list_cluster_runs(), *self._journal.list_unattributed_runs()]
         newest = find_newest_restore_to_undo(
             sorted(runs, key=lambda run: (run.started_at, run.id), reverse=True)

@@ -80,7 +80,6 @@ from etcdtui.procedures.restore.undo.undo_gate import (
 )
 from etcdtui.procedures.restore.undo.undo_steps import list_move_back_conditions, make_move_back_steps
 from etcdtui.procedures.states import Ending
-from etcdtui.procedures.takeover.finished_restores import import_finished_restores
 from etcdtui.procedures.takeover.transfer import abandon_for_undo
 from etcdtui.text import sanitize
 
@@ -123,7 +122,6 @@ class UndoRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         """Plan the undo. Raises JournalError or NotAllowed."""
-        import_finished_restores(context.cluster, context.journal)
         run = context.journal.read_run(self.run_id)
         require_undoable_restore(run, context.list_runs(), context.now)
         must_abandon = self.abandon and (run.is_resumable or run.is_retriable)

@@ -73,7 +73,7 @@ def test_command_that_made_itself_unneeded_is_done(resume):
     ],
 )
 def test_unneeded_write_is_not_sent_and_is_recorded_as_it_reads_back(resume, read_back, fact):
-    action = ApiWrites(Mock(side_effect=AssertionError), Mock(side_effect=[read_back]), ())
+    action = ApiWrites(Mock(side_effect=AssertionError), Mock(side_effect=[read_back]), (), ())
     step, _ = resume(Step("write", "Write", "", action, goal=GOAL, **UNNEEDED))
     assert [name for name, value in step.facts.items() if value] == [fact]
 
