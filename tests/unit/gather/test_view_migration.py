@@ -25,6 +25,10 @@ CONCLUSIONS = {
     for path in sorted(DATA.glob("*/conclusions.json"))
     for name, expected in json.loads(path.read_text()).items()
 }
+RELEASED_TYPES = {
+    path.parent.name: json.loads(path.read_text()) for path in sorted(DATA.glob("*/types.json"))
+}
+OPEN_FORMAT = max(released["format"] for released in RELEASED_TYPES.values()) + 1
 CORRUPT = "0.5.0/database-corrupt"
 
 
@@ -62,8 +66,9 @@ def test_released_view_opens_whole_with_its_verdict_and_causes(open_view, name):
     assert conclude(view) == CONCLUSIONS[name]
 
 
-def test_every_change_to_a_stored_type_has_its_migration():
-    released = json.loads((DATA / "released-types.json").read_text())
+@pytest.mark.parametrize("release", RELEASED_TYPES)
+def test_every_change_to_a_stored_type_has_its_migration(release):
+    released = RELEASED_TYPES[release]
     upgrade = partial(upgrade_json, released["format"])
     missing = []
     for owner, current in describe_stored_types().items():
@@ -81,7 +86,10 @@ def test_every_change_to_a_stored_type_has_its_migration():
                 elif isinstance(fields[name], set) and not fields[name] <= set(kind.split(" | ")):
                     missing.append(f"Removed and Added({label}, {name!r}), whose type has changed")
         missing += [f"Renamed or Removed({label}, {name!r})" for name in gone]
-    assert not missing, f"Add to monitoring/gather/view_migration.py: {'; '.join(missing)}"
+    assert not missing, (
+        f"Earlier formats are released, so add to format {OPEN_FORMAT} in "
+        f"monitoring/gather/view_migration.py: {'; '.join(missing)}"
+    )
 
 
 def test_old_value_of_each_added_field_fits_its_type():

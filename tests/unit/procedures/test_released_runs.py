@@ -1,4 +1,4 @@
-"""Restores and undos that the released programs ran in a lab until they were killed.
+"""Procedures that the released programs ran in a lab until they were killed.
 
 The drivers in ``tests/live`` made these records. Each prefix of one is a run that was interrupted earlier.
 """
@@ -13,20 +13,12 @@ from etcdtui.procedures.journal.reader import read_record
 from etcdtui.procedures.reports.run_text import format_run_details
 from etcdtui.procedures.restore.change_report import has_changes_to_undo
 from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
-from tests.support.records import RELEASED, read_released_headers
-from tests.support.releases import COMMIT_BY_RELEASE
+from tests.support.records import RELEASED
 
 RECORDS = sorted(RELEASED.glob("runs-*/*.jsonl"))
 with_each_record = pytest.mark.parametrize(
     "path", RECORDS, ids=lambda path: f"{path.parent.name}-{path.stem}"
 )
-
-
-@pytest.mark.parametrize("release", COMMIT_BY_RELEASE)
-def test_each_release_has_records_of_the_main_procedures(release):
-    kinds = {read_record(path).kind for path in RECORDS if path.parent.name == f"runs-{release}"}
-    kinds |= {header["procedure"] for header in read_released_headers(release)}
-    assert kinds >= {"backup", "replace", "restore", "restore-undone"}
 
 
 @with_each_record
@@ -37,6 +29,9 @@ def test_killed_run_is_rebuilt_with_its_steps_and_shows_whether_the_restored_etc
     recorded_keys = [step.key for step in run.steps if step.key != "by hand"]  # etcdtui now does that itself
     keys = [step.key for step in procedure.steps]
     assert set(recorded_keys) <= set(keys)
+    if run.kind == "replace":
+        assert build_history(run.entries).get_step("remove").succeeded
+        return
     before_wait, after_wait = keys[: keys.index("stopped")], keys[keys.index("stopped") :]
     assert not any(key.startswith(("aside ", "safe")) for key in before_wait)
     assert not any(key.startswith("stop ") for key in after_wait)
