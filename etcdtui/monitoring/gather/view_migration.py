@@ -90,7 +90,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(ClusterView, "former_name", ""),
         Added(HostView, "former_name", ""),
         Added(Lock, "paused", None),
-        Added(RunProgress, "state", "UNKNOWN"),
+        Added(RunProgress, "state", "unknown"),
         Added(RunProgress, "state_since", 0),
         Added(RunProgress, "state_seconds", 0.0),
         Added(RunProgress, "earlier_pause_seconds", 0.0),

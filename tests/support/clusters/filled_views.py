@@ -25,6 +25,8 @@ def make_filled_view(alternative=0, text="text", on_type=lambda kind: None):
         if kind is Any:
             return None
         if origin in (Union, UnionType):
+            if any(parents.count(argument) > 1 for argument in arguments):  # it contains itself
+                return None
             choices = [argument for argument in arguments if argument is not NoneType]
             return fill(choices[alternative % len(choices)], parents)
         if dataclasses.is_dataclass(origin):
