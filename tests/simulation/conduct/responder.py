@@ -10,6 +10,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.procedures.registry import rebuild_for_resume
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.simulation import recovery
 from tests.simulation.advice.commands import type_command
@@ -139,7 +140,7 @@ class Responder:
         if interruption is None and (foreign := operations.find_foreign_run()):
             interruption = operations.take_over(foreign, foreign.takeover_phrase)
             self._world.log("taken over")
-            open_run.note_takeover(operations.resume(interruption))
+            open_run.note_takeover(rebuild_for_resume(self._world.etcdtui.journal.read_run(interruption.id)))
         self._has_got_run |= interruption is not None
         return interruption
 
