@@ -78,7 +78,10 @@ def _rename_values(value: Any, fields: Collection[str], old: str, new: str, fiel
             return {new if key == old else key: inner for key, inner in value.items()}
         return {key: _rename_values(inner, fields, old, new, key) for key, inner in value.items()}
     if isinstance(value, list | tuple):
-        return type(value)(_rename_values(inner, fields, old, new, field) for inner in value)
+        return type(value)(
+            _rename_values(inner, fields, old, new, field if isinstance(inner, str) else "")
+            for inner in value
+        )
     if isinstance(value, str) and field in fields:
         return " ".join(new if word == old else word for word in value.split(" "))
     return value

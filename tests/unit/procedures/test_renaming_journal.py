@@ -12,15 +12,15 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures import registry
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.journal.reader import read_record
-from etcdtui.procedures.journal.renaming import rename_host
+from etcdtui.procedures.journal.renaming import HOST_FIELDS, rename_host
 from etcdtui.procedures.journal.renaming_journal import RenamingJournal
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.takeover.local_decision import DecisionAdapter
 from tests.support.clusters.views import NOW, make_healthy_view, make_host_view
-from tests.support.records import RELEASED
+from tests.support.records import RELEASED, make_record, read_released_headers, serialize_decision
 
 ADDRESS, NODE, OWN_NAME = "192.168.50.11", "masternode2", "prod.example.com"
 RUNS = [read_record(path) for path in sorted(RELEASED.glob("runs-*/*.jsonl"))]
+PLANS = [make_record(h["procedure"], h["parameters"]) for h in read_released_headers("0.5.0")]
 
 
 def make_journal(directory, address=ADDRESS):
@@ -31,16 +31,19 @@ def make_journal(directory, address=ADDRESS):
     )
 
 
+def name_by_address(value, field=""):
+    if isinstance(value, dict):
+        return {key: name_by_address(inner, key) for key, inner in value.items()}
+    if isinstance(value, list):
+        return [name_by_address(inner, field) for inner in value]
+    is_renamed = (field in HOST_FIELDS and value == NODE) or (field == "cluster" and isinstance(value, str))
+    return ADDRESS if is_renamed else value
+
+
 def plan_by_address(run):
     """Return the run's plan as it is for a user who knows the second node by its address."""
-    adapter = DecisionAdapter(
-        Mock(backup_locations=Mock(stores=[SimpleNamespace(name="outside")])), {NODE: ADDRESS}
-    )
-    adapter._adapt_layout = lambda layout, _: layout
-    adapter._replace_local_parts = lambda part: (
-        replace(part, cluster=ADDRESS) if hasattr(part, "recovery") else part
-    )
-    return registry.load_builder(run.kind)(run.id, ADDRESS, adapter.adapt(registry.read_decision(run)))
+    parameters = name_by_address(serialize_decision(registry.read_decision(run)))
+    return registry.build_from_parameters(run.kind, run.id, ADDRESS, parameters)
 
 
 @pytest.fixture
@@ -48,11 +51,11 @@ def restore():
     return plan_by_address([run for run in RUNS if run.kind == "restore"][-1])
 
 
-@pytest.mark.parametrize("run", RUNS, ids=lambda run: f"{run.path.parent.name}-{run.id}")
+@pytest.mark.parametrize("run", RUNS + PLANS, ids=lambda run: run.kind)
 def test_run_recorded_by_address_is_rebuilt_with_the_same_commands_under_the_own_name(run, tmp_path):
     Journal(tmp_path).import_run(plan_by_address(run), (), NOW)
     resumed = registry.rebuild_for_resume(rename_host(Journal(tmp_path).read_run(run.id), ADDRESS, NODE))
-    expected = registry.rebuild_procedure(run)
+    expected = registry.load_builder(run.kind)(run.id, ADDRESS, registry.read_decision(run))
     assert [(s.key, s.host, s.argv) for s in resumed.steps] == [
         (s.key, s.host, s.argv) for s in expected.steps
     ]
