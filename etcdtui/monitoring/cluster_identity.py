@@ -19,7 +19,7 @@ from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.problems import make_problem
-from etcdtui.monitoring.readiness import has_lost_quorum
+from etcdtui.monitoring.readiness import has_lost_quorum, is_reached_over_ssh
 from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, INFRASTRUCTURE_PATH
 from etcdtui.openshift.json_values import text_at
 from etcdtui.remote.kubernetes.api_errors import ApiBusy, ServerError
@@ -30,6 +30,8 @@ if TYPE_CHECKING:
 
 # Seconds to connect and to answer. Unlike the default timeouts, these allow no retries.
 TIMEOUTS_FOR_READ, TIMEOUTS_FOR_WRITE = (3.0, 3.0), (3.0, 12.0)
+POLL_MARGIN_SECONDS = 15.0  # more than the time between two readings of the API, or of a member
+_NO_QUORUM_CONFLICT = "the hosts' etcd has no quorum, so their own API could not have answered"
 _MISMATCH_HINT = (
     "Open the cluster with its own kubeconfig or with none, or correct the hosts "
     "(--kubeconfig, --context, --ssh or clusters.toml)."
@@ -64,6 +66,7 @@ class ClusterIdentity:
         self._hosts_id = ""
         self._assumed_id = ""  # from the login, for as long as the hosts cannot be read
         self._planned_id = ""  # of a resumed run, until the login has shown it
+        self._impossible_id: str | None = None  # of an API that answered while the hosts had no quorum
         self._login: _LoginAnswer | None = None
         self._asked_version: object = None  # of the kubeconfig, or None if its API has to be asked again
         self._mismatch: ClusterMismatch | None = None
@@ -120,17 +123,21 @@ class ClusterIdentity:
             return
         if not self._hosts_id or login.cluster_id != self._hosts_id:
             self._refresh_hosts_id(login.cluster_id)
-        expected, subject = self._find_reference(login.cluster_id)
-        if expected and login.cluster_id != expected:
+        if not self._hosts_id and _is_answer_from_other_etcd(self._state.view(), login):
+            self._impossible_id = login.cluster_id
+        is_impossible = not self._hosts_id and login.cluster_id == self._impossible_id
+        conflict = _NO_QUORUM_CONFLICT if is_impossible else self._describe_conflict(login.cluster_id)
+        if conflict:
             actual = (
                 f"cluster {sanitize(login.cluster_id, 60)}" if login.cluster_id else "no OpenShift cluster"
             )
             error = self._mismatch = ClusterMismatch(
-                f"The kubeconfig leads to {actual} at {sanitize(login.server, 100)}, "
-                f"but {subject} cluster {sanitize(expected, 60)}.",
+                f"The kubeconfig leads to {actual} at {sanitize(login.server, 100)}, but {conflict}.",
                 _MISMATCH_HINT,
             )
             self._state.record_api_failure(make_problem(error))
+            if is_impossible:
+                self._forget_id(login.cluster_id)
             raise error
         self._assumed_id, self._planned_id, self._mismatch = login.cluster_id, "", None
 
@@ -151,18 +158,26 @@ class ClusterIdentity:
         if was_misled:
             self._on_misled()
 
-    def _find_reference(self, actual: str) -> tuple[str, str]:
-        """Return the ID that the login must have, and the words that lead up to it in a message."""
-        if self._planned_id not in ("", actual):
-            return self._planned_id, "the run was planned for"
-        if self._hosts_id:
-            return self._hosts_id, "the hosts belong to"
-        if self._assumed_id:
-            return self._assumed_id, "etcdtui was opened on"
-        # A saved ID may be from before a reinstallation. But the API of a cluster without quorum is silent.
-        view = self._state.view()
-        saved_id = view.stored_openshift.cluster_id
-        return saved_id if saved_id and has_lost_quorum(view) else "", "the hosts last belonged to"
+    def _forget_id(self, cluster_id: str) -> None:
+        """The hosts' own backups would seem foreign beside an ID that the login has left behind."""
+        is_saved = self._state.view().stored_openshift.cluster_id == cluster_id
+        if is_saved:
+            self._state.set_stored_openshift(ClusterVersion())
+        if is_saved or self._assumed_id == cluster_id:
+            self._assumed_id = ""
+            self._on_misled()
+
+    def _describe_conflict(self, actual: str) -> str:
+        """Return a clause about the expected cluster, or "". A saved ID may be outdated."""
+        references = {
+            "the hosts belong to": self._hosts_id,
+            "the run was planned for": self._planned_id,
+            "etcdtui was opened on": "" if self._hosts_id else self._assumed_id,
+        }
+        for subject, expected in references.items():
+            if expected not in ("", actual):
+                return f"{subject} cluster {sanitize(expected, 60)}"
+        return ""
 
     # the oc of a host
 
@@ -204,6 +219,18 @@ class ClusterIdentity:
                     "which the kubeconfig names.",
                     f"{_MISMATCH_HINT} If both are names of one cluster, log in again.",
                 )
+
+
+def _is_answer_from_other_etcd(view: ClusterView, login: _LoginAnswer) -> bool:
+    """An API cannot read an object without quorum. This tells clusters apart even if no host has data."""
+    stored, members = view.stored_openshift, view.members.value.members if view.members.value else ()
+    if not login.cluster_id or (stored.version and stored.cluster_id == login.cluster_id):
+        return False
+    hosts = filter(None, map(view.find_member_host, members))
+    sees_majority = 2 * sum(map(is_reached_over_ssh, hosts)) > len(members)
+    last_quorum_at = max((endpoint.reads.read_at or 0.0 for endpoint in view.endpoints), default=0.0)
+    is_during_outage = view.now - login.at < POLL_MARGIN_SECONDS < login.at - last_quorum_at
+    return sees_majority and is_during_outage and has_lost_quorum(view)
 
 
 def _read_cluster_id(api: BaseApiClient, timeouts: tuple[float, float]) -> str:

@@ -9,7 +9,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ELECTION_SECONDS, HealthLevel
 from etcdtui.model.cluster.measurements.slowness import MIN_WINDOW_SECONDS, has_signs_of_slowness
 from etcdtui.model.cluster.member_state import MemberState, build_member_rows
-from etcdtui.model.cluster.view import ClusterView, EndpointTransport
+from etcdtui.model.cluster.view import ClusterView, EndpointTransport, HostView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import get_seen
@@ -122,6 +122,10 @@ def are_logins_finished(view: ClusterView) -> bool:
         and are_hosts_inspected(view)
         and is_view_complete(view)
     )
+
+
+def is_reached_over_ssh(host: HostView) -> bool:
+    return host.access_method is AccessMethod.SSH and host.link.read_at is not None and not host.link.problem
 
 
 def has_tried_ssh(view: ClusterView) -> bool:

@@ -12,7 +12,7 @@ from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.api import ApiClient
-from tests.sim.cluster import NODE_2, NODE_3, OPENSHIFT_ID, SimulatedCluster
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3, OPENSHIFT_ID, SimulatedCluster
 from tests.sim.connections import ApiConnection, SshConnection
 from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
@@ -69,6 +69,16 @@ def test_foreign_login_beside_a_dead_cluster_is_the_first_step_and_adds_no_facts
     assert [is_from_other_cluster(view, backup) for backup in view.known_backups] == [False]
     with expect_refusal():
         etcdtui.plan_restore()
+
+
+def test_foreign_login_is_recognized_without_any_data_and_leaves_no_id_behind(simulate):
+    cluster, etcdtui = simulate(first_hosts=[NODE_1])
+    etcdtui.take_backup()
+    inject(cluster, "wiped", *cluster.hosts)
+    view = restart_with_login(etcdtui, make_other_cluster(cluster))
+    assert assess_cluster(view).next_steps[0].problem is FindingCode.API_OTHER_CLUSTER
+    assert restart_with_login(etcdtui, cluster).openshift.cluster_id != OTHER_ID
+    assert etcdtui.plan_restore().kind == "restore"
 
 
 def test_foreign_pods_do_not_stand_in_for_ssh_and_backups_continue(simulate):

@@ -58,6 +58,9 @@ class Discovery:
         self._add_hosts(name for name, _ in list_member_hosts(self._state.get_members().value))
         self._save_inventory()
 
+    def clear_inventory(self):
+        self._saved_state.clear_inventory()
+
     def _save_inventory(self):
         view = self._state.view()
         self._saved_state.save_if_changed(view, view.hosts)

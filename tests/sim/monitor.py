@@ -76,7 +76,9 @@ class Monitor:
         )
         self._state = ClusterState(settings, self.now)
         login = Login(self._make_login_client) if self._has_api else None
-        self._identity = ClusterIdentity(self._state, partial(self._read_stored_identity, cluster))
+        self._identity = ClusterIdentity(
+            self._state, partial(self._read_stored_identity, cluster), on_misled=self._restart_discovery
+        )
         self._router = ApiRouter(
             self._state, login, self._open_host_api, self._get_router_view, self.now, self._identity
         )
@@ -223,6 +225,10 @@ class Monitor:
                 self._state.update_host(host.name, partial(replace, offers_api=offers_api(self._cluster)))
             if self._discovery:
                 self._discovery.read_etcd_env(host)
+
+    def _restart_discovery(self):
+        if self._discovery:
+            self._discovery.clear_inventory()
 
     def _read_stored_identity(self, cluster):
         """Only data on a host with SSH says which cluster this is."""

@@ -8,14 +8,13 @@ from collections.abc import Callable
 from contextlib import suppress
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.access_method import AccessMethod
-from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.sources.wait_limits import SSH_GRACE_SECONDS
 from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHost, QueryHostSelector
 from etcdtui.monitoring.hosts.transport_pool import TransportPool
-from etcdtui.monitoring.readiness import are_members_queried
+from etcdtui.monitoring.readiness import are_members_queried, is_reached_over_ssh
 from etcdtui.monitoring.watchers.stored_version import RETRY_INTERVAL, read_stored_version
 from etcdtui.openshift.etcd_pod import has_exec_prefix
 from etcdtui.parallel import Value, call_for_each
@@ -62,14 +61,14 @@ class StoredIdentityReader:
     def _is_ssh_awaited(self) -> bool:
         hosts = self._state.list_hosts()
         failed_names = {host.name for host in hosts if host.link.problem}
-        if any(_is_on_ssh(host) for host in hosts if host.name in self._list_configured_names()):
+        if any(is_reached_over_ssh(host) for host in hosts if host.name in self._list_configured_names()):
             return False
         transports = map(self._transports.find, self._list_configured_names() - failed_names)
         return any(transport is None or transport.may_get_ssh for transport in transports)
 
     def _list_hosts(self) -> list[str]:
         """Prefer the hosts that the user named, because the API may have named the others."""
-        names = [host.name for host in self._state.list_hosts() if _is_on_ssh(host)]
+        names = [host.name for host in self._state.list_hosts() if is_reached_over_ssh(host)]
         configured = [name for name in names if name in self._list_configured_names()]
         return configured if configured or self._is_ssh_awaited() else names
 
@@ -106,7 +105,3 @@ class StoredIdentityReader:
         layout = transport.layout
         path = f"{layout.resolve(layout.data)}/member/snap/db"
         return read_cluster_version_on_host(transport.ssh, layout.sudo, path)
-
-
-def _is_on_ssh(host: HostView) -> bool:
-    return host.access_method is AccessMethod.SSH and host.link.read_at is not None and not host.link.problem
