@@ -217,7 +217,7 @@ class ApiRouter:
         """Record how a request of the login ended. Any answer for that login puts it back into use."""
         if self._login is not None and error is not None and is_route_failure(error):
             self._is_impersonating |= self._login.is_impersonating()  # the kubeconfig may have been edited
-            self.identity.note_login_failure()
+            self.identity.note_login_failure(error)
         with self._lock:
             if isinstance(error, ClusterMismatch):
                 self._login_error, self._host = error, ""

@@ -355,7 +355,7 @@ class Cluster:
         """
         api = self._api_client.get()
         self._watchers.wait_for_host_names()
-        self.get_api_router().identity.check_login(api)
+        self.get_api_router().identity.check_login_before_command(api)
         return api
 
     def get_api_router(self) -> ApiRouter:
@@ -387,13 +387,17 @@ class Cluster:
 
     def _make_identity(self) -> ClusterIdentity:
         from etcdtui.monitoring.cluster_identity import ClusterIdentity
-        from etcdtui.monitoring.hosts.stored_identity import StoredIdentityReader
+        from etcdtui.monitoring.stored_identity import StoredIdentityReader
 
         reader = StoredIdentityReader(
             self._watchers.registry.list_configured_names, self._state, self._transports, self._selector
         )
         return ClusterIdentity(
-            self._state, reader.read, self._api_client.read_kubeconfig_times, self._watchers.restart_discovery
+            self._state,
+            reader.read,
+            self._api_client.read_kubeconfig_times,
+            self._watchers.restart_discovery,
+            reader.is_superseded,
         )
 
     def _open_host_api(self, host: str) -> HostApiClient:

@@ -7,11 +7,11 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
-from etcdtui.errors import ClusterMismatch, ConfigError, Forbidden, NotFound, RequestTimedOut
+from etcdtui.errors import ClusterMismatch, ConfigError, EtcdTuiError, Forbidden, NotFound, RequestTimedOut
 from etcdtui.etcd.cluster_version import parse_resource
 from etcdtui.model.cluster.platform_facts import ApiPart, PlatformFacts
 from etcdtui.model.cluster.view import ClusterView
@@ -30,6 +30,7 @@ if TYPE_CHECKING:
 
 # Seconds to connect and to answer. Unlike the default timeouts, these allow no retries.
 TIMEOUTS_FOR_READ, TIMEOUTS_FOR_WRITE = (3.0, 3.0), (3.0, 12.0)
+MAX_AGE_FOR_COMMAND_SECONDS = 1.0
 POLL_MARGIN_SECONDS = 15.0  # more than the time between two readings of the API, or of a member
 _NO_QUORUM_CONFLICT = "the hosts' etcd has no quorum, so their own API could not have answered"
 _MISMATCH_HINT = (
@@ -51,7 +52,8 @@ class ClusterIdentity:
 
     ``read_hosts`` returns what the hosts' etcd holds, without using the API. It is empty if unknown.
     ``get_kubeconfig_version`` returns a value that changes with the file. ``on_misled`` is called if a login
-    that was in use turns out to have been another cluster's all along.
+    that was in use turns out to have been another cluster's all along. ``has_better_host`` says whether the
+    last result of ``read_hosts`` came from hosts that the API may have named, and can now be checked.
     """
 
     def __init__(
@@ -60,7 +62,9 @@ class ClusterIdentity:
         read_hosts: Callable[[], ClusterVersion] = ClusterVersion,
         get_kubeconfig_version: Callable[[], object] = tuple,
         on_misled: Callable[[], None] = lambda: None,
+        has_better_host: Callable[[], bool] = lambda: False,
     ) -> None:
+        self._has_better_host = has_better_host
         self._state, self._read_hosts, self._on_misled = state, read_hosts, on_misled
         self._get_kubeconfig_version = get_kubeconfig_version
         self._hosts_id = ""
@@ -69,11 +73,12 @@ class ClusterIdentity:
         self._impossible_id: str | None = None  # of an API that answered while the hosts had no quorum
         self._login: _LoginAnswer | None = None
         self._asked_version: object = None  # of the kubeconfig, or None if its API has to be asked again
+        self._asked_at = 0.0
         self._mismatch: ClusterMismatch | None = None
         self._ids_by_host: dict[str, str] = {}
 
     def expect_cluster(self, cluster_id: str) -> None:
-        """Accept no login to another cluster than that of a resumed run."""
+        """Accept no login to another cluster than that of a resumed run. An empty ID ends that."""
         self._planned_id = cluster_id
 
     # the login
@@ -89,8 +94,14 @@ class ClusterIdentity:
             # One object that is slow or fails must not hide the others.
             with suppress(RequestTimedOut, ServerError, ApiBusy):
                 self._ask_login(api, TIMEOUTS_FOR_READ)
-            self._asked_version = version
+            self._asked_version, self._asked_at = version, self._state.clock()
         self.require_match()
+
+    def check_login_before_command(self, api: BaseApiClient) -> None:
+        """Like ``check_login``, for pods and their commands. Those that start together share one answer."""
+        if not 0 <= self._state.clock() - self._asked_at < MAX_AGE_FOR_COMMAND_SECONDS:
+            self._asked_version = None
+        self.check_login(api)
 
     def check_login_before_write(self, api: BaseApiClient) -> None:
         """Like ``check_login``, but always ask, because a tunnel can be redirected unnoticed."""
@@ -105,15 +116,21 @@ class ClusterIdentity:
             self._login = _LoginAnswer(server, cluster_id, self._get_kubeconfig_version(), read_at)
         self.require_match()
 
-    def note_login_failure(self) -> None:
-        self._asked_version = None
+    def note_login_failure(self, error: EtcdTuiError) -> None:
+        self._asked_version, login = None, self._login
+        # A server that is starting may lack the object, and a login that has expired cannot correct that.
+        if login is not None and not login.cluster_id and not isinstance(error, ClusterMismatch):
+            self._login = None
 
     def _ask_login(self, api: BaseApiClient, timeouts: tuple[float, float]) -> None:
-        version = self._get_kubeconfig_version()
-        with suppress(Forbidden):
-            self._login = _LoginAnswer(
-                api.server, _read_cluster_id(api, timeouts), version, self._state.clock()
-            )
+        version, last = self._get_kubeconfig_version(), self._login
+        try:
+            cluster_id = _read_cluster_id(api, timeouts)
+        except Forbidden:
+            if last is not None and last.server == api.server:
+                self._login = replace(last, kubeconfig_version=version)
+        else:
+            self._login = _LoginAnswer(api.server, cluster_id, version, self._state.clock())
 
     def require_match(self) -> None:
         """Raise ClusterMismatch if the login's last answer came from another cluster."""
@@ -121,7 +138,7 @@ class ClusterIdentity:
         if login is None or login.kubeconfig_version != self._get_kubeconfig_version():
             self._mismatch = None
             return
-        if not self._hosts_id or login.cluster_id != self._hosts_id:
+        if not self._hosts_id or login.cluster_id != self._hosts_id or self._has_better_host():
             self._refresh_hosts_id(login.cluster_id)
         if not self._hosts_id and _is_answer_from_other_etcd(self._state.view(), login):
             self._impossible_id = login.cluster_id
@@ -148,11 +165,12 @@ class ClusterIdentity:
 
     def _refresh_hosts_id(self, api_id: str) -> None:
         """The hosts are read again before each refusal, because an administrator can change the ID."""
+        was_unconfirmed = not self._hosts_id or self._has_better_host()
         stored = self._read_hosts()
         if stored.cluster_id in ("", self._hosts_id):
             return
         trusted_id = self._assumed_id or self._state.view().stored_openshift.cluster_id
-        was_misled = not self._hosts_id and stored.cluster_id != api_id == trusted_id != ""
+        was_misled = was_unconfirmed and stored.cluster_id != api_id == trusted_id != ""
         self._hosts_id = stored.cluster_id
         self._state.set_stored_openshift(stored)
         if was_misled:

@@ -41,6 +41,7 @@ class Operations(RestoreOperations):
         self._cluster = cluster
         self._intervals = intervals
         self._state = state_directory
+        self._planned_cluster_ids: dict[str, str] = {}  # by the ID of a run that may be resumed
         self._handles: list[RunHandle] = []
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
@@ -133,10 +134,27 @@ class Operations(RestoreOperations):
         from etcdtui.procedures.engine.engine import Engine
         from etcdtui.procedures.engine.handle import RunHandle
 
+        if cluster_id := self._planned_cluster_ids.get(procedure.id):
+            emit = self._expect_cluster_until_finished(cluster_id, emit)
         engine = Engine(procedure, self._cluster, self._journal, emit, intervals=self._intervals)
         handle = RunHandle(engine, self._cluster)
         self._handles.append(handle)
         return handle
+
+    def _expect_cluster_until_finished(
+        self, cluster_id: str, emit: Callable[[Event], None]
+    ) -> Callable[[Event], None]:
+        from etcdtui.procedures.engine.events import Finished
+
+        identity = self._cluster.get_api_router().identity
+        identity.expect_cluster(cluster_id)
+
+        def pass_on(event: Event) -> None:
+            if isinstance(event, Finished):
+                identity.expect_cluster("")
+            emit(event)
+
+        return pass_on
 
     def list_interrupted_runs(self, *, query_hosts: bool = True) -> Sequence[Interruption]:
         """List the resumable runs on this cluster, newest first.
@@ -189,8 +207,7 @@ class Operations(RestoreOperations):
 
         run = self._journal.read_run(interruption.id)
         require_same_cluster(self._cluster.view(), run.kind, run.openshift_id)
-        if run.openshift_id:
-            self._cluster.get_api_router().identity.expect_cluster(run.openshift_id)
+        self._planned_cluster_ids[run.id] = run.openshift_id
         procedure = self._interruptions.resume(interruption)
         history = build_history(run.entries)
         remaining_steps = (step for step in procedure.steps if not history.get_step(step.key).is_settled)

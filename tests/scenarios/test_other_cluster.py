@@ -115,3 +115,17 @@ def test_run_without_ssh_is_not_resumed_in_another_cluster(simulate):
     with expect_refusal():
         etcdtui.resume(plan)
     assert not other.changes
+
+
+def test_run_resumed_during_an_outage_binds_the_login_only_while_it_runs(simulate):
+    cluster, etcdtui = simulate(ssh=False, first_hosts=[NODE_1])
+    plan = planned(OFF)(cluster, etcdtui)
+    etcdtui.run(plan, make_user().kill_at("remove", StepState.DONE))
+    other = make_other_cluster(cluster)
+    other.api.is_external_balancer_down = True
+    restart_with_login(etcdtui, other)
+    procedure = etcdtui.operations.resume(etcdtui.operations.get_interruption(plan.id))
+    other.api.is_external_balancer_down = False
+    assert etcdtui.wait(30).api.problem is None
+    assert etcdtui.run(procedure).ending is not Ending.DONE
+    assert not other.changes and etcdtui.wait(30).api.problem is None

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdtui.errors import ClusterMismatch, Forbidden, NotFound, RequestTimedOut, TimedOut
+from etcdtui.errors import AuthFailed, ClusterMismatch, Forbidden, NotFound, RequestTimedOut, TimedOut
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.monitoring.api_router import ApiRouter, Login
 from etcdtui.monitoring.cluster_identity import ClusterIdentity
@@ -13,17 +13,19 @@ class FakeLogin:
     """An API that has the cluster ID ``answer`` or raises it, beside hosts that have ``hosts_id``."""
 
     server = "api.test:6443"
+    has_better_host, now = False, 100.0
 
     def __init__(self, answer, hosts_id="ours"):
         self.answer, self.hosts_id = answer, hosts_id
         self.writes, self.resets, self.edit_count = [], [], 0
-        self.state = state = ClusterState(ClusterSettings("prod", False, True))
+        self.state = state = ClusterState(ClusterSettings("prod", False, True), lambda: self.now)
         state.add_host("m0", "192.0.2.1")
         identity = ClusterIdentity(
             state,
             lambda: ClusterVersion(self.hosts_id, "4.16.3"),
             lambda: self.edit_count,
             lambda: self.resets.append(self.hosts_id),
+            lambda: self.has_better_host,
         )
         self.router = ApiRouter(state, Login(lambda: self), None, state.view, lambda: 0.0, identity)
 
@@ -114,3 +116,36 @@ def test_resumed_run_writes_only_if_login_and_hosts_are_of_its_cluster(answer, h
     with pytest.raises(ClusterMismatch):
         login.write()
     assert not login.writes
+
+
+def test_configured_host_overrules_the_discovered_hosts_that_agreed_with_the_login():
+    login = FakeLogin("theirs", hosts_id="theirs")
+    login.read()
+    login.hosts_id, login.has_better_host = "ours", True
+    with pytest.raises(ClusterMismatch):
+        login.write()
+    assert login.resets == ["ours"]
+
+
+def test_command_in_a_pod_is_refused_after_the_login_was_redirected_unnoticed():
+    login = FakeLogin("ours")
+    login.read()
+    login.answer, login.now = "theirs", login.now + 1
+    with pytest.raises(ClusterMismatch):
+        login.router.identity.check_login_before_command(login)
+
+
+def test_mismatch_remains_for_a_new_login_to_that_server_that_may_not_read_the_id():
+    login = FakeLogin("theirs")
+    for _ in range(2):
+        with pytest.raises(ClusterMismatch):
+            login.write()
+        login.answer, login.edit_count = Forbidden("403"), 1
+
+
+def test_missing_id_of_a_starting_server_does_not_block_the_hosts_after_the_login_expires():
+    login = FakeLogin(NotFound("404"))
+    with pytest.raises(ClusterMismatch):
+        login.read()
+    login.router.record_login_result(AuthFailed("401"))
+    login.router.identity.check_host("m0", FakeLogin("ours"), login.state.view())

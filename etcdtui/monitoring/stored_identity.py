@@ -37,6 +37,7 @@ class StoredIdentityReader:
         self._lock = threading.Lock()
         self._ssh_deadline = time.monotonic() + SSH_GRACE_SECONDS
         self._version, self._next_read_at = ClusterVersion(), 0.0
+        self._is_from_discovered_hosts = False
         self._sources: object = None  # of the last reading
         self._file_versions: dict[str, ClusterVersion | None] = {}  # by host; each costs a scan of the file
 
@@ -49,20 +50,29 @@ class StoredIdentityReader:
             if self._is_ssh_awaited():
                 self._state.wait(lambda _: not self._is_ssh_awaited(), self._ssh_deadline - time.monotonic())
             if self._list_hosts():
+                sources, has_configured_host = self._describe_sources(), self._has_configured_host()
                 self._version = self._read_from_member() or self._read_from_files()
                 self._next_read_at = time.monotonic() + RETRY_INTERVAL
-                self._sources = self._describe_sources()
+                self._sources = sources
+                self._is_from_discovered_hosts = not has_configured_host
             return self._version
+
+    def is_superseded(self) -> bool:
+        """Return whether a host that the user named can now check what only discovered hosts have said."""
+        return self._is_from_discovered_hosts and self._has_configured_host()
+
+    def _has_configured_host(self) -> bool:
+        names = self._list_configured_names()
+        return any(is_reached_over_ssh(host) for host in self._state.list_hosts() if host.name in names)
 
     def _describe_sources(self) -> object:
         members = self._state.get_members().value
         return self._list_hosts(), members and members.cluster_id
 
     def _is_ssh_awaited(self) -> bool:
-        hosts = self._state.list_hosts()
-        failed_names = {host.name for host in hosts if host.link.problem}
-        if any(is_reached_over_ssh(host) for host in hosts if host.name in self._list_configured_names()):
+        if self._has_configured_host():
             return False
+        failed_names = {host.name for host in self._state.list_hosts() if host.link.problem}
         transports = map(self._transports.find, self._list_configured_names() - failed_names)
         return any(transport is None or transport.may_get_ssh for transport in transports)
 
@@ -92,7 +102,7 @@ class StoredIdentityReader:
         unread = [name for name in self._list_hosts() if name not in self._file_versions]
         for name, outcome in call_for_each("reading the cluster's ID", self._read_file, unread).items():
             self._file_versions[name] = outcome.value if isinstance(outcome, Value) else None
-        versions = filter(None, self._file_versions.values())
+        versions = filter(None, map(self._file_versions.get, self._list_hosts()))
         by_id = {version.cluster_id: version for version in versions if version.cluster_id}
         return by_id.popitem()[1] if len(by_id) == 1 else ClusterVersion()
 
