@@ -252,3 +252,44 @@ def test_host_rejects_a_change_if_the_lock_was_lost_after_the_last_check(simulat
     (cluster, etcdtui), change_counts = simulate(take_backup, **OPTIONS), []
     etcdtui.run(etcdtui.plan_restore(), User().at(key, StepState.RUNNING, lose_lock))
     assert change_counts == [len(cluster.changes)]
+
+
+@ci
+def test_hosts_that_were_confirmed_off_are_not_advised_on_while_the_restore_can_continue(simulate):
+    cluster, first = simulate(take_backup, **OPTIONS)
+    inject(cluster, "off", NODE_2, NODE_3)
+    first.wait(60)
+    first.run(first.plan_restore(), User().leave_at("begin", StepState.WAITING))
+    assert [step.kind for step in list_steps(arrive(simulate, cluster))] == [NextStepKind.RESUME]
+
+
+@ci
+def test_declined_restore_keeps_the_lock_of_a_half_done_one_that_it_replaced(simulate):
+    _, etcdtui = simulate(take_backup, **OPTIONS)
+    plan = etcdtui.plan_restore()
+    etcdtui.run(plan, User().leave_at("stopped", StepState.DONE))
+    etcdtui.plan(UndoRequest(plan.id, abandon=True))
+    etcdtui.run(etcdtui.plan_restore(), User().answers("begin", UserChoice.STOP))
+    assert sorted(read_progress(etcdtui).changed_nodes) == [NODE_1, NODE_2, NODE_3]
+
+
+@ci
+def test_old_restore_that_has_yet_to_turn_the_guard_on_is_not_offered_for_closing(simulate):
+    cluster, first = simulate(take_backup, **OPTIONS)
+    first.run(first.plan_restore(), User().kill_at("members", StepState.DONE))
+    cluster.scheduler.skip(DAY)
+    assert not arrive(simulate, cluster).operations.find_foreign_run().should_close
+
+
+@ci
+def test_run_stays_visible_when_a_repair_also_locks_a_host_that_it_had_not(simulate):
+    cluster, first = simulate(**OPTIONS)
+    plan, _ = leave_replacement_at_its_question(cluster, first)
+    second = arrive(simulate, cluster)
+    first.kill()
+    cluster.hosts[NODE_1].lock = None
+    inject(cluster, "kubelet", NODE_2)
+    repair = second.plan(RepairRequest(0xA2))
+    user = start(second, repair, User().answers(repair.steps[0].key, None))
+    cluster.advance_until(lambda: user.has_reacted)
+    assert find_shared_run(second.wait(1)).lock.run == plan.id

@@ -10,6 +10,7 @@ from dataclasses import dataclass, replace
 from functools import cached_property
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.shared_run import SharedRun
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
@@ -58,14 +59,14 @@ class RunAdvice:
         """The run may be waiting for a new member that its host keeps from starting, so that advice stays."""
         if not problem.keeps_learner_down and self._holds_back(problem.step, problem.node.name):
             return replace(problem, step=self.step, must_wait=True)
-        return replace(problem, step=self._adapt_fallback(problem.step))
+        return replace(problem, step=self._adapt_step(problem.step))
 
     def adapt_findings(self, findings: Sequence[Finding], problems: Sequence[NodeProblem]) -> list[Finding]:
         """``problems`` are already adapted."""
         cures = [problem.step for problem in problems if not problem.must_wait]
         adapted = []
         for finding in findings:
-            step = finding.step and self._adapt_fallback(finding.step)
+            step = finding.step and self._adapt_step(finding.step)
             if step in cures or not self._holds_back_finding(finding):
                 adapted.append(replace(finding, step=step))
             else:
@@ -119,11 +120,15 @@ class RunAdvice:
             run.holds_back_cure(name, step.problem) for name in (step.node, step.host, subject) if name
         )
 
-    def _adapt_fallback(self, step: NextStep) -> NextStep:
+    def _adapt_step(self, step: NextStep) -> NextStep:
+        if step.kind is NextStepKind.RESTORE and not self.run.lock.may_be_broken:
+            key = self.run.view.hints.format_write_key(WriteKey.ABANDON, self.run.view.read_only)
+            note = f"The open {self.run.lock.noun} has the lock, so stop and abandon it first ({key})."
+            return replace(step, message=f"{note} {step.message}")
         if step.fallback is None:
             return step
         is_held = self._holds_back(step.fallback)
-        return replace(step, fallback=self.step if is_held else self._adapt_fallback(step.fallback))
+        return replace(step, fallback=self.step if is_held else self._adapt_step(step.fallback))
 
     def _holds_back_finding(self, finding: Finding) -> bool:
         code, step = finding.code, finding.step

@@ -18,7 +18,7 @@ from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
 from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Trait, has_trait
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.sources.unknown import Unknown, get_seen
 from etcdtui.text import join_with_and
 
@@ -38,16 +38,26 @@ class SharedRun:
         lock, operator = self.lock, get_seen(self.view.platform.etcd_operator, None)
         if not lock.is_unattended or not is_cluster_complete(self.view):
             return False
+        if operator is not None and operator.quorum_guard_off and not self.has_changed_nothing:
+            return False  # its remaining steps turn the guard on
         if lock.idle_seconds + lock.progress.earlier_pause_seconds > LONG_PAUSE_SECONDS:
             return True
-        return lock.progress.awaits_members and operator is not None and not operator.quorum_guard_off
+        return lock.progress.awaits_members and operator is not None
 
     @property
     def holds_nothing(self) -> bool:
         """Whether no advice could undo its work. A replacement cannot go on without quorum."""
-        if self.should_close or (self.has_changed_nothing and self.lock.is_unattended):
+        if self.should_close or (
+            self.has_changed_nothing and self.lock.is_unattended and not self._relies_on_off_hosts
+        ):
             return True
         return self.lock.is_replacement and assess_cluster_health(self.view).level is HealthLevel.NO_QUORUM
+
+    @property
+    def _relies_on_off_hosts(self) -> bool:
+        """Its user may go on at any time, and a host that is still booting would look off to the run."""
+        hosts = map(self.view.find_host, self.lock.progress.keep_off)
+        return any(host is None or isinstance(self.view.observe_host(host), Unknown) for host in hosts)
 
     @cached_property
     def held_nodes(self) -> tuple[ClusterNode, ...]:
@@ -64,6 +74,8 @@ class SharedRun:
             return True
         if has_trait(problem, Trait.CURE_LEAVES_ETCD):
             return False
+        if problem == Cause.PROCESS_EXITED and (self.lock.is_interrupted or self.lock.awaits_user):
+            return False  # the kubelet starts only the manifest that the run has left in place
         nodes = [node for node in join_nodes(self.view) if _share_a_host(names, _list_names(node))]
         if not nodes:  # the run may have deleted its Node and its member
             return host is not None or _share_a_host(names, self.lock.progress.changed_nodes or ())
@@ -75,6 +87,8 @@ class SharedRun:
         if self.holds_nothing:
             return ""
         if keep_off := self.lock.progress.keep_off:
+            if self.has_changed_nothing and self.lock.is_unattended:
+                return f"It has changed nothing. Keep {join_with_and(keep_off)} off, or abandon it first."
             return f"Keep {join_with_and(keep_off)} off, and restart no other node."
         if not self.held_nodes or self.lock.is_replacement:
             return "Do not reboot other nodes."
@@ -101,7 +115,10 @@ class SharedRun:
 @cache_per_view
 def find_shared_run(view: ClusterView) -> SharedRun | None:
     """Return the run if it is active, or if this user can continue, undo or close it."""
-    locks = [lock.main for lock in list_known_locks(view)]
+    # A repair that borrows the lock takes an ordinary one on a host that the run had not locked.
+    known_locks = list_known_locks(view)
+    borrowers = {lock.run for lock in known_locks if lock.paused}
+    locks = [lock.main for lock in known_locks if lock.main.run not in borrowers]
     lock = min(locks, key=lambda lock: lock.seconds_since_refresh, default=None)
     if lock is None or not (lock.is_restore or lock.is_replacement):
         return None

@@ -16,7 +16,7 @@ def changes_cluster(procedure: Procedure, step: Step) -> bool:
 def has_changed_cluster(procedure: Procedure, history: RunHistory) -> bool:
     if procedure.inherits_changes:
         return history.has_side_effects
-    return bool(_list_started_changes(procedure, history))
+    return bool(history.inherited_nodes or _list_started_changes(procedure, history))
 
 
 def list_changed_hosts(procedure: Procedure, history: RunHistory, acting: str = "") -> tuple[str, ...]:
@@ -29,13 +29,13 @@ def list_changed_hosts(procedure: Procedure, history: RunHistory, acting: str = 
     hosts = [step.host for step in steps if step.host]
     if steps and not hosts:
         hosts = [step.host for step in procedure.steps if step.host]
-    return tuple(dict.fromkeys(hosts))
+    return tuple(dict.fromkeys((*history.inherited_nodes, *hosts)))
 
 
 def awaits_members(procedure: Procedure, history: RunHistory) -> bool:
     """Return whether the run has changed the cluster, and no member can join it with the quorum guard on."""
     guard_on_steps = (step for step in procedure.steps if step.is_protective and step.undoes)
-    return has_changed_cluster(procedure, history) and any(
+    return bool(_list_started_changes(procedure, history)) and any(
         _read_step(history, step.key).state is None
         and _read_step(history, step.undoes).state is not StepState.SKIPPED
         for step in guard_on_steps
@@ -53,7 +53,8 @@ def _list_started_changes(procedure: Procedure, history: RunHistory, acting: str
 
 def _may_have_acted(step: Step, step_history: StepHistory) -> bool:
     if isinstance(step.action, ManualTask):
-        return step_history.state is StepState.DONE and not step_history.facts.get(ALREADY_DONE_FACT)
+        was_shown = step_history.state in (StepState.WAITING, StepState.DONE)
+        return was_shown and not step_history.facts.get(ALREADY_DONE_FACT)
     return step_history.has_started
 
 

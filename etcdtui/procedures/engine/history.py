@@ -81,6 +81,8 @@ class RunHistory:
     # After a takeover: the run's earlier IDs, and the node and address of each host that it knew
     predecessors: tuple[str, ...] = ()
     host_identities: Mapping[str, tuple[str, str]] = field(default_factory=dict)
+    # What an unfinished run had changed when this one replaced its lock
+    inherited_nodes: tuple[str, ...] = ()
 
     def get_step(self, key: str) -> StepHistory:
         return self.steps.setdefault(key, StepHistory())
@@ -102,6 +104,8 @@ class RunHistory:
             self.locked_hosts |= set(map(str, entry.facts["hosts"]))
         if entry.kind == "accepted" and isinstance(entry.facts.get("values"), dict):
             self.accepted |= entry.facts["values"]
+        if entry.kind == "inherited":
+            self.inherited_nodes = tuple(map(str, entry.facts.get("nodes", ())))
         if entry.kind == "resumed":
             for step_history in self.steps.values():
                 if step_history.reached_at:

@@ -200,6 +200,8 @@ def _format_entry(entry: JournalEntry, number: str) -> list[str]:
             return [f"{prefix}attempt {facts.get('number')}"]
         case "abandoned":
             return [f"{prefix}abandoned: {sanitize(entry.get_text('reason'))}"]
+        case "inherited":
+            return [f"{prefix}replaced the lock of a restore that had changed the cluster"]
         case "tidied":
             return [f"{prefix}the records of its commands were removed from the hosts"]
         case "finished":

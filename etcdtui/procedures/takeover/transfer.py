@@ -66,6 +66,9 @@ def take_over_run(cluster: Cluster, journal: Journal, other: Lock) -> str:
     from etcdtui.procedures.takeover.local_run import match_hosts, rebuild_shared_run  # loads the planners
 
     replies = _read_locks(cluster, other.run)
+    if not replies:
+        hint = "Connect to a control plane node with --ssh core@NODE, and try again."
+        raise NotAllowed("A takeover needs SSH, and no host answers that way.", hint, code=Refusal.NEEDS_SSH)
     for host, reply in replies.items():
         if reply.lock and must_be_returned(cluster.view(), reply.lock):
             runner, layout = cluster.runner(host), cluster.get_layout(host)

@@ -10,8 +10,8 @@ if paused "$id"; then rm -f "$f.paused" "$f.run"; fi
 if is "$id" "$f"; then
   rm -f "$f.repair"
   if regular "$f.paused" && paused "$(cut -d '"' -f 4 "$f.paused")" && mv -f "$f.paused" "$f"; then answer held; fi
-  rm -f "$f.run" "$f.paused"
-  remove "$id"
 fi
+# Checked again, because somebody else may just have put a borrowed lock back.
+if is "$id" "$f"; then rm -f "$f.run" "$f.paused"; remove "$id"; fi
 if there; then answer held; fi
 answer gone

@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.lock import Lock, RunProgress
+from etcdtui.model.cluster.lock import Lock, RunProgress, RunState
+from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.shared_run import find_shared_run
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.diagnosis.causes import Trait, has_trait
 from etcdtui.procedures.engine.jobs.job_follower import is_job_of_run
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind
@@ -16,6 +18,14 @@ def is_compatible(procedure: Procedure, view: ClusterView, other: Lock) -> bool:
     if not get_kind(procedure.kind).borrows_lock or run is None or run.lock.run != other.run:
         return False
     hosts = {step.host for step in procedure.steps if step.host} if procedure.cured_cause else ()
+    # The user of a replacement may be switching its node off just now, so no other vote may be interrupted.
+    voters = [node for node in join_nodes(view) if node.row and node.row.is_voting]
+    progress = run.lock.progress
+    if progress.state is RunState.MANUAL and other.is_replacement and not run.lock.is_interrupted:
+        is_leaving = any(node.name in (progress.changed_nodes or ()) for node in voters)
+        touches_voter = not hosts or any(node.host and node.host.name in hosts for node in voters)
+        if is_leaving and touches_voter and not has_trait(procedure.cured_cause, Trait.CURE_LEAVES_ETCD):
+            return False
     return not any(run.holds_back_cure(host, procedure.cured_cause) for host in hosts)
 
 

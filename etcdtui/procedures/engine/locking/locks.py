@@ -135,6 +135,7 @@ class RunLocks:
         self._conflict = LockConflict(procedure, cluster, session, journal, self._break_lock)
         self._paused_run = ""  # set while a host confirms that this run has borrowed its lock
         self._has_borrowed = False
+        self._replaced_lock: Lock | None = None  # of an unfinished restore
         self._takeover_message = ""  # set once a host says that the run was taken over
         self._reported_failures: dict[str, str] = {}
         self._is_displaced = False  # whether another run has locked a host
@@ -168,6 +169,7 @@ class RunLocks:
             raise EndRun(Ending.REFUSED, self._takeover_message, Refusal.LOCKED)
         if attempt.other_lock is not None:
             return self._conflict.resolve(step, attempt.host, attempt.other_lock)
+        self._inherit_changes(step)
         if attempt.newly_locked:
             on_new_lock()
         if self._held_hosts:
@@ -198,6 +200,12 @@ class RunLocks:
             return runner
         layout, is_locked = self._cluster.get_layout(host_name), host_name in self._confirmed_hosts
         return GuardedRunner(runner, layout, self._procedure.id, is_locked, self._refresh_due.set)
+
+    def _inherit_changes(self, step: Step) -> None:
+        """A restore in the place of a half-done one keeps the lock from the start, even if it is declined."""
+        other, self._replaced_lock = self._replaced_lock, None
+        if other and other.is_restore and other.progress.changed_nodes and self._procedure.irreversible_step:
+            self._session.write_entry("inherited", step, nodes=list(other.progress.changed_nodes))
 
     def _is_lent(self, other_lock: Lock | None) -> bool:
         return other_lock is not None and other_lock.main.run == self._procedure.id
@@ -237,7 +245,7 @@ class RunLocks:
         is_half_done = finished.ending is Ending.FAILED and get_kind(self._procedure.kind).attended
         can_be_resumed = is_half_done or finished.ending is Ending.STOPPED
         is_needed = has_changed_cluster(self._procedure, self._session.history) and not self._has_borrowed
-        if can_be_resumed and (is_needed or has_open_job):
+        if can_be_resumed and (is_needed or has_open_job or self._procedure.keep_off):
             if self._is_displaced:
                 return finished
             self._publisher.end_state = RunState.FAILED if is_half_done else RunState.STOPPED
@@ -361,14 +369,17 @@ class RunLocks:
             if (other.is_abandoned or not is_leftover) and (borrowed := self._borrow_lock(host_name, other)):
                 return borrowed
             if is_leftover:
+                self._replaced_lock = other if other.is_abandoned else self._replaced_lock
                 reply = lock.take_over_lock(runner, layout, self._claim, other.run, timeout)
                 acquire()  # stores the shared file
         return reply
 
     def _is_overdue_loan(self, other: Lock) -> bool:
-        return must_be_returned(self._cluster.view(), other) or bool(
-            other.paused and self._is_leftover_lock(other)
-        )
+        if other.paused is None:
+            return False
+        timeout = self._session.intervals.refresh_timeout
+        is_overdue = other.may_be_broken and must_be_returned(self._cluster.refresh_view(timeout), other)
+        return is_overdue or self._is_leftover_lock(other)
 
     def _borrow_lock(self, host_name: str, other: Lock) -> LockReply | None:
         """Return None if this run may not pause the other one."""
@@ -455,6 +466,7 @@ class RunLocks:
         session.write_entry(
             "lock broken", run=other_lock.run, who=other_lock.owner, reason=reason, sentence=message
         )
+        self._replaced_lock = other_lock
         mark = format_state_mark(other_lock.progress) if other_lock.is_unanswered else ""
 
         def break_on_host(host_name: str) -> None:

@@ -33,7 +33,10 @@ _SHARED_FACTS = {
     "ended": ("status", "stdout", "stderr"),
     "attempt": ("number",),
     "accepted": ("values",),
+    "inherited": ("nodes",),
 }
+# 0.6.0 reads no state, and would finish such a run. It refuses a record of an unknown kind.
+_ABANDONED_PREFIX = "abandoned "
 
 
 @dataclass(frozen=True, slots=True)
@@ -60,7 +63,11 @@ def unpack_record(data: bytes) -> SharedRecord | None:
         record = msgspec.json.decode(text, type=SharedRecord)
     except (zlib.error, msgspec.DecodeError, ValueError, RecursionError):
         return None
-    return replace(record, entries=tuple(_select_shared(record.entries)))
+    return replace(
+        record,
+        kind=record.kind.removeprefix(_ABANDONED_PREFIX),
+        entries=tuple(_select_shared(record.entries)),
+    )
 
 
 class RunPublisher:
@@ -142,7 +149,7 @@ class RunPublisher:
         count, entries = self._entries = count + len(new_entries), (*entries, *_select_shared(new_entries))
         record = SharedRecord(
             procedure.id,
-            procedure.kind,
+            _ABANDONED_PREFIX + procedure.kind if self.end_state is RunState.ABANDONED else procedure.kind,
             __version__,
             SCHEMA_VERSION,
             count,
