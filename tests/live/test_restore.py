@@ -101,15 +101,18 @@ def test_restore_brings_back_the_backup_and_keeps_the_old_data(monitor, simulate
     restore_backup(monitor, SimulatedTwin(monitor, simulate), tmp_path)
 
 
-def test_undo_of_a_restore_brings_back_the_later_keys(monitor, simulate, tmp_path):
+def test_undo_from_another_machine_brings_back_the_later_keys(monitor, simulate, tmp_path):
     twin = SimulatedTwin(monitor, simulate)
     plan, simulated_restore = restore_backup(monitor, twin, tmp_path)
-    undo = Operations(monitor.cluster, tmp_path).plan(undo_plan.UndoRequest(plan.id))
-    run = PhraseTypingRun(monitor, undo, Journal(tmp_path / "journal"))
+    colleague = Operations(monitor.cluster, tmp_path / "colleague")
+    assert colleague.find_restore_to_undo().id == plan.id
+    undo = colleague.plan(undo_plan.UndoRequest(plan.id))
+    run = PhraseTypingRun(monitor, undo, Journal(tmp_path / "colleague" / "journal"))
     finished = run.run()
     assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.failures)
     assert read_wanted_keys(monitor) == {"/wanted/after"}
     assert_settled(monitor)
+    assert Operations(monitor.cluster, tmp_path).find_restore_to_undo() is None
     # While the lab is being written to, any host can turn out to have the newest data.
     choose_host, undo_host = host_choice.choose_recovery_host, undo.decision.second_restore.recovery.host
     with mock.patch.object(
