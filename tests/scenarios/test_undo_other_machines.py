@@ -17,7 +17,7 @@ from tests.sim.fixtures import SHORT_DELAYS
 from tests.sim.program import Etcdtui
 from tests.sim.record_scripts import list_records
 from tests.sim.user import User
-from tests.support.restore.simulated import RESTORED, plan_undo
+from tests.support.restore.simulated import RESTORED, STOPPED, back_up, plan_undo, restore_after
 
 pytestmark = pytest.mark.tier("ci")
 OPTIONS = {"release": "4.19", "delays": SHORT_DELAYS}
@@ -131,3 +131,24 @@ def test_question_says_when_a_later_restore_cannot_be_excluded(simulate, doubt):
     etcdtui.wait(60)
     etcdtui.run(plan_undo(etcdtui, etcdtui.prepared.plan), User().answers("begin", UserChoice.STOP))
     assert doubt in get_gate(etcdtui).prompt
+
+
+@pytest.mark.parametrize("step", ["raise", f"aside {NODE_2}"])
+def test_abandoned_restore_is_not_undone_past_an_unrecorded_one_that_has_lost_quorum(simulate, step):
+    cluster, etcdtui = simulate(restore_after(back_up, until=step), **OPTIONS)
+    restore = etcdtui.prepared.plan
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(restore.id), "a good reason")
+    colleague = start_colleague(etcdtui)
+    colleague.complete(colleague.plan_restore(host=NODE_1))
+    delete_records(cluster)
+    cluster.scheduler.skip(30 * DAY)
+    inject(cluster, "db", NODE_2, NODE_3)
+    assert get_refusal(etcdtui, restore).code is Refusal.STATE_CHANGED
+
+
+def test_files_of_an_old_unfinished_restore_are_moved_back_with_a_warning(simulate):
+    cluster, etcdtui = simulate(STOPPED, **OPTIONS)
+    cluster.scheduler.skip(DAY)
+    etcdtui.wait(60)
+    plan = plan_undo(etcdtui, etcdtui.prepared.plan)
+    assert plan.decision.second_restore is None and "could not be checked" in plan.warning

@@ -7,7 +7,8 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.monitoring import Cluster
 from etcdtui.procedures.engine.finished_runs import FinishedRun, read_finished_runs
 from etcdtui.procedures.engine.locking.shared_record import unpack_record
-from etcdtui.procedures.journal.reader import JournalEntry, JournalError
+from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.journal.reader import JournalEntry
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS
 from etcdtui.procedures.restore.change_report import RESTORE_AND_UNDO_KINDS, has_changes_to_undo
@@ -25,9 +26,7 @@ def import_finished_restores(cluster: Cluster, journal: Journal) -> None:
         if run.kind not in RESTORE_AND_UNDO_KINDS or run.id in known_ids or not has_valid_times:
             continue
         try:
-            _import_run(cluster, journal, run)
-        except JournalError:
-            raise
+            procedure, entries = _rebuild_run(cluster, run)
         except (EtcdTuiError, *DAMAGED_RECORD_ERRORS) as error:
             later_runs = (own for own in journal.list_runs(cluster.name) if own.started_at > run.started_at)
             if not any(own.kind in RESTORE_AND_UNDO_KINDS and has_changes_to_undo(own) for own in later_runs):
@@ -38,13 +37,15 @@ def import_finished_restores(cluster: Cluster, journal: Journal) -> None:
                     f"Try it on that machine. {suggest_restoring_old_data()}",
                     code=Refusal.UNREADABLE_RECORD,
                 ) from error
+        else:
+            journal.import_run(procedure, entries, run.started_at, run.who)
 
 
-def _import_run(cluster: Cluster, journal: Journal, run: FinishedRun) -> None:
+def _rebuild_run(cluster: Cluster, run: FinishedRun) -> tuple[Procedure, list[JournalEntry]]:
     record = unpack_record(run.record)
     if record is None or (record.run, record.kind) != (run.id, run.kind):
         raise ValueError("it is damaged")
     procedure, entries = rebuild_shared_run(record, run.id, cluster)
     ending = {"ending": Ending.DONE.value, "sentence": "This record was copied from the hosts."}
     entries.append(JournalEntry("", run.finished_at, "finished", "", ending))
-    journal.import_run(procedure, entries, run.started_at, run.who)
+    return procedure, entries

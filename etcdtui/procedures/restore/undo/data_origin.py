@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.storage.surviving_data import Survivor
+from etcdtui.model.cluster.storage.surviving_data import Survivor, is_same_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.history import build_history
@@ -23,11 +23,12 @@ from etcdtui.procedures.restore.earlier_runs import (
     list_related_runs,
     suggest_restoring_old_data,
 )
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
+from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.states import Ending
 from etcdtui.text import format_duration, join_with_and, sanitize
 
+MIN_IDLE_SECONDS = 1800.0  # in which somebody else can have restored the cluster unnoticed
 _RESTORE_DIRECTORY_PATTERN = re.compile(r"-(?:before|restore)-(\d{8}-\d{6})/")
 
 
@@ -69,13 +70,45 @@ def require_restored_data(
             raise _make_later_restore_error(run, now, f"A later one left {place}{age}.")
     if is_running is False:
         raise _make_later_restore_error(run, now, "etcd has had a new cluster ID since.")
+    script = history.get_step(SCRIPT_STEP_KEY)
+    has_own_etcd = has_begun_undo or (script.has_started and may_have_started_etcd(script))
+    if not has_own_etcd and (host := _find_host_of_new_cluster(survey, run, restore, old_members)):
+        raise _make_later_restore_error(run, now, f"{host} has newer data with other members.")
     doubt = ""
-    if run.ending is Ending.DONE and not is_running:
+    if (run.ending is Ending.DONE or has_been_idle(run, now)) and not is_running:
         doubt = "It could not be checked whether the cluster was restored again since."
     elif is_complete and moved:  # a quorum restore by hand leaves the same traces as replacements
         hosts = join_with_and(sorted({database.host for database in moved}))
         doubt = f"A later replacement or quorum restore has moved the data on {hosts}."
     return DataOrigin(cluster_id, old_members, doubt)
+
+
+def has_been_idle(run: RunRecord, now: float) -> bool:
+    last_step_at = max((entry.at for entry in run.entries if entry.step), default=run.started_at)
+    return now - last_step_at > MIN_IDLE_SECONDS
+
+
+def _find_host_of_new_cluster(
+    survey: Survey, run: RunRecord, restore: RestoreTargets, old_members: Sequence[int]
+) -> str:
+    """Return a host or "". Newer data of the old members does not count, because the undo returns to it."""
+    databases = [database for database in survey.data.databases if database.member_ids]
+    kept_members = (database.member_ids for database in databases if restore.stamp in database.path)
+    old_members = old_members or next(kept_members, ())
+    hosts = (
+        database.host
+        for database in databases
+        if old_members
+        and not (database.is_moved or is_same_cluster(database.member_ids, old_members))
+        and _is_newer(database, restore.highest_revision, run.started_at)
+    )
+    return next(hosts, "")
+
+
+def _is_newer(database: Survivor, revision: int, at: float) -> bool:
+    return database.revision > revision and (
+        database.last_write_time is None or database.last_write_time > at
+    )
 
 
 def _list_later_data(
@@ -91,8 +124,7 @@ def _list_later_data(
         database
         for database in survey.data.databases
         if database.is_moved
-        and database.revision > revision
-        and (database.last_write_time is None or database.last_write_time > run.started_at)
+        and _is_newer(database, revision, run.started_at)
         and stamps.isdisjoint(_RESTORE_DIRECTORY_PATTERN.findall(database.path))
     ]
 

@@ -59,6 +59,7 @@ from etcdtui.procedures.restore.surveying.survey import survey_hosts
 from etcdtui.procedures.restore.undo.data_origin import (
     DataOrigin,
     check_not_restored_again,
+    has_been_idle,
     require_restored_data,
 )
 from etcdtui.procedures.restore.undo.undo_by_restore import (
@@ -175,6 +176,9 @@ def _plan_undo(context: PlanContext, run: RunRecord) -> Procedure:
         else UndoDecision(undo, restore)
     )
     if move_back := _find_files_to_move_back(cluster, restore, undo, earlier_undos):
+        if has_been_idle(run, context.now):  # otherwise, the survey would only prolong the outage
+            origin = require_restored_data(survey_hosts(cluster), run, restore, context.list_runs())
+            decision = replace(decision, data_origin=origin)
         return build(procedure_id, run.cluster_label, replace(decision, undo=move_back))
     if undo.has_quorum and not undo.may_have_started_etcd and not _list_begun_restores(earlier_undos):
         raise NotAllowed(
