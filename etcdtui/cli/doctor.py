@@ -12,6 +12,7 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui.cli.cluster import load_cluster_config, make_cluster, require_valid_kubeconfig_flags
+from etcdtui.cli.name_fields import names_to_json
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, list_cluster_options
 from etcdtui.procedures.doctor.results import (
     STATE_LABELS,
@@ -70,7 +71,7 @@ def _run_doctor_command(options: argparse.Namespace) -> int:
         checks = [_result_to_json(result) for result in results]
         report = {
             "schema": 1,
-            "cluster": view.name,
+            **names_to_json(view),
             "at": view.now,
             "exit_code": exit_code,
             "checks": checks,

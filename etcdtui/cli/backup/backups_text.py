@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.cli.name_fields import names_to_json
 from etcdtui.terminal_output import ColouredText, Tone
 from etcdtui.text import format_duration, format_number, format_size, sanitize
 
@@ -75,7 +76,7 @@ def iter_listing_errors(view: ClusterView) -> Iterator[tuple[Location, str]]:
 def backups_to_json(view: ClusterView) -> dict[str, Any]:
     """Return the backups and locations as JSON data, with sizes in bytes and times in epoch seconds."""
     return {
-        "cluster": view.name,
+        **names_to_json(view),
         "at": view.now,
         "places": [
             {

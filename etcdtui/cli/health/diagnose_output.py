@@ -10,6 +10,7 @@ from typing import Any
 
 from etcdtui.cli.health.next_steps import format_manual_repair, format_next_steps
 from etcdtui.cli.health.status_text import format_evidence, origin_to_json, unread_to_json
+from etcdtui.cli.name_fields import names_to_json
 from etcdtui.cli.options import EXIT_UNKNOWN
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_node, list_members
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
@@ -62,7 +63,7 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
     exit_code = _choose_exit_code(assessment, diagnoses)
     if as_json:
         document = {
-            "cluster": view.name,
+            **names_to_json(view),
             "headline": assessment.headline[0],
             "sentence": assessment.health.summary,
             "diagnoses": [_diagnosis_to_json(view, diagnosis) for diagnosis in diagnoses],

@@ -9,6 +9,7 @@ from typing import Any
 
 from etcdtui import text
 from etcdtui.cli.health.next_steps import format_next_steps, format_step_details
+from etcdtui.cli.name_fields import names_to_json
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.assessment.headline import describe_origin, format_member_count, format_reported_count
 from etcdtui.model.backups.locations import Backup, LocationView
@@ -67,7 +68,7 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
     last_verified = find_latest_verified_backup(view)
     return {
         "schema": SCHEMA_VERSION,
-        "cluster": view.name,
+        **names_to_json(view),
         "at": view.now,
         "saved": origin_to_json(view.origin),
         "verdict": health.level.json_value,

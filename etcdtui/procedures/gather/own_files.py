@@ -44,7 +44,7 @@ def describe_hosts(view: ClusterView) -> Collection:
 def _format_findings(view: ClusterView) -> dict[str, Any]:
     assessment = assess_cluster(view)
     return {
-        "cluster": view.name,
+        "cluster": view.storage_name,
         "at": view.now,
         "verdict": assessment.health.level.json_value,
         "headline": assessment.headline[0],

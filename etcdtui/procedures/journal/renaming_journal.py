@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
 
+from etcdtui.config.operator_process import OperatorProcess
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.view import HostView
@@ -50,8 +51,14 @@ class RenamingJournal(ClusterJournal):
             writer.to_stored_key = partial(renaming.rename_step_key, old=host.name, new=host.former_name)
         return writer, run
 
-    def import_run(self, procedure: RecordableProcedure, entries: Iterable[JournalEntry], now: float) -> None:
-        super().import_run(self._store_under_address(procedure), entries, now)
+    def import_run(
+        self,
+        procedure: RecordableProcedure,
+        entries: Iterable[JournalEntry],
+        now: float,
+        who: OperatorProcess | None = None,
+    ) -> None:
+        super().import_run(self._store_under_address(procedure), entries, now, who)
 
     def _store_under_address(self, procedure: RecordableProcedure) -> _StoredProcedure:
         return _StoredProcedure(procedure.id, replace(procedure.make_header(), cluster=self._config.name))

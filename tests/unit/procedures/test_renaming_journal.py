@@ -7,6 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from etcdtui.config.clusters import make_config_from_ssh
+from etcdtui.config.operator_process import OperatorProcess
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures import registry
@@ -20,7 +21,11 @@ from tests.support.records import RELEASED, make_record, read_released_headers, 
 
 ADDRESS, NODE, OWN_NAME = "192.168.50.11", "masternode2", "prod.example.com"
 RUNS = [read_record(path) for path in sorted(RELEASED.glob("runs-*/*.jsonl"))]
-PLANS = [make_record(h["procedure"], h["parameters"]) for h in read_released_headers("0.5.0")]
+PLANS = [
+    make_record(h["procedure"], h["parameters"])
+    for release in ("0.4.0", "0.5.0")
+    for h in read_released_headers(release)
+]
 
 
 def make_journal(directory, address=ADDRESS):
@@ -83,6 +88,12 @@ def test_plan_from_before_a_host_was_renamed_is_refused(restore, tmp_path):
     with pytest.raises(NotAllowed) as refusal:
         make_journal(tmp_path).open_run(restore, NOW)
     assert refusal.value.code is Refusal.STATE_CHANGED and not Journal(tmp_path).list_runs()
+
+
+def test_restore_that_is_imported_for_an_undo_keeps_its_owner(tmp_path):
+    journal, owner = make_journal(tmp_path), OperatorProcess("kim", "laptop", 1)
+    journal.import_run(registry.rebuild_procedure(RUNS[0]), (), NOW, owner)
+    assert [run.who for run in journal.list_runs(ADDRESS)] == [owner]
 
 
 def test_clusters_with_the_same_own_name_share_no_runs(tmp_path):
