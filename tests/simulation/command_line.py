@@ -47,7 +47,7 @@ def _build_parser():
     add(
         "--conduct",
         choices=_CONDUCT_SHARES,
-        help="how often users leave a run or mix up clusters (default: never)",
+        help="how often users leave a run or mix up clusters (default: sometimes)",
     )
     add("--sweep", action="store_true", help="run each event before each step, in place of sequences")
     add("--coverage", action="store_true", help="report which conditions and refusals the runs reached")
@@ -75,7 +75,7 @@ def _search(options, directory):
     else:
         draw = draw_case if options.prepared else draw_unprepared_case
         cases = [draw(seed + index, *names) for index in range(options.runs or DEFAULT_RUNS)]
-        share = _CONDUCT_SHARES[options.conduct or "never"]
+        share = _CONDUCT_SHARES[options.conduct or ("never" if options.prepared else "sometimes")]
         cases = [draw_conduct(case, share) for case in cases]
     print(f"{len(cases)} runs from seed {seed}", flush=True)
     results, failures, started_at, cpu_seconds = [], defaultdict(list), time.monotonic(), 0.0

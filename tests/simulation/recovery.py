@@ -142,10 +142,10 @@ def _finish_run(world, run, policy=Policy.RESUME):
     # With quorum, the operator can finish a restore that has no way forward.
     if can_undo and (policy is Policy.UNDO or not world.cluster.api.is_up) and policy is not Policy.ABANDON:
         try_request(world, UndoRequest(run_id, abandon=True))
-    _abandon(world, run)
+    abandon_run(world, run)
 
 
-def _abandon(world, run):
+def abandon_run(world, run):
     operations = world.etcdtui.operations
     for _ in range(3):
         if not operations.can_resume(run.procedure.id):

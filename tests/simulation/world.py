@@ -98,7 +98,7 @@ class World:
         self.directory.mkdir()
         for path in filter(Path.is_dir, (former / "backups", former / "nas")):
             shutil.copytree(path, self.directory / path.name)
-        self.runs_of_absent_colleagues.update(self.runs)
+        self.runs_of_absent_colleagues.update(self.runs.keys() - {self.open_run.run.procedure.id})
 
     def restart_etcdtui(self):
         self.start_etcdtui(ssh=self.uses_ssh, **self._program_options)
@@ -123,12 +123,8 @@ class World:
             )
         if self.login_cluster:
             options["login_cluster"] = self.login_cluster
-        self.etcdtui, self.uses_ssh = (
-            (MisledEtcdtui if self.login_cluster else Etcdtui)(
-                self.cluster, self.directory, ssh=ssh, **options
-            ),
-            ssh,
-        )
+        program_type = MisledEtcdtui if self.login_cluster else Etcdtui
+        self.etcdtui, self.uses_ssh = (program_type(self.cluster, self.directory, ssh=ssh, **options), ssh)
 
     def _choose_first_hosts(self):
         """The user names a host at which SSH works, if there is one."""

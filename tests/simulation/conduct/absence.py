@@ -33,6 +33,8 @@ def play_absence(world, owner, case):
     open_run.is_fault_present = give_later_fault(world, conduct.later)
 
     world.log(f"the {conduct.returns} starts etcdtui")
+    if open_run.is_routine:  # its lock is broken, because nobody can take it over
+        world.runs_of_absent_colleagues.add(open_run.run.procedure.id)
     if conduct.returns is Person.COLLEAGUE:
         world.move_to_machine("colleague")
     world.etcdtui = None  # an unattended one goes on
@@ -65,7 +67,7 @@ def _finish_by_hand(world, run):
     if not cluster.api.is_up:
         return
     world.log("by hand: finish the run")
-    world.is_finished_by_hand = True
+    world.is_finished_by_hand, world.disturbed_at = True, cluster.now
     cluster.set_quorum_guard(off=True)
     for pod in by_hand.OPERATOR_BY_POD if run.is_restore else ("etcd",):
         by_hand.redeploy(cluster, by_hand.OPERATOR_BY_POD[pod])

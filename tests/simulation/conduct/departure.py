@@ -14,8 +14,9 @@ _AT_A_QUESTION = (Departure.DECLINES, Departure.UNATTENDED)
 _LAST_HARD_STEPS = ("etcd", "usual etcd", "secrets", "machine new", "new machine")
 
 
-def _list_exits(steps, departure):
+def _list_exits(procedure, departure):
     """Return the indexes of the steps at which the owner may leave in this way."""
+    steps = procedure.steps
     indexes = range(len(steps))
     if departure is Departure.BY_HAND:
         first = max((i for i in indexes if steps[i].key in _LAST_HARD_STEPS), default=0)
@@ -30,15 +31,17 @@ def _list_exits(steps, departure):
         if (step.gate.kind is GateKind.PHRASE or isinstance(step.action, ManualTask))
         and not step.may_need_no_input
     ]
-    if departure is Departure.DECLINES:
-        return questions
+    if departure is Departure.DECLINES:  # most people do so when they read the loss
+        return sorted(
+            questions + [i for i in indexes if steps[i].key == procedure.confirmation] * len(questions)
+        )
     return sorted(questions + [i for i in indexes if steps[i].key in ("restore", "host")])
 
 
 class DepartingOwner(Attendant):
     def __init__(self, world, run, occurrences, conduct):
         super().__init__(world, run, occurrences)
-        exits = _list_exits(self._steps, conduct.leaves) or [0]
+        exits = _list_exits(run.procedure, conduct.leaves) or [0]
         self._departure, self._exit = conduct.leaves, exits[conduct.at * len(exits) // 1000]
         self.program, self._unattended_handle = world.etcdtui, None
         world.open_run = OpenRun(world, run)

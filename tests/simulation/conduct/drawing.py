@@ -9,7 +9,7 @@ from tests.simulation.case import Conduct, Departure, Kubeconfig, LaterFault, Lo
 from tests.simulation.generation import draw_weighted
 from tests.simulation.starts import STARTS
 
-CONDUCT_SHARE = 0.4  # of the cases
+CONDUCT_SHARE = 0.3  # of the cases
 OTHER_CLUSTER_SHARE = 0.25  # of those, where a kubeconfig is used beside SSH
 _RESTORES = ("restore", "enter")
 _DEPARTURES = {Departure.DECLINES: 3, Departure.KILLED: 2, Departure.QUITS: 1, Departure.UNATTENDED: 3}

@@ -6,6 +6,7 @@ from etcdtui.model.diagnosis.causes import Cause
 from tests.sim.faults import inject
 from tests.simulation import truth
 from tests.simulation.case import LaterFault
+from tests.simulation.starts import KIB, MIB
 
 
 def give_later_fault(world, fault):
@@ -21,7 +22,8 @@ def give_later_fault(world, fault):
     world.event_count += 1
     world.surprised_at = world.disturbed_at = cluster.now
     if fault is LaterFault.NOSPACE:
-        cluster.set_database_size(live=1 << 30, history=7 << 30)
+        # With more data in use, a simulated snapshot would look truncated.
+        cluster.set_database_size(live=48 * KIB, history=16 * KIB, free=100 * MIB)
         cluster.raise_alarm("NOSPACE", names[0])
         return lambda: bool((cluster.state or cluster.last_agreed_state).alarms)
     is_disk = fault is LaterFault.FILLING_DISK

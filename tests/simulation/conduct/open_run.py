@@ -19,11 +19,16 @@ class OpenRun:
         self.is_fault_present = lambda: False  # the later one
         self.rejection = ""  # how its owner has said that it must not go on
         self._has_changed_cluster, self._former_run = False, None
+        self._job = None  # the last one that has made a change
         self._typed_count = None  # when it was resumed, if it then needs a new confirmation
 
     @property
     def is_locking(self):
         return self.run.procedure.id in self._world.cluster.lock_holders.values()
+
+    @property
+    def is_routine(self):
+        return not self.run.is_restore and self.run.procedure.kind != "replace"
 
     def lacks_hardware(self, step_key):
         """An emergency cannot wait for a new host, so none arrives before it is over."""
@@ -49,7 +54,10 @@ class OpenRun:
         if run is self._former_run:
             self._fail(Property.LOCK, f"{change.effect} after it was taken over")
         if run is not self.run:
+            if run.procedure.needs_locks and self._job and self._job.state == "running":
+                self._fail(Property.LOCK, f"had a job running while another run {change.effect}")
             return
+        self._job = self._world.cluster.scheduler.current.job or self._job
         self._has_changed_cluster |= words[0] == "API" or change.effect not in (
             Effect.OTHER,
             Effect.DELETE_FILE,

@@ -110,18 +110,25 @@ class Responder:
             interruption = self._get_run()
             if interruption is None:
                 world.log("there is no run to resume")
-            elif getattr(interruption, "should_close", False):
+            elif interruption.should_close:
                 world.etcdtui.operations.abandon(interruption, "It is no longer needed.")
                 world.log("closed: the run is no longer needed")
                 world.cluster.advance(10)
-            elif getattr(interruption, "should_undo", False):
+            elif interruption.should_undo:
                 self._undo()
             else:
                 self._open_run.note_resume()
                 Attendant(world, self._open_run.run).attend(resumes=True)
+                self._abandon_routine_run()
                 self._wait_until_stale()
         except EtcdTuiError as error:
             world.log(f"refused: resume: {error}")
+
+    def _abandon_routine_run(self):
+        """It lends no lock, and a repair's refusal says to resume or abandon it."""
+        if self._open_run.is_fault_present() and self._open_run.is_routine:
+            recovery.abandon_run(self._world, self._open_run.run)
+            self._tries.clear()
 
     def _wait_until_stale(self):
         """Only then does the simulated monitor ask the journal whether a lock's run has stopped."""
@@ -152,6 +159,7 @@ class Responder:
         if was_alive and open_run.is_locking:
             self._wait_until_stale()
             self.resume()
+        world.runs_of_absent_colleagues.add(open_run.run.procedure.id)
         if open_run.rejection or not world.etcdtui.operations.can_resume(open_run.run.procedure.id):
             return None
         return open_run.run
