@@ -12,9 +12,9 @@ from etcdtui.guidance.current_hints import format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.lock import LOCK_INACTIVE_SECONDS, LOCK_STALE_SECONDS
-from etcdtui.model.cluster.shared_run import SharedRun, find_shared_run
 from etcdtui.model.cluster.unread_sources import list_late_locks
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.shared_run import SharedRun, find_shared_run
 from etcdtui.monitoring import Cluster
 from etcdtui.monitoring.readiness import is_view_complete
 from etcdtui.procedures import registry

@@ -9,7 +9,7 @@ from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, RunState
-from etcdtui.model.cluster.shared_run import find_shared_run
+from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.repair.member_plan import RepairRequest

@@ -43,7 +43,7 @@ class Assessment:
     @cached_property
     def _run_advice(self) -> RunAdvice | None:
         from etcdtui.model.assessment.run_advice import RunAdvice
-        from etcdtui.model.cluster.shared_run import find_shared_run
+        from etcdtui.model.obstacles.shared_run import find_shared_run
 
         run = find_shared_run(self.view)
         return RunAdvice(run, self.health) if run else None

@@ -8,12 +8,12 @@ from dataclasses import replace
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.nodes import find_member_node, join_nodes
-from etcdtui.model.cluster.shared_run import do_emergencies_come_first, find_shared_run
 from etcdtui.model.cluster.unread_sources import find_running_lock, list_late_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.findings.codes import FindingCode, StepOrder
 from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding
+from etcdtui.model.obstacles.shared_run import do_emergencies_come_first, find_shared_run
 from etcdtui.model.problems.ordering import find_problem, list_problems
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.problems.remedies import choose_remedy

@@ -12,11 +12,11 @@ from functools import cached_property
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
-from etcdtui.model.cluster.shared_run import SharedRun
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.findings.codes import FindingCode, StepOrder
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.model.findings.locks import make_run_step
+from etcdtui.model.obstacles.shared_run import SharedRun
 from etcdtui.model.problems.problem import NodeProblem
 
 # These need the lock, and cannot borrow it.

@@ -17,10 +17,10 @@ from etcdtui.model.cluster.lock import (
     RunState,
 )
 from etcdtui.model.cluster.nodes import join_nodes
-from etcdtui.model.cluster.shared_run import SharedRun, find_shared_run
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Rule, Severity
+from etcdtui.model.obstacles.shared_run import SharedRun, find_shared_run
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 
 _VERB_BY_STATE = {RunState.STOPPED: "was stopped", RunState.FAILED: "failed"}

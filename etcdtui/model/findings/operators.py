@@ -32,7 +32,6 @@ from etcdtui.model.cluster.platform import (
     OperatorMemberReport,
 )
 from etcdtui.model.cluster.platform_facts import PlatformFacts
-from etcdtui.model.cluster.shared_run import find_shared_run
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.etcd_operator import ENDPOINTS_FINDING_KEY
@@ -44,6 +43,7 @@ from etcdtui.model.findings.finding import (
     make_failed_member_key,
     make_reported_member_key,
 )
+from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.model.problems.remedies import make_operator_wait
 from etcdtui.model.sources.evidence_rows import EvidenceRow, make_rows
 from etcdtui.model.sources.unknown import get_seen

@@ -14,7 +14,6 @@ from etcdtui.model.cluster.health import (
     advise_on_api_access,
 )
 from etcdtui.model.cluster.nodes import join_nodes
-from etcdtui.model.cluster.shared_run import do_emergencies_come_first
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
@@ -35,6 +34,7 @@ from etcdtui.model.findings.finding import (
 )
 from etcdtui.model.findings.locks import check_locks
 from etcdtui.model.findings.unread import LATE_WARNING_SECONDS
+from etcdtui.model.obstacles.shared_run import do_emergencies_come_first
 from etcdtui.model.obstacles.votes import compute_dependable_quorum
 from etcdtui.model.problems.ordering import list_problems
 from etcdtui.model.problems.quorum_step import choose_quorum_step

@@ -7,8 +7,8 @@ from dataclasses import replace
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.lock import LONG_PAUSE_SECONDS
-from etcdtui.model.cluster.shared_run import is_cluster_complete
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.shared_run import is_cluster_complete
 from etcdtui.procedures.engine.cluster_changes import awaits_members, changes_cluster
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.history import RunHistory

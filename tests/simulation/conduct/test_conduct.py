@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.model.assessment.run_advice import RunAdvice
-from etcdtui.model.cluster.shared_run import SharedRun
+from etcdtui.model.obstacles.shared_run import SharedRun
 from etcdtui.monitoring.cluster_identity import ClusterIdentity
 from etcdtui.procedures import same_cluster
 from etcdtui.procedures.engine.engine import _StepSequence

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from etcdtui.model.cluster.lock import Lock, RunProgress, RunState
 from etcdtui.model.cluster.nodes import join_nodes
-from etcdtui.model.cluster.shared_run import find_shared_run
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Trait, has_trait
+from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.procedures.engine.jobs.job_follower import is_job_of_run
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind

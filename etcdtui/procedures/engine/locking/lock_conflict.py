@@ -14,7 +14,7 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock, RunState
-from etcdtui.model.cluster.shared_run import find_shared_run
+from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.locking.borrowing import find_running_job, is_compatible
 from etcdtui.procedures.engine.locking.leftover_locks import explain_run_end
