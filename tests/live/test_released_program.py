@@ -10,10 +10,14 @@ from pathlib import Path
 
 import pytest
 
+from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import HealthLevel
+from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
+from etcdtui.model.cluster.shared_run import find_shared_run
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending
@@ -290,3 +294,86 @@ def test_replacement_that_took_openshift_for_plain_etcd_is_stopped_and_finished_
         plan = plan_on_fresh_data(over_ssh.cluster, operations, ReplaceRequest(node=FAILED_NODE))
         AutoAnsweredRun(over_ssh, plan, Journal(state / "journal")).complete()
         assert_member_replaced(over_ssh, operations, target)
+
+
+def take_over_once_silent(monitor: LabMonitor, state):
+    """Return a colleague's operations and plan, who is kept out until the lock is old enough."""
+    operations = Operations(monitor.cluster, state)
+    silent_since = time.time() - 2 * LOCK_STALE_SECONDS
+    monitor.cluster.refresh_view(WAIT_TIMEOUT)
+    with pytest.raises(NotAllowed) as refusal:
+        operations.find_foreign_run()
+    assert refusal.value.code is Refusal.LOCKED
+
+    def is_silent(observed):
+        for path in monitor.lab.directory.glob("nodes/*/var/tmp/etcdtui/lock"):  # a refresh may be under way
+            os.utime(path, (silent_since, silent_since))
+        return find_shared_run(monitor.cluster.refresh_view(WAIT_TIMEOUT)).lock.is_stale
+
+    monitor.wait_until(is_silent)
+    foreign = operations.find_foreign_run()
+    return operations, operations.resume(operations.take_over(foreign, foreign.takeover_phrase))
+
+
+@with_release("0.6.0")
+def test_earlier_release_and_this_one_keep_each_other_out_during_a_takeover_and_undo(
+    released, monitor: LabMonitor, state, tmp_path
+):
+    def assert_released_program_is_kept_out():
+        assert run_released_program(released, monitor, tmp_path / "third", "restore")["ending"] == "refused"
+        assert Journal(tmp_path / "third/journal").list_runs()[0].entries[-1].facts["code"] == Refusal.LOCKED
+
+    class ContestedRun(PhraseTypingRun):
+        def _emit(self, event):
+            if getattr(event, "choices", ()):
+                assert_released_program_is_kept_out()
+            super()._emit(event)
+
+    assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
+    run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
+    shutil.copytree(state, tmp_path / "third")  # once etcd is down, only this says where a lab's members are
+    run_released_program(released, monitor, state, "restore", until=("safe", "done"))
+    colleague = Operations(monitor.cluster, tmp_path / "second")
+    rival = colleague.plan(RestoreRequest(colleague.survey_for_restore()))
+    finished = PhraseTypingRun(monitor, rival, Journal(tmp_path / "second/journal")).run()
+    assert (finished.ending, finished.code) == (Ending.REFUSED, Refusal.LOCKED), finished.message
+
+    colleague, restore = take_over_once_silent(monitor, tmp_path / "second")
+    assert_released_program_is_kept_out()
+    argv = [sys.executable, "-m", "etcdtui", "resume", "--yes", "--config", monitor.lab.config]
+    subprocess.run(argv, cwd=released, timeout=WAIT_TIMEOUT, check=False)
+    assert Journal(state / "journal").list_runs()[0].was_taken_over
+
+    undo = colleague.plan(UndoRequest(restore.id, abandon=True))
+    run = ContestedRun(monitor, undo, Journal(tmp_path / "second/journal"))
+    finished = run.run()
+    assert finished.ending is Ending.DONE and run.typed_phrases, (finished.message, run.failures)
+    monitor.wait_until_healthy()
+    assert read_wanted_keys(monitor) == {"/wanted/after"}
+
+
+@with_release("0.6.0")
+def test_restore_of_an_earlier_release_is_resumed_and_then_undone(released, state, tmp_path):
+    with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
+        assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
+        run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
+        run_released_program(released, monitor, state, "restore", until=("etcd", "done"))
+        restore = finish_restore(monitor, state)
+        assert read_wanted_keys(monitor) == set()
+        undo = Operations(monitor.cluster, state).plan(UndoRequest(restore.id))
+        run = PhraseTypingRun(monitor, undo, Journal(state / "journal"))
+        finished = run.run()
+        assert finished.ending is Ending.DONE, (finished.message, run.failures)
+        assert read_wanted_keys(monitor) == {"/wanted/after"}
+
+
+@with_release("0.6.0")
+def test_replacement_of_an_earlier_release_is_taken_over_and_finished(
+    released, monitor: LabMonitor, state, tmp_path
+):
+    target = monitor.observe().member(FAILED_NODE).member.id
+    monitor.lab.run_action("damage-data", FAILED_NODE)
+    run_released_program(released, monitor, state, "replace", FAILED_NODE, until=("remove", "done"))
+    colleague, plan = take_over_once_silent(monitor, tmp_path / "second")
+    AutoAnsweredRun(monitor, plan, Journal(tmp_path / "second/journal")).complete()
+    assert_member_replaced(monitor, colleague, target)
