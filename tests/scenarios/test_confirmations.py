@@ -173,7 +173,7 @@ def test_resumed_restore_asks_again_before_it_stops_a_working_cluster(simulate, 
     cluster.advance(3600)
     etcdtui.wait(30)
     running = list(cluster.running_origins)
-    etcdtui.resume(plan, User().answers("begin", UserChoice.STOP))
+    etcdtui.resume(plan, User().leave_at("begin", StepState.WAITING))
     assert not cluster.list_changes("cluster-restore.sh") and list(cluster.running_origins) == running
     etcdtui.resume(plan, leave_after("restore"))
     assert list_confirmations(etcdtui.user) == [plan.decision.phrase]

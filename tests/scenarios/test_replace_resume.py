@@ -42,7 +42,7 @@ def test_second_replacement_is_refused_while_the_first_is_unfinished(simulate):
     assert "“Replace masternode3 in prod” was started but not finished" in refusal.message
     _, colleague = simulate.start_on(cluster)
     finished = colleague.run(colleague.plan(REQUEST), make_user())
-    assert finished.code is Refusal.LOCKED and "Two procedures at once can break quorum" in finished.message
+    assert finished.code is Refusal.LOCKED and "Take that run over" in finished.message
     assert cluster.lock_holders == dict.fromkeys([NODE_1, NODE_2], etcdtui.prepared.id)
 
 

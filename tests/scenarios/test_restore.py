@@ -185,9 +185,9 @@ def test_nothing_is_stopped_unless_the_phrase_is_typed_exactly(simulate):
     wrong = [UserAnswer(UserChoice.PROCEED, text, "begin") for text in ("prod", phrase[:-6], phrase.upper())]
     finished = etcdtui.resume(plan, User().answers("begin", *wrong, UserChoice.STOP))
     assert set(cluster.running_origins) == {NODE_1, NODE_2}
-    assert finished.ending is Ending.STOPPED and not cluster.list_changes("cluster-restore.sh")
+    assert finished.ending is Ending.CANCELLED and not cluster.list_changes("cluster-restore.sh")
     assert [f"not “{phrase}”" in q.message for q in etcdtui.user.questions] == [False, True, True, True]
-    assert etcdtui.journal.read_run(plan.id).is_resumable
+    assert not etcdtui.journal.read_run(plan.id).is_resumable
 
 
 # -- a script that fails after it has started the restored etcd

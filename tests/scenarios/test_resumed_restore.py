@@ -6,7 +6,7 @@ from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.restore.steps.pod_start import RESTORE_POD_STEP_KEY
 from etcdtui.procedures.states import StepState
-from tests.sim.cluster import NODE_2, NODE_3
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.fixtures import SHORT_DELAYS
 from tests.sim.user import User
@@ -58,9 +58,14 @@ def test_report_of_a_resumed_run_has_the_typed_phrase_and_what_was_kept(simulate
 @pytest.mark.parametrize(("delay", "restarts"), [(0, True), (200, False)])
 def test_kubelet_is_restarted_unless_the_pod_starts_during_the_last_checks(simulate, delay, restarts):
     cluster, etcdtui = simulate(back_up, **OPTIONS)
-    user = leave_after("etcd").at(
-        RESTORE_POD_STEP_KEY, StepState.RUNNING, lambda: etcdtui.runtime.sleep(delay)
-    )
+    host = cluster.hosts[NODE_1]
+    host.kubelet_waits_until = cluster.now + 3600
+
+    def delay_checks():
+        host.kubelet_waits_until = cluster.now + 100
+        etcdtui.runtime.sleep(delay)
+
+    user = leave_after("etcd").at(RESTORE_POD_STEP_KEY, StepState.RUNNING, delay_checks)
     etcdtui.run(etcdtui.plan_restore(), user)
     assert bool(cluster.list_changes("kubelet.service")) is restarts
 
