@@ -45,6 +45,8 @@ FOUND_BUGS = {
     "network data of a server that a worker has taken": "replace-metal-same,4.16,3,ssh,abandon,21000835,"
     "command-reply-lost:2:551:command:paused:20,machines-deleted:0:402:wait:left:0,"
     "nodes-deleted:0:442:before:paused:0",
+    "renewed secrets of a Node that is given up": "replace-half-api,4.19,3,api,abandon,8400027,backups=local,"
+    "saved=none,faults=lasting,no-member,read-errors:3:0:planning:running:0",
     "second machine for an unlinked host": "replace-half-agent,4.19,3,ssh,resume,21000288,"
     "member-damaged:2:722:question:running:0",
     "return to SSH between rare pings": "undo-half-done,4.16,3,ssh,resume,11009138,"

@@ -247,6 +247,9 @@ def _decide_with_operator(
     )
     if not inventory.keeps_host:
         platform = _decide_host(api, inventory, _add_old_objects(api, view, inventory, platform), server)
+    if platform.node_uid and inventory.old.node is None and features.needs_secret_deletion is not False:
+        # The provider gives the present Node up after all, so its renewed secrets are of no use either.
+        platform = replace(platform, secrets=fetch_secret_uids(api, inventory.name))
     template = inventory.template
     takes_server = not inventory.keeps_host and template is not None and is_bare_metal(template.document)
     if server not in (None, ServerChoice()) and not takes_server:
