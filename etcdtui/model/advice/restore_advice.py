@@ -39,6 +39,7 @@ from etcdtui.model.problems.quorum_outlook import (
     format_choice_of_members,
     is_startable,
 )
+from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import UnknownReason
 from etcdtui.text import join_with_and
 
@@ -396,6 +397,8 @@ def _list_status_facts(view: ClusterView, health: ClusterHealth) -> tuple[tuple[
         api_state = "not configured"
     elif gap is None:
         api_state = "responding"
+    elif gap.problem and gap.problem.fault is Fault.OTHER_CLUSTER:
+        api_state = f"not used: {gap.problem.message}"
     elif health.level is HealthLevel.NO_QUORUM:
         api_state = "not responding, because it needs etcd"
     elif gap.is_late or gap.reason is UnknownReason.FORBIDDEN:

@@ -20,6 +20,7 @@ from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind
 from etcdtui.model.obstacles.restart_rules import RESTARTING_OPERATORS
 from etcdtui.model.obstacles.situation import Situation
+from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, describe_unknown, get_seen, list_unknown
 from etcdtui.text import format_duration, join_with_and, sanitize
 
@@ -52,7 +53,8 @@ def require_api_read(situation: Situation) -> Iterator[Obstacle]:
     elif view.api_gap is not None:
         state = "has not responded yet" if view.api.read_at is None else "is not responding"
         if view.api.problem:
-            state = f"is not responding: {sanitize(view.api.problem.message).rstrip('.')}"
+            verb = "used" if view.api.problem.fault is Fault.OTHER_CLUSTER else "responding"
+            state = f"is not {verb}: {sanitize(view.api.problem.message).rstrip('.')}"
         reason = f"rollouts and nodes cannot be checked, because the API {state}"
         yield Obstacle(Refusal.NO_API, reason, hint, kind=ObstacleKind.UNKNOWN)
     elif awaited := (*list_unknown(facts.nodes, facts.pods, facts.operators), *select_late(optional)):

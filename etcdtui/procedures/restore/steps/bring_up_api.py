@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdtui.errors import AuthFailed, ConfigError, Forbidden, Unreachable
+from etcdtui.errors import AuthFailed, ClusterMismatch, ConfigError, Forbidden, Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.openshift.api_objects import NODES_PATH
@@ -111,6 +111,8 @@ def _check_api_is_up(context: StepContext, decision: RestoreTargets) -> CheckRes
 
 
 def _describe_login_failure(error: AuthFailed | ConfigError, route: ApiRoute) -> str:
+    if isinstance(error, ClusterMismatch):
+        return f"{error.message} Stop here, and resume with this cluster's kubeconfig or with none."
     sentences = [error.message]
     if isinstance(error, AuthFailed) and route.has_login:
         sentences.append("A token from after the backup no longer exists.")
