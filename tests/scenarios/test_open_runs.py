@@ -293,3 +293,12 @@ def test_run_stays_visible_when_a_repair_also_locks_a_host_that_it_had_not(simul
     user = start(second, repair, User().answers(repair.steps[0].key, None))
     cluster.advance_until(lambda: user.has_reacted)
     assert find_shared_run(second.wait(1)).lock.run == plan.id
+
+
+@ci
+def test_certificate_requests_of_the_new_node_are_left_to_its_stopped_replacement(simulate):
+    cluster, etcdtui = simulate(**OPTIONS)
+    inject(cluster, "machine gone", NODE_3)
+    etcdtui.run(etcdtui.plan(ReplaceRequest(0xA3)), User().answers("csr client", UserChoice.STOP))
+    cluster.advance(1200)
+    assert list_steps(etcdtui)[0].kind is NextStepKind.RESUME

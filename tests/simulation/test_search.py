@@ -31,6 +31,12 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "redeployment of an old restore beside a failed member": "enter-lost,4.16,5,ssh,undo,8400642,"
+    "login=none,backups=on-host,saved=outdated,faults=lasting,leaves=quits,at=994,hours=72,"
+    "later=stopped-majority,returns=colleague,power-cut",
+    "alarm hidden by a host that is cut off": "restore-survivor,4.16,3,ssh,abandon,8400784,"
+    "login=none,backups=local,faults=lasting,leaves=by-hand,at=587,hours=336,later=nospace,"
+    "restored-before,no-backup",
     "lost successor in a cluster of four": "exchange-api,4.14,4,api,resume,740343114,grown,"
     "successor-removed:0:744:decision:paused:0",
     "lock of an undone restore that stays on a full disk": "enter-outage,4.16,3,ssh,resume,780057,"

@@ -11,6 +11,7 @@ from dataclasses import replace
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_member_state
 from etcdtui.model.cluster.measurements.expected_delays import MAX_DEFRAGMENTATION_SECONDS
+from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.operators.operator_progress import (
     count_pod_unready_seconds,
     count_quiet_seconds,
@@ -415,6 +416,8 @@ def diagnose_partial_reachability(evidence: Evidence) -> Diagnosis | None:
     ]
     if not successful or not failed:
         return None
+    if evidence.row.state is MemberState.ALARM and evidence.row.is_voting:
+        return None  # the alarm stops all writes, and the host that is cut off may be the other one
     reasons = (
         EvidenceRow("Connection", f"from {format_source_hosts(failed)}: {failed[0].problem}"),
         EvidenceRow("Reachable", f"from {format_source_hosts(successful)}"),

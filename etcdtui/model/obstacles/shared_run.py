@@ -66,7 +66,7 @@ class SharedRun:
 
     def holds_back_cure(self, name: str, problem: str) -> bool:
         """Return whether curing this problem of a node or its host could undo the run's changes."""
-        if self.holds_nothing or has_trait(problem, Trait.CLUSTER_WIDE):
+        if self.holds_nothing or problem == Cause.QUOTA:  # the alarm is about no single node
             return False
         host = self.view.find_host(name)
         names = (name, host.name, host.node) if host else (name,)

@@ -157,6 +157,8 @@ class Responder:
         was_alive = self._owner.is_run_alive
         self._owner.quit()
         if was_alive and open_run.is_locking:
+            if not world.uses_ssh:  # as the refusal of any other plan says, a takeover needs it
+                world.start_etcdtui()
             self._wait_until_stale()
             self.resume()
         world.runs_of_absent_colleagues.add(open_run.run.procedure.id)

@@ -13,6 +13,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock, RunState
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -106,6 +107,8 @@ class LockConflict:
         running = f"One of its commands is still running on {sanitize(busy_host)}. " if busy_host else ""
         shared = find_shared_run(self.cluster.view())
         if other_lock.may_be_taken_over and shared and shared.lock.run == other_lock.run:
+            if all(host.access_method is not AccessMethod.SSH for host in shared.view.hosts):
+                return f"{running}To take that run over, connect with --ssh core@NODE."
             if shared.holds_nothing and not busy_host:
                 return f"Take that run over and abandon it ({format_key(WriteKey.RESUME)})."
             goal = "to stop that command or to finish the run" if busy_host else "so that no step is left out"

@@ -8,12 +8,16 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel, describe_member_state
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.platform import OperatorFacts
+from etcdtui.model.obstacles.obstacle import Action, find_blocker
+from etcdtui.model.obstacles.table import list_obstacles
 from etcdtui.openshift import operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.openshift.permissions import list_write_permissions
@@ -217,8 +221,21 @@ def list_redeployment_writes(context: StepContext, decision: RestoreTargets, pat
     """Yield the request for a rollout of one operator, unless this restore has already made it."""
     resource = context.get_api_client().get(path)
     if read_revision_before_request(decision, resource) is None:
+        if path == operators.OPERATOR_PATHS["etcd"]:
+            _require_safe_rollout(context)
         reason = f"recovery-{decision.stamp}-from-{operators.parse_rollout(resource).latest}"
         yield Write("patch", path, operators.build_redeployment_patch(reason))
+
+
+def _require_safe_rollout(context: StepContext) -> None:
+    """Members may have joined and failed while the run was paused, and a rollout restarts the others."""
+    others = ClusterNode("every other member")
+    if obstacle := find_blocker(list_obstacles(context.view(), Action.RESTART_RESTORED, others)):
+        raise NotAllowed(
+            f"etcd cannot be redeployed, because {obstacle.reason}.",
+            "Try again when all members are voting, or abandon this run and take the cluster's next step.",
+            code=obstacle.code,
+        )
 
 
 def describe_operator_problem(decision: RestoreTargets, operator: OperatorFacts) -> str:
