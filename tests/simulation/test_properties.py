@@ -222,7 +222,7 @@ def test_refusing_everything_is_reported(plan, monkeypatch, next_step, expected)
 
 
 def test_unreported_lock_is_a_leftover(plan, monkeypatch):
-    monkeypatch.setattr(RunLocks, "release", lambda locks, finished: finished)
+    monkeypatch.setattr(RunLocks, "release", lambda locks, finished, **_: finished)
     with violates(Property.NO_LEFTOVERS, "a lock"):
         Attendant(*plan("leftovers")).attend()
 

@@ -11,7 +11,6 @@ from dataclasses import replace
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_member_state
 from etcdtui.model.cluster.measurements.expected_delays import MAX_DEFRAGMENTATION_SECONDS
-from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.operators.operator_progress import (
     count_pod_unready_seconds,
     count_quiet_seconds,
