@@ -61,7 +61,7 @@ class Cluster:
     """Monitors a cluster in background threads from ``start`` until ``close``. All other methods are
     thread-safe.
 
-    ``explain_lock`` adds what is known about the run that holds a host's lock. It may read files.
+    ``explain_lock`` adds what is known about the run that holds a host's lock. It may block briefly.
 
     Its records are stored under ``name``. The name to show, and to have typed, is that of its views.
     """

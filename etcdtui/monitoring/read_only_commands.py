@@ -22,6 +22,7 @@ _READ_ONLY_SCRIPTS = (
     "backup/send",
     "backup/verify",
     "jobs/check",
+    "locks/read",
     "logs/containers",
     "logs/follow",
     "logs/read",

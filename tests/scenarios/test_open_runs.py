@@ -100,6 +100,7 @@ def test_lost_quorum_is_repaired_beside_a_dead_restore_that_changed_nothing(simu
     cluster.scheduler.skip(3 * DAY)
     colleague = arrive(simulate, cluster)
     assert colleague.operations.find_foreign_run().should_close
+    assert read_progress(colleague).changed_nodes == ()
     inject(cluster, "stopped", NODE_2, NODE_3)
     step = list_steps(colleague)[0]
     assert step.kind is NextStepKind.REPAIR

@@ -10,6 +10,7 @@ import pytest
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
+from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.procedures import registry
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.locking.shared_record import unpack_record
@@ -49,8 +50,10 @@ def test_released_lock_is_respected_and_then_taken_over_with_the_steps_of_a_resu
     etcdtui.wait(LOCK_STALE_SECONDS)
     foreign, step_title = operations.find_foreign_run(), json.loads(shared.partition(b"\n")[0])["step"]
     assert step_title in foreign.message
+    derived_nodes = find_shared_run(etcdtui.monitor.view()).lock.progress.changed_nodes
     plan = operations.resume(operations.take_over(foreign, foreign.takeover_phrase))
     assert set(cluster.lock_holders.values()) == {plan.id}
+    assert derived_nodes == find_shared_run(etcdtui.wait(1)).lock.progress.changed_nodes
     own_run = read_record(path.with_suffix(".jsonl"))
     assert list_keys(plan) == list_keys(registry.rebuild_for_resume(own_run))
     own, taken = build_history(own_run.entries), build_history(etcdtui.journal.read_run(plan.id).entries)

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
 from contextlib import AbstractContextManager, suppress
-from dataclasses import dataclass, field, replace
+from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
@@ -23,11 +23,11 @@ from etcdtui.model.cluster.lock import Lock, RunState
 from etcdtui.openshift.host.lock_state import format_state_mark
 from etcdtui.parallel import Failure, Outcome, Value, call_for_each
 from etcdtui.procedures.engine.cluster_changes import has_changed_cluster
-from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.jobs.unfinished_jobs import describe_known_running_job, list_unfinished_jobs
+from etcdtui.procedures.engine.locking.attempt import LockAttempt, judge_attempt
 from etcdtui.procedures.engine.locking.borrowing import can_be_paused, is_compatible, must_be_returned
 from etcdtui.procedures.engine.locking.leftover_locks import explain_lock
 from etcdtui.procedures.engine.locking.lock_conflict import LockConflict
@@ -47,7 +47,6 @@ from etcdtui.text import join_with_and, sanitize
 
 T = TypeVar("T")
 RELEASE_TIMEOUT = 5.0  # seconds to release the lock on one host
-FULL_DISK_HINT = "If its disk is full, free a little space first: sudo journalctl --vacuum-size=200M"
 
 
 def release_leftover_locks(run: RunRecord, cluster: ClusterAccess) -> dict[str, str]:
@@ -84,42 +83,6 @@ def publish_state(
 
 def describe_takeover(successor: Lock | None) -> str:
     return f"The run was taken over by {successor.owner if successor and successor.owner else 'somebody'}."
-
-
-@dataclass(frozen=True, slots=True)
-class _LockAttempt:
-    """The result of trying to lock all hosts.
-
-    ``other_lock`` is another run's lock on ``host``. ``failures`` gives the reason for each host that could
-    not be locked. ``newly_locked`` is true if any host was not locked by this run before.
-    """
-
-    host: str = ""
-    other_lock: Lock | None = None
-    failures: dict[str, str] = field(default_factory=dict)
-    hint: str = ""  # what to do about a failure
-    newly_locked: bool = False
-    is_confirmed: bool = False  # whether any host answered that this run has its lock
-    unreachable_hosts: frozenset[str] = frozenset()
-
-
-def _judge_attempt(attempt: _LockAttempt, step: Step) -> CheckResult:
-    """Decide whether the locks suffice. Only those that were confirmed just now count."""
-    if step.is_protective:
-        return CheckResult(True, "")
-    if not attempt.is_confirmed:
-        reasons = " ".join(attempt.failures.values()) or "No hosts are known."
-        has_write_failed = attempt.failures.keys() - attempt.unreachable_hosts
-        hint = attempt.hint or (FULL_DISK_HINT if has_write_failed else "")
-        message = f"No host could be locked against other runs. {reasons} {hint}".strip()
-        if attempt.unreachable_hosts:
-            return refuse_as_unknown(message, Refusal.LOCKED)
-        return CheckResult(False, message, code=Refusal.LOCKED)
-    if step.host in attempt.unreachable_hosts:
-        message = f"The lock on {step.host} could not be confirmed. {attempt.failures[step.host]}"
-        advice = "Try again when it is back, or abandon this run and plan again."
-        return refuse_as_unknown(f"{message} {advice}", Refusal.LOCKED)
-    return CheckResult(True, "")
 
 
 class RunLocks:
@@ -174,7 +137,7 @@ class RunLocks:
             on_new_lock()
         if self._held_hosts:
             self._start_refreshing()
-        result = _judge_attempt(attempt, step)
+        result = judge_attempt(attempt, step)
         if not result.allowed:
             return result
         if attempt.failures != self._reported_failures:
@@ -191,7 +154,7 @@ class RunLocks:
         attempt = self._lock_all_hosts(
             [name for name in self._list_lockable_hosts() if name in recorded_hosts]
         )
-        return not (attempt.other_lock or self._takeover_message) and _judge_attempt(attempt, step).allowed
+        return not (attempt.other_lock or self._takeover_message) and judge_attempt(attempt, step).allowed
 
     def guard_runner(self, step: Step, host_name: str) -> Runner:
         """Return the runner for a step's changes, whose host checks the lock with each command."""
@@ -291,7 +254,7 @@ class RunLocks:
         lockable = fully_accessible or reachable or hosts
         return sorted(host.name for host in lockable)
 
-    def _lock_all_hosts(self, host_names: Sequence[str]) -> _LockAttempt:
+    def _lock_all_hosts(self, host_names: Sequence[str]) -> LockAttempt:
         """Lock the hosts. If another run holds one of them, release those just taken.
 
         Locks that this run has are confirmed in parallel. Only new ones have to be taken in order.
@@ -324,9 +287,9 @@ class RunLocks:
                 self._release_hosts(newly_locked)
                 lost_hosts = [name for name, other in other_locks.items() if not self._is_lent(other)]
                 self._held_hosts.difference_update(newly_locked, lost_hosts)
-                return _LockAttempt(*next(iter(other_locks.items())))
+                return LockAttempt(*next(iter(other_locks.items())))
         self._confirmed_hosts = set(host_names) - set(failures)
-        return _LockAttempt(
+        return LockAttempt(
             failures=failures,
             hint=hint,
             newly_locked=bool(newly_locked),

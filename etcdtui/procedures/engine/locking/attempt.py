@@ -1,0 +1,49 @@
+"""The result of locking the hosts, and whether it is enough for a step."""
+
+from __future__ import annotations
+
+from dataclasses import dataclass, field
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.lock import Lock
+from etcdtui.procedures.engine.conditions import refuse_as_unknown
+from etcdtui.procedures.engine.procedure import Step
+
+FULL_DISK_HINT = "If its disk is full, free a little space first: sudo journalctl --vacuum-size=200M"
+
+
+@dataclass(frozen=True, slots=True)
+class LockAttempt:
+    """The result of trying to lock all hosts.
+
+    ``other_lock`` is another run's lock on ``host``. ``failures`` gives the reason for each host that could
+    not be locked. ``newly_locked`` is true if any host was not locked by this run before.
+    """
+
+    host: str = ""
+    other_lock: Lock | None = None
+    failures: dict[str, str] = field(default_factory=dict)
+    hint: str = ""  # what to do about a failure
+    newly_locked: bool = False
+    is_confirmed: bool = False  # whether any host answered that this run has its lock
+    unreachable_hosts: frozenset[str] = frozenset()
+
+
+def judge_attempt(attempt: LockAttempt, step: Step) -> CheckResult:
+    """Decide whether the locks suffice. Only those that were confirmed just now count."""
+    if step.is_protective:
+        return CheckResult(True, "")
+    if not attempt.is_confirmed:
+        reasons = " ".join(attempt.failures.values()) or "No hosts are known."
+        has_write_failed = attempt.failures.keys() - attempt.unreachable_hosts
+        hint = attempt.hint or (FULL_DISK_HINT if has_write_failed else "")
+        message = f"No host could be locked against other runs. {reasons} {hint}".strip()
+        if attempt.unreachable_hosts:
+            return refuse_as_unknown(message, Refusal.LOCKED)
+        return CheckResult(False, message, code=Refusal.LOCKED)
+    if step.host in attempt.unreachable_hosts:
+        message = f"The lock on {step.host} could not be confirmed. {attempt.failures[step.host]}"
+        advice = "Try again when it is back, or abandon this run and plan again."
+        return refuse_as_unknown(f"{message} {advice}", Refusal.LOCKED)
+    return CheckResult(True, "")
