@@ -31,6 +31,19 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "routine defragmentation beside a stopped replacement": "replace-two,4.5,5,api,resume,8401936,"
+    "saved=none,faults=lasting,any-fault,ipv6,read-errors:5:0:planning:running:0,"
+    "api-reply-lost:0:407:before:running:20,disk-space-freed:0:91:wait:killed:200,"
+    "learner-added:0:322:command:paused:0,second-etcdtui:0:576:question:cancelled:20",
+    "host that was never confirmed to be off": "enter-outage,4.16,3,ssh,undo,8401291,"
+    "login=new-token,faults=lasting,leaves=unattended,at=193,hours=72,later=stopped-majority,"
+    "no-backup,chooses-host",
+    "hidden step that starts a host that must stay off": "enter-lost,4.16,3,ssh,resume,8401513,"
+    "login=expired-token,saved=outdated,faults=lasting,leaves=killed,at=354,hours=72,later=nospace,"
+    "power-cut,skips",
+    "learner that is not promoted during NOSPACE": "restore-survivor,4.16,3,ssh,resume,8401614,"
+    "login=none,backups=on-host,leaves=unattended,at=599,hours=336,later=nospace,lagging,"
+    "chooses-host",
     "redeployment of an old restore beside a failed member": "enter-lost,4.16,5,ssh,undo,8400642,"
     "login=none,backups=on-host,saved=outdated,faults=lasting,leaves=quits,at=994,hours=72,"
     "later=stopped-majority,returns=colleague,power-cut",

@@ -133,7 +133,11 @@ class RunAdvice:
     def _holds_back_finding(self, finding: Finding) -> bool:
         code, step = finding.code, finding.step
         is_about_access = code.step_order is StepOrder.ACCESS or finding.host_key
-        if is_about_access or code in (*_LOCK_CODES, FindingCode.INTERNAL_ERROR) or not finding.next_step:
+        if (
+            is_about_access
+            or code in (*_LOCK_CODES, FindingCode.INTERNAL_ERROR)
+            or not (step or finding.caution)
+        ):
             return False
         if code in _EFFECT_CODES and not self.run.holds_nothing:
             return True
@@ -147,6 +151,8 @@ class RunAdvice:
         lock = self.run.lock
         if finding.code in _OWN_CHANGE_CODES and not lock.is_interrupted:
             finding = replace(finding, severity=Severity.ADVICE)
+        if not finding.next_step:  # its step is not on the screen, but in the JSON and the next steps
+            return replace(finding, step=self.step, is_step_shown=False)
         if is_first:  # it may be the only one in view, as the banner
             return replace(finding, step=self.step, caution="", is_step_shown=True)
         caution = f"Leave this until the {lock.noun} has finished."

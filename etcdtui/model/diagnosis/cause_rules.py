@@ -426,15 +426,19 @@ def _diagnose_catching_up(evidence: Evidence) -> Diagnosis | None:
 
 
 def _diagnose_unpromoted_learner(evidence: Evidence, reasons: EvidenceRows) -> Diagnosis:
-    """A failed voter is not removed beside a learner, and the operator promotes none beside that voter."""
+    """A failed voter is not removed beside a learner, and the operator promotes none beside that voter.
+
+    Likewise, a learner cannot be defragmented, and the operator cannot keep its lease during NOSPACE.
+    """
     row, health = evidence.row, evidence.health
     summary = f"{evidence.name} is a learner that the operator does not promote"
     voters = (other for other in health.members if not other.member.learner)
     failed = [v.member.label for v in voters if v.state in (MemberState.DOWN, MemberState.UNRESPONSIVE)]
-    if failed and health.quorum.has_majority and row.lag is not None:
+    is_full = any(other.status and other.status.alarms == ("NOSPACE",) for other in health.members)
+    if (failed or is_full) and health.quorum.has_majority and row.lag is not None:
         return Diagnosis(
             Cause.CATCHING_UP,
-            f"{summary} while {failed[0]} is unhealthy",
+            f"{summary} while {failed[0]} is unhealthy" if failed else f"{summary} during the NOSPACE alarm",
             reasons,
             step="Promote it yourself, which adds a healthy vote",
             command=f"etcdctl member promote {row.member.hex_id}",

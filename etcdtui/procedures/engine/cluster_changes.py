@@ -32,6 +32,14 @@ def list_changed_hosts(procedure: Procedure, history: RunHistory, acting: str = 
     return tuple(dict.fromkeys((*history.inherited_nodes, *hosts)))
 
 
+def list_nodes_kept_off(procedure: Procedure, history: RunHistory) -> tuple[str, ...]:
+    """Until the user is asked to confirm that they are off, bringing them back undoes nothing."""
+    step_history = _read_step(history, procedure.keep_off_confirmation)
+    was_asked = step_history.is_settled or step_history.state is StepState.WAITING
+    is_relied_on = was_asked or not procedure.keep_off_confirmation or procedure.inherits_changes
+    return procedure.keep_off if is_relied_on or has_changed_cluster(procedure, history) else ()
+
+
 def awaits_members(procedure: Procedure, history: RunHistory) -> bool:
     """Return whether the run has changed the cluster, and no member can join it with the quorum guard on."""
     guard_on_steps = (step for step in procedure.steps if step.is_protective and step.undoes)

@@ -507,6 +507,7 @@ class Procedure:
     retired_hosts: tuple[str, ...] = ()  # gone once it is done, so that their locks do not matter
     planned_voters: int = 0  # the size that it aims at
     keep_off: tuple[str, ...] = ()  # the nodes that nobody may switch on meanwhile
+    keep_off_confirmation: str = ""  # the key of the step that asks whether they are off
     replaced_nodes: tuple[str, ...] = ()  # those whose member it removes or adds
     preparation: frozenset[str] = frozenset()  # keys of steps that write only its own files
     inherits_changes: bool = False  # it starts from what an unfinished run has left

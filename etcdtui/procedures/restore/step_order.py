@@ -181,6 +181,7 @@ def make_restore_procedure(
             was_reordered=True,
             action="Start",
             noun="restore",
+            keep_off_confirmation=next((step.key for step in make_confirm_off_steps(decision)), ""),
             keep_off=tuple(node.node or node.host for node in decision.powered_off_others),
         )
     )

@@ -22,7 +22,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.lock import Lock, RunState
 from etcdtui.openshift.host.lock_state import format_state_mark
 from etcdtui.parallel import Failure, Outcome, Value, call_for_each
-from etcdtui.procedures.engine.cluster_changes import has_changed_cluster
+from etcdtui.procedures.engine.cluster_changes import has_changed_cluster, list_nodes_kept_off
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.engine.history import build_history
@@ -208,7 +208,9 @@ class RunLocks:
         is_half_done = finished.ending is Ending.FAILED and get_kind(self._procedure.kind).attended
         can_be_resumed = is_half_done or finished.ending is Ending.STOPPED
         is_needed = has_changed_cluster(self._procedure, self._session.history) and not self._has_borrowed
-        if can_be_resumed and (is_needed or has_open_job or self._procedure.keep_off):
+        if can_be_resumed and (
+            is_needed or has_open_job or list_nodes_kept_off(self._procedure, self._session.history)
+        ):
             if self._is_displaced:
                 return finished
             self._publisher.end_state = RunState.FAILED if is_half_done else RunState.STOPPED

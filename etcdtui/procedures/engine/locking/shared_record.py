@@ -15,7 +15,7 @@ from etcdtui import __version__
 from etcdtui.model.cluster.lock import RunProgress, RunState
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.host.lock_state import MAX_RECORD_BYTES, format_progress
-from etcdtui.procedures.engine.cluster_changes import awaits_members, list_changed_hosts
+from etcdtui.procedures.engine.cluster_changes import awaits_members, list_changed_hosts, list_nodes_kept_off
 from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure, Step
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry
@@ -102,7 +102,7 @@ class RunPublisher:
         step = next(open_steps, steps[-1])
         progress = RunProgress(
             step.title,
-            keep_off=procedure.keep_off,
+            keep_off=list_nodes_kept_off(procedure, self._history),
             voters=procedure.planned_voters,
             nodes=tuple(
                 node
