@@ -14,7 +14,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
-from etcdtui.model.cluster.shared_run import find_shared_run
+from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.plan import RestoreRequest

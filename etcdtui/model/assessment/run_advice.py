@@ -123,7 +123,8 @@ class RunAdvice:
     def _adapt_step(self, step: NextStep) -> NextStep:
         if step.kind is NextStepKind.RESTORE and not self.run.lock.may_be_broken:
             key = self.run.view.hints.format_write_key(WriteKey.ABANDON, self.run.view.read_only)
-            note = f"The open {self.run.lock.noun} has the lock, so stop and abandon it first ({key})."
+            action = "abandon it" if self.run.lock.is_interrupted else "have its owner stop and abandon it"
+            note = f"The open {self.run.lock.noun} has the lock, so {action} first ({key})."
             return replace(step, message=f"{note} {step.message}")
         if step.fallback is None:
             return step

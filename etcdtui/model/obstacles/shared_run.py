@@ -88,7 +88,10 @@ class SharedRun:
             return ""
         if keep_off := self.lock.progress.keep_off:
             if self.has_changed_nothing and self.lock.is_unattended:
-                return f"It has changed nothing. Keep {join_with_and(keep_off)} off, or abandon it first."
+                return (
+                    f"It has changed nothing. Keep {join_with_and(keep_off)} off while it is open. "
+                    "If a host can come back, which loses no data, abandon the run first."
+                )
             return f"Keep {join_with_and(keep_off)} off, and restart no other node."
         if not self.held_nodes or self.lock.is_replacement:
             return "Do not reboot other nodes."

@@ -89,8 +89,8 @@ class RunHistory:
 
     @property
     def has_side_effects(self) -> bool:
-        """Whether any command was announced whose effect outlasts the run."""
-        return any(
+        """Whether any command was announced whose effect outlasts the run, or such changes were inherited."""
+        return bool(self.inherited_nodes) or any(
             step_history.has_started and not step_history.transient for step_history in self.steps.values()
         )
 

@@ -14,10 +14,9 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel, describe_member_state
-from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.obstacles.obstacle import Action, find_blocker
-from etcdtui.model.obstacles.table import list_obstacles
+from etcdtui.model.obstacles.table import WHOLE_CLUSTER, list_obstacles
 from etcdtui.openshift import operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.openshift.permissions import list_write_permissions
@@ -229,11 +228,11 @@ def list_redeployment_writes(context: StepContext, decision: RestoreTargets, pat
 
 def _require_safe_rollout(context: StepContext) -> None:
     """Members may have joined and failed while the run was paused, and a rollout restarts the others."""
-    others = ClusterNode("every other member")
-    if obstacle := find_blocker(list_obstacles(context.view(), Action.RESTART_RESTORED, others)):
+    view = context.view()
+    if obstacle := find_blocker(list_obstacles(view, Action.RESTART_RESTORED, WHOLE_CLUSTER)):
         raise NotAllowed(
-            f"etcd cannot be redeployed, because {obstacle.reason}.",
-            "Try again when all members are voting, or abandon this run and take the cluster's next step.",
+            f"Redeploying etcd now could cost quorum. {assess_cluster(view).health.summary}",
+            "Repair the failed member and try again, or abandon this run and take the cluster's next step.",
             code=obstacle.code,
         )
 
