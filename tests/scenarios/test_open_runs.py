@@ -303,3 +303,17 @@ def test_certificate_requests_of_the_new_node_are_left_to_its_stopped_replacemen
     etcdtui.run(etcdtui.plan(ReplaceRequest(0xA3)), User().answers("csr client", UserChoice.STOP))
     cluster.advance(1200)
     assert list_steps(etcdtui)[0].kind is NextStepKind.RESUME
+
+
+@ci
+def test_restart_of_a_hung_restore_pod_is_refused_and_its_data_can_be_restored(simulate):
+    cluster, etcdtui = simulate(take_backup, **OPTIONS)
+    etcdtui.run(etcdtui.plan_restore(), User().leave_at("etcd", StepState.DONE))
+    (member,) = cluster.state.members
+    inject(cluster, "frozen", member.name)
+    etcdtui.wait(60)
+    with pytest.raises(NotAllowed) as refusal:
+        etcdtui.plan(RepairRequest(member.id))
+    assert refusal.value.next_step.fallback.kind is NextStepKind.RESTORE
+    etcdtui.operations.abandon(etcdtui.operations.list_interrupted_runs()[0], "It hangs.")
+    etcdtui.complete(etcdtui.plan_quorum_restore())

@@ -31,6 +31,10 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "restart of a hung restore pod": "enter-stale,4.16,3,ssh,resume,8410150,login=none,"
+    "backups=on-host,saved=none,faults=lasting,power-cut,clock-drifts:1:0:planning:running:0,"
+    "fault-untrusted:1:88:question:killed:20,member-hangs-but-votes:3:468:before:paused:0,"
+    "node-updates:2:585:question:killed:0,machines-deleted:0:344:planning:away:0",
     "routine defragmentation beside a stopped replacement": "replace-two,4.5,5,api,resume,8401936,"
     "saved=none,faults=lasting,any-fault,ipv6,read-errors:5:0:planning:running:0,"
     "api-reply-lost:0:407:before:running:20,disk-space-freed:0:91:wait:killed:200,"

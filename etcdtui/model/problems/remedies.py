@@ -14,15 +14,18 @@ from etcdtui.model.cluster.operators.open_items import (
     NODE_STARTUP_SECONDS,
     ROLLOUT_OVERDUE_SECONDS,
     describe_overdue_rollout,
+    find_restore_pods,
 )
 from etcdtui.model.cluster.platform import OPERATOR_LAG_SECONDS
 from etcdtui.model.cluster.platform_facts import VersionFacts
+from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import (
     STOP_BEFORE_REPLACING_ADVICE,
     Cause,
     RecommendedAction,
+    RepairKind,
     Trait,
     has_trait,
 )
@@ -94,6 +97,20 @@ def _choose_cure(
         return replace(manual_step, fallback=step) if is_data_out_of_reach else step
     if diagnosis.is_repairable and find_external_manager(view) is None:
         repair = diagnosis.cause.info.repair
+        is_restart = repair is not None and repair.kind in (
+            RepairKind.RESTART_HUNG,
+            RepairKind.RESTART_FROZEN,
+        )
+        if (
+            is_restart
+            and health.quorum.voters == 1
+            and find_restore_pods(view).get(node.name) is RestorePod.BACKUP
+        ):
+            message = (
+                "Do not restart it: its restore pod cannot start a second time. If it does not recover, "
+                f"restore again from its data ({hints.format_write_key(WriteKey.RESTORE, view.read_only)})."
+            )
+            return make_step(NextStepKind.MANUAL, message, fallback=make_restore_step(view))
         goal = repair.goal if repair else "transfer leadership"
         message = hints.advise_repair(goal, view.read_only, label)
         step = make_step(NextStepKind.REPAIR, message, command=hints.format_cli_command("fix", label))

@@ -10,10 +10,11 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api, shows_etcd_operator
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait
+from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, RepairKind, Trait, has_trait
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
 from etcdtui.model.obstacles.table import get_repair_action, needs_probes
@@ -122,12 +123,27 @@ class RepairRequest:
                 f"{diagnosis.name} cannot be repaired now: {exc.message}", exc.hint, code=Refusal.NO_REPAIR
             ) from exc
         procedure = build(context.make_run_id(KIND), view.name, decision, tuple(map(str, diagnosis.reasons)))
+        procedure = _announce_restart(view, procedure, decision)
         summary = (
             *procedure.summary,
             *_summarise_other_problems(view, decision),
             ("Quorum", member_checks.describe_remaining_votes(view, member_id)),
         )
         return add_debug_pod_steps(name_missing_probes(replace(procedure, summary=summary), obstacles), view)
+
+
+def _announce_restart(view: ClusterView, procedure: Procedure, decision: RepairDecision) -> Procedure:
+    """Say what stopping etcd's container costs if it is the only member, or runs in a restore pod."""
+    repair = decision.cause.info.repair
+    if repair is None or repair.kind not in (RepairKind.RESTART_HUNG, RepairKind.RESTART_FROZEN):
+        return procedure
+    if assess_cluster(view).health.quorum.voters == 1:
+        outage = ("Down", "etcd and the API, until their only member has started again")
+        procedure = replace(procedure, summary=(*procedure.summary, outage))
+    if pod := find_restore_pods(view).get(decision.name):
+        warning = f"{decision.name} runs the restore pod, and {pod.restart_effect}."
+        procedure = replace(procedure, warning=warning)
+    return procedure
 
 
 def _choose_problem(view: ClusterView, member_id: int) -> NodeProblem | None:
@@ -226,6 +242,8 @@ def _make_refusal(
         nodes_behind = view.platform.seen_etcd_operator.nodes_behind
         if awaited := _describe_awaited_members(view, member_id, diagnosis):
             reason, code = f"It cannot be repaired while {awaited}", Refusal.MEMBER_UNHEALTHY
+        elif next_step.fallback and next_step.fallback.kind is NextStepKind.RESTORE:
+            reason, code = "It cannot be repaired in place", Refusal.NO_REPAIR
         elif nodes_behind:
             nodes = join_with_and([sanitize(node) for node in nodes_behind])
             reason, code = f"The rollout has yet to finish on {nodes}", Refusal.ROLLOUT_RUNNING
