@@ -8,6 +8,7 @@ from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.registry import rebuild_for_resume
@@ -37,6 +38,9 @@ def take_cure(world, view, step):
             recovery.try_request(world, type_command(world.etcdtui, view, step.command))
         except EtcdTuiError as error:
             world.log(f"refused: {step.command}: {error}")
+    elif step.kind is NextStepKind.MANUAL and step.problem == Cause.CUT_OFF:
+        world.cluster.hosts[step.node].is_partitioned = False
+        world.is_finished_by_hand, world.disturbed_at = True, world.cluster.now
     else:
         recovery.take_step(world, step)
 
