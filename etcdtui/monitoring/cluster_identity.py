@@ -42,7 +42,7 @@ _MISMATCH_HINT = (
 @dataclass(frozen=True, slots=True)
 class _LoginAnswer:
     server: str
-    cluster_id: str  # empty if the API has said that it has none
+    cluster_id: str  # empty if the API reports none
     kubeconfig_version: object
     at: float
 

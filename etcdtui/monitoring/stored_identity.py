@@ -58,7 +58,7 @@ class StoredIdentityReader:
             return self._version
 
     def is_superseded(self) -> bool:
-        """Return whether a host that the user named can now check what only discovered hosts have said."""
+        """Return whether a host that the user named can now check an ID from discovered hosts."""
         return self._is_from_discovered_hosts and self._has_configured_host()
 
     def _has_configured_host(self) -> bool:

@@ -77,7 +77,7 @@ class EndRun(StepOutcome):
 
 
 class GateRejected(EndRun):
-    """The user said no at a gate that the run must pass."""
+    """The user declined a required confirmation."""
 
 
 def build_choices(step: Step, *leading: UserChoice) -> tuple[UserChoice, ...]:
