@@ -33,7 +33,7 @@ from etcdtui.procedures.journal.ownership import ClusterJournal
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, RunRecord
 from etcdtui.procedures.kinds import get_kind, make_read_only_error
 from etcdtui.procedures.states import StepState
-from etcdtui.procedures.takeover.transfer import UNDO_REASON, note_takeover, take_over_run
+from etcdtui.procedures.takeover.transfer import note_takeover, take_over_run
 from etcdtui.remote import background_jobs
 from etcdtui.text import format_duration, join_with_and, sanitize
 
@@ -175,7 +175,7 @@ class Interruptions:
         return shared if shared and shared.lock.run == run.id else None
 
     def _awaits_undo(self, run: RunRecord) -> bool:
-        shared = self._find_shared_state(run) if run.abandon_reason == UNDO_REASON else None
+        shared = self._find_shared_state(run) if run.was_abandoned_for_undo else None
         return shared is not None and shared.lock.is_abandoned
 
     def require_own(self, run_id: str) -> None:
@@ -304,7 +304,7 @@ class Interruptions:
         from etcdtui.procedures.restore.remaining_summary import summarize_remaining
 
         run = _confine_local_rule(self._journal.read_run(interruption.id))
-        if run.abandon_reason == UNDO_REASON:
+        if run.was_abandoned_for_undo:
             raise NotAllowed(
                 "It was abandoned in order to be undone, so it cannot be resumed.",
                 f"Undo it ({format_key(WriteKey.UNDO_RESTORE)}), or restore again.",

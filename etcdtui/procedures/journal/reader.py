@@ -143,6 +143,10 @@ class RunRecord:
         return any(entry.kind == "abandoned" and entry.facts.get("taken_over") for entry in self.entries)
 
     @property
+    def was_abandoned_for_undo(self) -> bool:
+        return any(entry.kind == "abandoned" and entry.facts.get("for_undo") for entry in self.entries)
+
+    @property
     def is_cleaned_up(self) -> bool:
         """Whether all job records of an abandoned run have been deleted from the hosts."""
         return any(entry.kind == "tidied" for entry in self.entries)

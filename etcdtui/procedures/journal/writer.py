@@ -177,12 +177,19 @@ class Journal:
             raise _make_write_error(path, exc) from exc
         _sync_directory(self.directory)
 
-    def abandon(self, run_id: str, reason: str, now: float, *, taken_over: bool = False) -> None:
+    def abandon(
+        self, run_id: str, reason: str, now: float, *, taken_over: bool = False, for_undo: bool = False
+    ) -> None:
         """Mark an interrupted run as abandoned. Raises JournalError, or NotAllowed if it is still running."""
         writer = self._open_record(self._get_record_path(run_id), run_id, create=False)
         try:
             writer.write(
-                now, "abandoned", reason=reason, taken_over=taken_over, **asdict(get_current_process())
+                now,
+                "abandoned",
+                reason=reason,
+                taken_over=taken_over,
+                for_undo=for_undo,
+                **asdict(get_current_process()),
             )
         finally:
             writer.close()

@@ -52,7 +52,7 @@ def note_takeover(cluster: Cluster, journal: Journal, run: RunRecord) -> None:
 
 def abandon_for_undo(cluster: Cluster, journal: Journal, run: RunRecord) -> None:
     """Abandon a restore, and say so beside its lock, so that nobody finishes it. Raises JournalError."""
-    journal.abandon(run.id, UNDO_REASON, cluster.now())
+    journal.abandon(run.id, UNDO_REASON, cluster.now(), for_undo=True)
     history = build_history(run.entries)
     with suppress(NotAllowed):  # then nobody can finish it either
         publisher = RunPublisher(rebuild_for_resume(run), history, cluster.now)
@@ -102,7 +102,7 @@ def take_over_run(cluster: Cluster, journal: Journal, other: Lock) -> str:
     # The hosts come first. If this machine dies too, they have all that the next one needs.
     _replace_locks(cluster, procedure, entries, other, locks)
     if other.is_abandoned:
-        entries.append(JournalEntry("", now, "abandoned", "", {"reason": UNDO_REASON}))
+        entries.append(JournalEntry("", now, "abandoned", "", {"reason": UNDO_REASON, "for_undo": True}))
     journal.import_run(replace(procedure, openshift_id=get_live_cluster_id(cluster.view())), entries, now)
     return run_id
 
