@@ -20,6 +20,7 @@ from etcdtui.openshift.etcd_pod import has_exec_prefix
 from etcdtui.parallel import Value, call_for_each
 
 MEMBERS_TIMEOUT = 3.0  # for a member to answer, before the database files are read instead
+FILE_RETRY_INTERVAL = 300.0  # for a database that could not be read
 
 
 class StoredIdentityReader:
@@ -40,6 +41,7 @@ class StoredIdentityReader:
         self._is_from_discovered_hosts = False
         self._sources: object = None  # of the last reading
         self._file_versions: dict[str, ClusterVersion | None] = {}  # by host; each costs a scan of the file
+        self._file_retry_at = 0.0
 
     def read(self) -> ClusterVersion:
         """Return an empty version if it is unknown. Right after startup, this waits briefly for SSH."""
@@ -99,6 +101,9 @@ class StoredIdentityReader:
 
     def _read_from_files(self) -> ClusterVersion:
         """A host may hold the data of a former installation, so files that disagree prove nothing."""
+        if time.monotonic() >= self._file_retry_at:
+            self._file_versions = {name: version for name, version in self._file_versions.items() if version}
+            self._file_retry_at = time.monotonic() + FILE_RETRY_INTERVAL
         unread = [name for name in self._list_hosts() if name not in self._file_versions]
         for name, outcome in call_for_each("reading the cluster's ID", self._read_file, unread).items():
             self._file_versions[name] = outcome.value if isinstance(outcome, Value) else None
