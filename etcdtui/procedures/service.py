@@ -83,7 +83,9 @@ class Operations(RestoreOperations):
         if guard_reminder.find_guard_reminders(self._journal.list_unattributed_runs()):
             # Wait for the member list, which shows whether such a run belongs to this cluster.
             self._cluster.wait(is_view_complete, FIRST_POLL_TIMEOUT)
-        return guard_reminder.find_guard_reminders(self._journal.list_runs(self._cluster.name))
+        runs = self.list_runs()
+        own_reminders = guard_reminder.find_guard_reminders(runs)
+        return own_reminders or guard_reminder.find_reminders_after_runs(runs, self._cluster.view())
 
     def compare_hashes(self) -> HashComparison:
         """Compare the key hashes of all voters. Blocks; raises Unreachable."""

@@ -1,6 +1,5 @@
 """Checks that a run leaves nothing behind that the user is not told about."""
 
-from etcdtui.procedures.engine.effects import Effect
 from tests.simulation import truth
 from tests.simulation.properties import Property, Violation
 
@@ -31,7 +30,4 @@ def _find_disabled_guard(world, run):
     cluster = world.cluster
     if not (cluster.has_operator and cluster.state and cluster.is_guard_off) or world.has_foreign_override:
         return ""
-    touches_guard = any(Effect.DISABLES_GUARD in step.effects for step in run.procedure.steps)
-    if world.open_run and world.open_run.is_locking and run is not world.open_run.run and not touches_guard:
-        return ""  # the open run still answers for it
     return "" if world.etcdtui.operations.list_guard_reminders() else "the quorum guard off"

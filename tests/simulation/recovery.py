@@ -327,6 +327,8 @@ def take_step(world, step):
     world.read(repr(step))
     if step.kind in _REQUESTS:
         return try_request(world, _REQUESTS[step.kind](step))
+    if step.kind is NextStepKind.UNDO:
+        return _try_undo(world)
     if step.kind is NextStepKind.WAIT:
         world.cluster.advance(min(step.wait_seconds or 0.0, QUIET_SECONDS))
     elif step.kind is NextStepKind.MANUAL:

@@ -31,6 +31,12 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "undo as the only next step": "enter-outage,4.19,3,ssh,resume,8411156,login=none,saved=none,"
+    "faults=lasting,lagging,garbled,clock-drifts:3:0:planning:running:0,"
+    "read-errors:2:0:planning:running:0,host-off:1:606:change:paused:0",
+    "guard left off by a run whose lock was broken": "repair-certificate,4.19,3,api,resume,8410856,"
+    "login=new-token,backups=in-store,faults=lasting,leaves=quits,at=705,hours=72,"
+    "later=stopped-member,returns=colleague,backup-on-each-host",
     "restart of a hung restore pod": "enter-stale,4.16,3,ssh,resume,8410150,login=none,"
     "backups=on-host,saved=none,faults=lasting,power-cut,clock-drifts:1:0:planning:running:0,"
     "fault-untrusted:1:88:question:killed:20,member-hangs-but-votes:3:468:before:paused:0,"

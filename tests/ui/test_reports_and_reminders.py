@@ -248,6 +248,16 @@ async def test_dismissed_quorum_guard_reminder_can_be_reopened_by_command() -> N
 
 
 @pytest.mark.tier("ci")
+async def test_quorum_guard_left_off_by_a_colleague_is_prompted_once_all_members_vote() -> None:
+    procedures = fakes.FakeProcedures(guard_reminders=[replace(GUARD_REMINDER, run="", since=fakes.NOW)])
+    async with drive_app(fakes.make_member_down_view(), procedures=procedures) as driver:
+        await driver.show_view(fakes.make_member_down_view())
+        assert driver.screen_name == "DashboardScreen"
+        await driver.show_view(fakes.make_healthy_view())
+        await driver.wait_for_text("no run on this machine")
+
+
+@pytest.mark.tier("ci")
 async def test_quorum_guard_left_off_by_a_restore_is_prompted_once_when_all_members_vote() -> None:
     reminder = replace(GUARD_REMINDER, since=fakes.NOW, awaited_voters=3)
     one_member = fakes.make_healthy_view(("masternode1",))  # the other nodes have been deleted

@@ -12,6 +12,7 @@ from typing import Any, ClassVar
 
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.procedure import Procedure
@@ -28,6 +29,7 @@ from etcdtui.procedures.states import Ending, StepState
 from etcdtui.text import format_duration, sanitize
 
 KIND = "debt"
+RECENT_RUN_SECONDS = 24 * 3600.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -97,8 +99,10 @@ def describe_missing_members(reminder: GuardReminder, view: ClusterView) -> str:
 
 def is_reminder_due(reminder: GuardReminder, view: ClusterView) -> bool:
     """Return whether to prompt unasked. A guard that is off on purpose stays off until all members vote."""
-    if not reminder.awaited_voters:
+    if reminder.run and not reminder.awaited_voters:
         return True
+    if not reminder.run and list_known_locks(view):  # that run may still need it off
+        return False
     health = assess_cluster(view).health
     expected_voters = max(health.expected_members, reminder.awaited_voters)
     return health.all_voters_healthy and health.quorum.voters >= expected_voters
@@ -168,6 +172,19 @@ def find_external_reminders(view: ClusterView) -> tuple[GuardReminder, ...]:
     if not view.platform.seen_etcd_operator.quorum_guard_off:
         return ()
     return (GuardReminder(run="", cluster=view.name, title="", who="", since=view.now),)
+
+
+def find_reminders_after_runs(runs: Iterable[RunRecord], view: ClusterView) -> tuple[GuardReminder, ...]:
+    """Remind whoever has just changed the cluster of a guard that somebody else left off.
+
+    The owner of a run whose lock was broken or borrowed may never return. Those who only watch get a finding.
+    """
+    recent = [entry for run in runs for entry in run.entries if view.now - entry.at < RECENT_RUN_SECONDS]
+    has_changed_cluster = any(entry.kind == "lock" for entry in recent)
+    is_view_outdated = any(
+        _is_guard_enabled_entry(entry) and view.now - entry.at < API_MAX_AGE_SECONDS for entry in recent
+    )
+    return find_external_reminders(view) if has_changed_cluster and not is_view_outdated else ()
 
 
 def _find_guard_off_time(run: RunRecord) -> float | None:

@@ -71,8 +71,11 @@ def _finish_by_hand(world, run):
     cluster.set_quorum_guard(off=True)
     for pod in by_hand.OPERATOR_BY_POD if run.is_restore else ("etcd",):
         by_hand.redeploy(cluster, by_hand.OPERATOR_BY_POD[pod])
+    is_member_missing = not truth.has_all_voters(cluster, world.size)
+    if run.procedure.kind == "replace":  # a voter that is being restarted needs no new host
+        is_member_missing = len(cluster.state.voters) < world.size
     for step in run.procedure.steps:
-        if isinstance(step.action, ManualTask) and not truth.has_all_voters(cluster, world.size):
+        if isinstance(step.action, ManualTask) and is_member_missing:
             by_hand.do_manual_task(world, run, step.key)
     deadline = cluster.now + MANUAL_WORK_SECONDS
     while cluster.now < deadline and truth.explain_ill_health(cluster, world.size):
