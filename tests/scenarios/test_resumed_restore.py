@@ -4,7 +4,7 @@ import pytest
 
 from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS
 from etcdtui.procedures.engine.history import build_history
-from etcdtui.procedures.restore.steps.pod_start import RESTORE_POD_STEP_KEY
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
@@ -23,7 +23,7 @@ def summarize(etcdtui, run_id):
 def lose_restore_before_the_kubelet_restart(cluster, etcdtui):
     back_up(cluster, etcdtui)
     plan = etcdtui.plan_restore()
-    etcdtui.run(plan, User().kill_at(RESTORE_POD_STEP_KEY, StepState.RUNNING))
+    etcdtui.run(plan, User().kill_at(step_keys.START_RESTORE_POD, StepState.RUNNING))
     cluster.advance(LOCK_STALE_SECONDS + 10)
     return plan
 
@@ -39,7 +39,7 @@ def test_takeover_leaves_the_kubelet_alone_and_states_only_what_was_recorded(sim
     finished = colleague.complete(operations.resume(run))
     assert not cluster.list_changes("kubelet.service")
     history = build_history(colleague.journal.read_run(run.id).entries)
-    assert history.get_step(RESTORE_POD_STEP_KEY).facts == {"not_repeated": True}
+    assert history.get_step(step_keys.START_RESTORE_POD).facts == {"not_repeated": True}
     report = colleague.user.output
     assert "- accepted: " in report and "by typing “prod " not in report
     assert "The API was back" not in report + finished.message
@@ -65,7 +65,7 @@ def test_kubelet_is_restarted_unless_the_pod_starts_during_the_last_checks(simul
         host.kubelet_waits_until = cluster.now + 100
         etcdtui.runtime.sleep(delay)
 
-    user = leave_after("etcd").at(RESTORE_POD_STEP_KEY, StepState.RUNNING, delay_checks)
+    user = leave_after("etcd").at(step_keys.START_RESTORE_POD, StepState.RUNNING, delay_checks)
     etcdtui.run(etcdtui.plan_restore(), user)
     assert bool(cluster.list_changes("kubelet.service")) is restarts
 

@@ -23,9 +23,9 @@ from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.replace.guard_reminder import GuardReminder, GuardRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from tests.sim.cluster import NODE_1, NODE_3
 from tests.sim.data import MemberData
@@ -370,7 +370,7 @@ def _lose_host_during_restore(world):
     world.etcdtui.wait(60)
     run = world.plan(press_enter(world))
     keys = [step.key for step in run.procedure.steps]
-    Attendant(world, run, last_index=keys.index(SCRIPT_STEP_KEY) - 1).attend()
+    Attendant(world, run, last_index=keys.index(step_keys.SCRIPT) - 1).attend()
     apply_event(world, "fault-machine-gone", world.cluster.hosts[run.procedure.decision.recovery.host].number)
     world.etcdtui.wait(60)
     operations = world.etcdtui.operations

@@ -17,8 +17,9 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.registry import rebuild_procedure
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import UNDO_KIND
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
+from etcdtui.procedures.restore.script_output import may_have_started_etcd
 from etcdtui.procedures.states import Ending
 from etcdtui.text import join_with_and
 
@@ -53,7 +54,7 @@ def format_change_report(run: RunRecord, *, read_only: bool = False) -> list[str
     if not changes:
         return [UNKNOWN_CHANGES_MESSAGE if changes is None else NO_CHANGES_MESSAGE]
     # Once clients may have seen a restored etcd, moving files back would make its revision go backwards.
-    script = build_history(run.entries).get_step(SCRIPT_STEP_KEY)
+    script = build_history(run.entries).get_step(step_keys.SCRIPT)
     is_unfinished = run.ending is not Ending.DONE
     by_hand = is_unfinished and not may_have_started_etcd(script)
     undo_hint = get_hint_style().format_write_key(WriteKey.UNDO_RESTORE, read_only)

@@ -11,11 +11,10 @@ import msgspec
 
 from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ChosenBackup, RestoreDecision
 from etcdtui.remote.host_download import HostFileSpec, download_from_host
 
-VERIFY_STEP_KEY: Final = "prove"
-VERIFY_STOPPED_STEP_KEY: Final = "prove stopped"
 COLLECTED_BACKUP_FACT: Final = "backup"
 COUNTED_FACT: Final = "counted"
 
@@ -24,7 +23,7 @@ def get_backup(decision: RestoreDecision, context: StepContext) -> ChosenBackup:
     if not (decision.makes_backup or decision.awaits_verification):
         return decision.backup
     facts = (
-        context.get_fact(key, COLLECTED_BACKUP_FACT) for key in (VERIFY_STOPPED_STEP_KEY, VERIFY_STEP_KEY)
+        context.get_fact(key, COLLECTED_BACKUP_FACT) for key in (step_keys.VERIFY_STOPPED, step_keys.VERIFY)
     )
     collected = next(filter(None, facts), None)
     return msgspec.convert(collected, ChosenBackup) if collected else decision.backup
@@ -32,7 +31,7 @@ def get_backup(decision: RestoreDecision, context: StepContext) -> ChosenBackup:
 
 def add_verified_facts(decision: RestoreDecision, context: StepContext) -> RestoreDecision:
     """Return the decision as it would be if its backup had been verified before the plan was made."""
-    counted = context.get_fact(VERIFY_STEP_KEY, COUNTED_FACT) if decision.awaits_verification else None
+    counted = context.get_fact(step_keys.VERIFY, COUNTED_FACT) if decision.awaits_verification else None
     if counted is None:
         return decision
     return replace(decision, backup=get_backup(decision, context), counted=counted)

@@ -16,6 +16,7 @@ from etcdtui.model.membership.members import Member
 from etcdtui.procedures.engine.conditions import refuse_as_unknown, select_steps
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Condition, Step, StepContext
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import (
     QUORUM_ACCEPTED,
     ControlPlaneNode,
@@ -23,7 +24,6 @@ from etcdtui.procedures.restore.decision import (
     RestoreTargets,
 )
 from etcdtui.procedures.restore.off_hosts import check_hosts_are_off, has_sign_of_life
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     check_restored_etcd_runs,
     find_recovery_etcd_access,
@@ -34,9 +34,9 @@ from etcdtui.procedures.restore.steps.checks.check_hosts import (
     check_recovery_host_ready,
 )
 from etcdtui.procedures.restore.steps.checks.larger_loss import check_loss_accepted, make_larger_loss_gate
-from etcdtui.procedures.restore.steps.pod_start import POD_START_STEP_KEYS, check_etcd_manifest_exists
+from etcdtui.procedures.restore.steps.pod_start import check_etcd_manifest_exists
 from etcdtui.procedures.restore.steps.quorum_script import check_survivor_has_data
-from etcdtui.procedures.restore.steps.run_script import DELIVER_STEP_KEY, check_restore_directory
+from etcdtui.procedures.restore.steps.run_script import check_restore_directory
 from etcdtui.procedures.restore.surveying.host_state import check_hosts_as_left, read_restore_host_state
 from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
 from etcdtui.procedures.restore.undo.undo_gate import make_undo_by_restore_gate
@@ -46,20 +46,23 @@ from etcdtui.text import join_with_and, sanitize
 
 def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> Iterator[Condition]:
     """Yield the conditions. Those that read the view come first, while it is fresh."""
-    until_script = select_steps(steps, last=SCRIPT_STEP_KEY)
-    stopping = select_steps(steps, first="begin", last=SCRIPT_STEP_KEY)
+    until_script = select_steps(steps, last=step_keys.SCRIPT)
+    stopping = select_steps(steps, first=step_keys.CONFIRMATION, last=step_keys.SCRIPT)
     if isinstance(decision, RestoreDecision) and decision.old_data:
         reconfirm = make_undo_by_restore_gate(decision)
         yield Condition(
-            "quorum", check_quorum_as_accepted(decision), stopping - {"begin"}, reconfirm=reconfirm
+            "quorum",
+            check_quorum_as_accepted(decision),
+            stopping - {step_keys.CONFIRMATION},
+            reconfirm=reconfirm,
         )
     elif not decision.may_have_had_quorum:
         yield Condition("quorum", check_quorum_as_accepted(decision), until_script)
     yield Condition("all members planned", _check_all_members_planned(decision), until_script)
     if decision.powered_off_others:
-        first_question = f"off {decision.powered_off_others[0].host}"
-        from_question = select_steps(steps, first=first_question, last=SCRIPT_STEP_KEY)
-        reversible = from_question - {SCRIPT_STEP_KEY}
+        first_question = step_keys.name_off_confirmation(decision.powered_off_others[0].host)
+        from_question = select_steps(steps, first=first_question, last=step_keys.SCRIPT)
+        reversible = from_question - {step_keys.SCRIPT}
         yield Condition(
             "hosts off",
             check_hosts_are_off(decision),
@@ -68,25 +71,27 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
             is_doubted=partial(has_sign_of_life, decision),
         )
     yield Condition("hosts as left", check_hosts_as_left(decision), stopping)
-    yield Condition("data in place", _check_data_in_place(decision), frozenset({"begin"}))
-    yield Condition("no new host fault", check_no_new_host_fault(decision), frozenset({"begin"}))
+    yield Condition("data in place", _check_data_in_place(decision), frozenset({step_keys.CONFIRMATION}))
+    yield Condition(
+        "no new host fault", check_no_new_host_fault(decision), frozenset({step_keys.CONFIRMATION})
+    )
     # Later, the run's own copies take up the disk space that this asks for.
-    etcd_stops = frozenset(f"stop etcd {node.host}" for node in decision.stopped_nodes)
+    etcd_stops = frozenset(step_keys.name_pod_stop(node.host) for node in decision.stopped_nodes)
     yield Condition("recovery host ready", check_recovery_host_ready(decision), etcd_stops)
     with_own_data = stopping
     if isinstance(decision, RestoreDecision):
-        delivered = select_steps(steps, after=DELIVER_STEP_KEY)
+        delivered = select_steps(steps, after=step_keys.DELIVER)
         yield Condition("backup on host", check_restore_directory(decision), stopping & delivered)
-        with_own_data = stopping - {SCRIPT_STEP_KEY}  # a failed attempt may have moved the data
+        with_own_data = stopping - {step_keys.SCRIPT}  # a failed attempt may have moved the data
     if decision.continues_from_survivor:
         if not (isinstance(decision, RestoreDecision) and decision.moved_database):
             yield Condition("survivor has data", check_survivor_has_data(decision), with_own_data)
         reconfirm = make_larger_loss_gate(decision)
         yield Condition(
-            "loss", check_loss_accepted(decision), frozenset({SCRIPT_STEP_KEY}), reconfirm=reconfirm
+            "loss", check_loss_accepted(decision), frozenset({step_keys.SCRIPT}), reconfirm=reconfirm
         )
-    after_script = select_steps(steps, after=SCRIPT_STEP_KEY)
-    pod_starts = after_script.intersection(POD_START_STEP_KEYS)
+    after_script = select_steps(steps, after=step_keys.SCRIPT)
+    pod_starts = after_script.intersection((step_keys.START_RESTORE_POD, step_keys.START_USUAL_POD))
     yield Condition("manifest in place", check_etcd_manifest_exists(decision), pod_starts)
     after_script -= pod_starts
     yield Condition("restored etcd runs", check_restored_etcd_runs(decision), after_script, may_recover=True)
@@ -120,11 +125,13 @@ def check_quorum_as_accepted(context: StepContext, decision: RestoreTargets) -> 
 @precheck(Refusal.STATE_CHANGED)
 def _check_data_in_place(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that nobody has cleared a host. A restore on one that is out of sight leaves no other trace."""
-    if context.get_step_history(SCRIPT_STEP_KEY).has_started:
+    if context.get_step_history(step_keys.SCRIPT).has_started:
         return CheckResult(True, "This run has moved the data itself.")
     for node in decision.stopped_nodes:
         # A resumed run may ask for its confirmation again after it has moved some data.
-        moving_step = "safe" if node is decision.recovery else f"aside {node.host}"
+        moving_step = (
+            step_keys.SAFETY_COPY if node is decision.recovery else step_keys.name_data_move(node.host)
+        )
         is_moved_by_run = context.get_step_history(moving_step).has_started
         if is_moved_by_run or node.host not in decision.hosts_with_data:
             continue

@@ -14,9 +14,11 @@ from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.registry import read_decision
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.change_report import RESTORE_AND_UNDO_KINDS, has_changes_to_undo
 from etcdtui.procedures.restore.decision import UNDO_KIND
-from etcdtui.procedures.restore.steps.raise_revision import RAISE_STEP_KEY, START_FACT
+from etcdtui.procedures.restore.step_facts import get_safety_copy, get_started_etcd
+from etcdtui.procedures.restore.steps.raise_revision import START_FACT
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.states import Ending
 from etcdtui.text import format_duration, sanitize
@@ -45,9 +47,13 @@ def find_highest_recorded_revision(runs: Iterable[RunRecord]) -> int:
     """Return the highest revision that any restore or undo found, set or saw its etcd at, or 0."""
     histories = [build_history(run.entries) for run in runs if run.kind in RESTORE_AND_UNDO_KINDS]
     revisions = (
-        history.get_step(step).facts.get(fact)
+        revision
         for history in histories
-        for step, fact in (("safe", "revision"), (RAISE_STEP_KEY, START_FACT), ("etcd", "revision"))
+        for revision in (
+            get_safety_copy(history).revision,
+            history.get_step(step_keys.RAISE_REVISION).facts.get(START_FACT),
+            get_started_etcd(history).revision,
+        )
     )
     return max((revision for revision in revisions if isinstance(revision, int)), default=0)
 

@@ -8,17 +8,17 @@ from typing import Final
 
 from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, Step, StepContext
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
 from etcdtui.text import format_duration
 
-API_STEP_KEY: Final = "api"
 API_SEEN_AT_FACT: Final = "seen_at"  # epoch seconds
 
 
 def describe_expected_outage(
     decision: RestoreTargets, steps: Sequence[Step], settled_keys: Set[str] = frozenset()
 ) -> str:
-    keys = select_steps(steps, first=_get_first_stop_key(decision), last=API_STEP_KEY)
+    keys = select_steps(steps, first=_get_first_stop_key(decision), last=step_keys.API_STARTED)
     minutes = round(sum(step.duration for step in steps if step.key in keys - settled_keys) / 60)
     if keys & settled_keys:
         return f"etcd and the API, for about {max(minutes, 1)} min more"
@@ -29,8 +29,10 @@ def describe_expected_outage(
 def describe_measured_outage(decision: RestoreTargets, context: StepContext) -> str:
     """Return a sentence, or "" if the run has not watched it all. The API may have returned a bit earlier."""
     first_stop = context.get_step_history(_get_first_stop_key(decision))
-    started_at, ended_at = first_stop.reached_at, context.get_fact(API_STEP_KEY, API_SEEN_AT_FACT)
-    was_down = all(context.get_fact(f"stop etcd {n.host}", ALREADY_DONE_FACT) for n in decision.stopped_nodes)
+    started_at, ended_at = first_stop.reached_at, context.get_fact(step_keys.API_STARTED, API_SEEN_AT_FACT)
+    was_down = all(
+        context.get_fact(step_keys.name_pod_stop(n.host), ALREADY_DONE_FACT) for n in decision.stopped_nodes
+    )
     if (
         was_down
         or not started_at
@@ -45,4 +47,4 @@ def describe_measured_outage(decision: RestoreTargets, context: StepContext) -> 
 
 
 def _get_first_stop_key(decision: RestoreTargets) -> str:
-    return f"stop etcd {decision.stopped_nodes[0].host}"
+    return step_keys.name_pod_stop(decision.stopped_nodes[0].host)

@@ -6,8 +6,8 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from etcdtui.procedures.engine.procedure import Gate, Step, cover_gate
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
 from etcdtui.procedures.restore.steps.checks.larger_loss import ask_if_loss_grew
 from etcdtui.procedures.restore.steps.stop_hosts import format_affected_hosts
 
@@ -17,19 +17,21 @@ def merge_questions(decision: RestoreTargets, steps: Iterable[Step]) -> tuple[St
     steps = tuple(steps)
     if not decision.merges_questions:
         return steps
-    script = next(step for step in steps if step.key == SCRIPT_STEP_KEY)
+    script = next(step for step in steps if step.key == step_keys.SCRIPT)
     make_gate = script.make_gate
     assert make_gate is not None
 
     def adapt_gate(step: Step) -> Step:
-        if step.key == "begin":
+        if step.key == step_keys.CONFIRMATION:
             return replace(
                 step,
                 title="Confirm the restore",
                 gate=_announce_stop(decision, script.gate),
                 make_gate=lambda context: _announce_stop(decision, make_gate(context)),
                 # A working cluster keeps writing during an interruption, so more is lost than was confirmed.
-                reconfirm_until=f"stop etcd {decision.recovery.host}" if decision.may_have_had_quorum else "",
+                reconfirm_until=step_keys.name_pod_stop(decision.recovery.host)
+                if decision.may_have_had_quorum
+                else "",
             )
         if step is not script:
             return step

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from etcdtui.procedures.engine.procedure import LabelledLines, Procedure, StepContext
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import add_verified_facts
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.outage import API_STEP_KEY, describe_expected_outage
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
+from etcdtui.procedures.restore.outage import describe_expected_outage
+from etcdtui.procedures.restore.script_output import may_have_started_etcd
+from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.procedures.restore.steps.checks.stale_watches import describe_current_loss, describe_loss
 from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
-from etcdtui.procedures.restore.steps.usual_pod import REPLACE_STEP_KEY
 from etcdtui.procedures.restore.undo.undo_plan import UndoDecision
 
 
@@ -25,7 +26,7 @@ def summarize_remaining(procedure: Procedure, context: StepContext) -> LabelledL
     if isinstance(decision, RestoreDecision):
         current["Backup"] = f"{decision.backup.when}, {add_verified_facts(decision, context).backup_state}"
         if decision.may_have_had_quorum and not decision.old_data:  # it has kept writing since the plan
-            is_counted = context.get_fact("safe", "revision") is not None
+            is_counted = get_safety_copy(context).revision > 0
             current["Lost"] = (
                 describe_current_loss(decision, context) if is_counted else describe_loss(decision, 0)
             )
@@ -39,8 +40,12 @@ def _describe_remaining_outage(
     procedure: Procedure, decision: RestoreTargets, context: StepContext, open_keys: set[str]
 ) -> str:
     # The API may have returned while nobody was running the procedure.
-    has_restored = may_have_started_etcd(context.get_step_history(SCRIPT_STEP_KEY))
-    if API_STEP_KEY not in open_keys or (has_restored and context.view().api_gap is None):
-        return "etcd and the API, once more while etcd restarts" if REPLACE_STEP_KEY in open_keys else ""
+    has_restored = may_have_started_etcd(context.get_step_history(step_keys.SCRIPT))
+    if step_keys.API_STARTED not in open_keys or (has_restored and context.view().api_gap is None):
+        return (
+            "etcd and the API, once more while etcd restarts"
+            if step_keys.INSTALL_USUAL_POD in open_keys
+            else ""
+        )
     settled_keys = {step.key for step in procedure.steps} - open_keys
     return describe_expected_outage(decision, procedure.steps, settled_keys)

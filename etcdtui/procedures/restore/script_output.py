@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import re
 from dataclasses import dataclass
-from typing import Final
 
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
@@ -23,7 +22,6 @@ _PROGRESS_LINE_PATTERN = re.compile(
     r"static-pod-resources/\S+|\{.*\})\Z"
 )
 
-SCRIPT_STEP_KEY: Final = "restore"
 """Key of the step that runs the script."""
 
 

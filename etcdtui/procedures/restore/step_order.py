@@ -12,6 +12,7 @@ from itertools import chain, takewhile
 
 from etcdtui.procedures.accept_steps import make_accept_risk_step
 from etcdtui.procedures.engine.procedure import Procedure, Step
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.change_report import add_change_report
 from etcdtui.procedures.restore.conditions import iter_restore_conditions
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
@@ -27,7 +28,6 @@ from etcdtui.procedures.restore.phases import (
 )
 from etcdtui.procedures.restore.questions import merge_questions
 from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.bring_up_api import make_bring_up_steps
 from etcdtui.procedures.restore.steps.checks.check_hosts import (
@@ -135,7 +135,7 @@ def _make_stop_phase(decision: RestoreTargets) -> Iterator[Step]:
         *make_stop_pods_steps(decision),
         *make_pod_label_steps(decision),
         *(read_caches if decision.etcd_only else ()),
-        make_wait_for_stop_step(decision, "safe"),
+        make_wait_for_stop_step(decision, step_keys.SAFETY_COPY),
         *(make_move_data_step(decision, node) for node in decision.reachable_others),
     )
 
@@ -195,6 +195,6 @@ def mark_restore_stages(procedure: Procedure) -> Procedure:
     return replace(
         add_change_report(procedure),
         preparation=frozenset(step.key for step in preparation),
-        confirmation="begin",
-        irreversible_step=SCRIPT_STEP_KEY,
+        confirmation=step_keys.CONFIRMATION,
+        irreversible_step=step_keys.SCRIPT,
     )

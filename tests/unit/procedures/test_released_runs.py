@@ -11,8 +11,9 @@ from etcdtui.procedures import registry
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.journal.reader import read_record
 from etcdtui.procedures.reports.run_text import format_run_details
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.change_report import has_changes_to_undo
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
+from etcdtui.procedures.restore.script_output import may_have_started_etcd
 from tests.support.records import RELEASED
 
 RECORDS = sorted(RELEASED.glob("runs-*/*.jsonl"))
@@ -37,8 +38,8 @@ def test_killed_run_is_rebuilt_with_its_steps_and_shows_whether_the_restored_etc
     assert not any(key.startswith("stop ") for key in after_wait)
     if run.kind != "restore-undone":
         assert has_changes_to_undo(run)
-        has_run_script = any(entry.step == SCRIPT_STEP_KEY for entry in run.entries)
-        assert may_have_started_etcd(build_history(run.entries).get_step(SCRIPT_STEP_KEY)) == has_run_script
+        has_run_script = any(entry.step == step_keys.SCRIPT for entry in run.entries)
+        assert may_have_started_etcd(build_history(run.entries).get_step(step_keys.SCRIPT)) == has_run_script
     else:
         assert procedure.decision.undo.may_have_started_etcd
 

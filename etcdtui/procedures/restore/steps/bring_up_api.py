@@ -10,8 +10,9 @@ from etcdtui.openshift.permissions import make_permission
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, Goal, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.outage import API_SEEN_AT_FACT, API_STEP_KEY
+from etcdtui.procedures.restore.outage import API_SEEN_AT_FACT
 from etcdtui.procedures.restore.steps.api_address import describe_address_fault, make_check_address_step
 from etcdtui.procedures.restore.steps.checks.check_etcd import REQUEST_TIMEOUT, check_backup_restored
 from etcdtui.procedures.restore.steps.checks.check_keys import make_compare_keys_step
@@ -52,7 +53,7 @@ def make_bring_up_steps(decision: RestoreDecision) -> tuple[Step, ...]:
 def make_wait_for_etcd_step(decision: RestoreDecision) -> Step:
     host = decision.recovery.host
     return Step(
-        key="etcd",
+        key=step_keys.ETCD_STARTED,
         title=f"Wait for etcd on {host}",
         explanation=f"It must be the only member and hold the keys of the {decision.source_noun}.",
         host=host,
@@ -65,7 +66,7 @@ def make_wait_for_etcd_step(decision: RestoreDecision) -> Step:
 def make_wait_for_api_step(decision: RestoreTargets, explanation: str) -> Step:
     host = decision.recovery.host
     return Step(
-        key=API_STEP_KEY,
+        key=step_keys.API_STARTED,
         title="Wait for the API",
         explanation=explanation,
         host=host,
@@ -142,7 +143,7 @@ def _make_kubelet_restart_step(node: ControlPlaneNode) -> Step:
 
     # A second restart is harmless, so a resumed run repeats it without asking.
     return Step(
-        key=f"kubelet {node.host}",
+        key=step_keys.name_kubelet_restart(node.host),
         title=f"Restart the kubelet on {node.host}",
         explanation="Its API watches date from before the restore.",
         action=LocalWork(restart_kubelet, argv=restart_argv),

@@ -18,11 +18,8 @@ from etcdtui.local_files import ensure_private_directory
 from etcdtui.model.backups.verification import SnapshotFacts
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
-from etcdtui.procedures.restore.chosen_backup import (
-    COLLECTED_BACKUP_FACT,
-    VERIFY_STEP_KEY,
-    locate_local_backup,
-)
+from etcdtui.procedures.restore import step_keys
+from etcdtui.procedures.restore.chosen_backup import COLLECTED_BACKUP_FACT, locate_local_backup
 from etcdtui.procedures.restore.decision import OldData, OldFile, RestoreDecision
 from etcdtui.procedures.restore.revision_bump import MIN_REVISION_MARGIN
 from etcdtui.procedures.restore.steps import database_copies
@@ -41,8 +38,8 @@ SOURCE_FACT: Final = "source"  # the position in ``OldData.databases`` of the on
 
 def make_collect_old_data_step(decision: RestoreDecision, old_data: OldData, estimate: float) -> Step:
     return Step(
-        key=VERIFY_STEP_KEY,
-        local_until="deliver",
+        key=step_keys.VERIFY,
+        local_until=step_keys.DELIVER,
         title="Download and verify the old data",
         explanation="The newest intact database from before the restore becomes a snapshot.",
         action=LocalWork(_collect_old_data(decision, old_data)),

@@ -11,13 +11,9 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift import releases
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Failure, FailureDiagnoser, StepContext
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.procedures.restore.script_output import (
-    SCRIPT_STEP_KEY,
-    advise_undo,
-    describe_script_exit,
-    parse_script_progress,
-)
+from etcdtui.procedures.restore.script_output import advise_undo, describe_script_exit, parse_script_progress
 from etcdtui.procedures.restore.surveying.host_state import (
     RestoreHostState,
     format_crictl_lines,
@@ -63,7 +59,7 @@ def make_failure_diagnoser(
 @deferred
 def report_state_after_cancel(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Report the state of the recovery host after the script was cancelled."""
-    progress = parse_script_progress(context.get_step_output(SCRIPT_STEP_KEY))
+    progress = parse_script_progress(context.get_step_output(step_keys.SCRIPT))
     state = read_restore_host_state(decision, decision.recovery, context)
     running_text = _describe_running_containers(decision, state)
     return CheckResult(False, f"{progress.message} {running_text} {advise_undo(decision)}")
@@ -72,7 +68,7 @@ def report_state_after_cancel(context: StepContext, decision: RestoreTargets) ->
 @deferred
 def check_restored_etcd_started(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check whether an earlier attempt started the restored etcd. If so, the script must not run again."""
-    progress = parse_script_progress(context.get_step_output(SCRIPT_STEP_KEY))
+    progress = parse_script_progress(context.get_step_output(step_keys.SCRIPT))
     if progress.restore_pod_started:
         state = read_restore_host_state(decision, decision.recovery, context)
         if has_restored_etcd_manifest(decision, state):

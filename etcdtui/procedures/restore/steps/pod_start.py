@@ -27,8 +27,8 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.host_query import query_host_state
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
-from etcdtui.procedures.restore.outage import API_STEP_KEY
 from etcdtui.procedures.restore.script_output import advise_new_plan, advise_undo
 from etcdtui.procedures.restore.surveying.host_state import (
     HOST_QUERY_TIMEOUT,
@@ -44,10 +44,9 @@ KUBELET_RESTART_TIMEOUT = 120.0
 START_WAITS_SECONDS = (10.0, 15.0, 30.0, 0.0)
 POLL_INTERVAL = 1.0
 _FOUND_STARTED_FACT = "found_started"
-RESTORE_POD_STEP_KEY, USUAL_POD_STEP_KEY = POD_START_STEP_KEYS = ("start restore pod", "start usual pod")
 
 
-def make_pod_start_step(decision: RestoreTargets, key: str = RESTORE_POD_STEP_KEY) -> Step:
+def make_pod_start_step(decision: RestoreTargets, key: str = step_keys.START_RESTORE_POD) -> Step:
     node = decision.recovery
     argv = (*node.layout.sudo, "systemctl", "restart", "kubelet.service")
     change = StepChange("its kubelet was restarted", host=node.host, planned="the kubelet is restarted")
@@ -95,7 +94,10 @@ def _restart_kubelet(
 
 @deferred
 def _check_restart_unneeded(context: StepContext, node: ControlPlaneNode) -> CheckResult:
-    if context.get_step_history(API_STEP_KEY).is_settled or _is_pod_unstarted(context, node) is False:
+    if (
+        context.get_step_history(step_keys.API_STARTED).is_settled
+        or _is_pod_unstarted(context, node) is False
+    ):
         return CheckResult(True, "the kubelet has already started etcd's pod.")
     return CheckResult(False, f"etcd's pod has not been seen to start on {node.host}.")
 

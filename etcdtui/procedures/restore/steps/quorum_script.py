@@ -12,8 +12,9 @@ from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.openshift import releases
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan
+from etcdtui.procedures.restore.script_output import advise_new_plan
 from etcdtui.procedures.restore.script_progress import make_script_watcher
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     find_recovery_etcd_access,
@@ -67,7 +68,7 @@ def make_quorum_script_steps(decision: QuorumDecision) -> tuple[Step, ...]:
 def _make_run_script_step(decision: QuorumDecision) -> Step:
     recovery, host = decision.recovery, decision.recovery.host
     return Step(
-        key=SCRIPT_STEP_KEY,
+        key=step_keys.SCRIPT,
         title=f"Restore the quorum on {host}",
         explanation="OpenShift's own script starts etcd with the data of this host, as its only member.",
         action=HostJob(
@@ -173,7 +174,7 @@ def _make_wait_for_etcd_step(decision: QuorumDecision) -> Step:
         )
 
     return Step(
-        key="etcd",
+        key=step_keys.ETCD_STARTED,
         title=f"Wait for etcd on {host}",
         explanation="It must be the only member and hold all its data.",
         host=host,

@@ -28,17 +28,17 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
     pass_with_warnings,
 )
-from etcdtui.procedures.restore import revision_bump
+from etcdtui.procedures.restore import revision_bump, step_keys
 from etcdtui.procedures.restore.chosen_backup import get_backup
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan, may_have_started_etcd
+from etcdtui.procedures.restore.script_output import advise_new_plan, may_have_started_etcd
+from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.procedures.restore.surveying.databases import read_database, read_stopped_data
 from etcdtui.procedures.restore.surveying.survey import fetch_host_report, find_host_view
 from etcdtui.remote.host_download import compute_digest_on_host
 from etcdtui.shell import load_script
 from etcdtui.text import format_number, join_with_and
 
-RAISE_STEP_KEY: Final = "raise"
 CACHES_STEP_KEY: Final = "caches"
 HIGHEST_FACT: Final = "highest"  # the highest revision that was found
 START_FACT: Final = "start"  # the revision at which etcd is set to start
@@ -64,7 +64,7 @@ def make_raise_revision_step(decision: RestoreTargets) -> Step:
         method = "If the script would add too little, the host's etcdutl raises a copy of the snapshot."
         change = "a copy of the snapshot with a higher revision may be next to it"
     return Step(
-        key=RAISE_STEP_KEY,
+        key=step_keys.RAISE_REVISION,
         title="Raise the starting revision",
         explanation=f"A client that has seen a higher revision would keep stale objects. {method}",
         action=LocalWork(_raise_revision(decision), argv=argv),
@@ -120,7 +120,7 @@ def _build_raise_snapshot_command(decision: RestoreDecision, amount: str) -> tup
 @deferred
 def check_script_started(context: StepContext) -> CheckResult:
     """Pass in a run of an earlier version that has already got past this point."""
-    if may_have_started_etcd(context.get_step_history(SCRIPT_STEP_KEY)):
+    if may_have_started_etcd(context.get_step_history(step_keys.SCRIPT)):
         return CheckResult(True, "the script has already been started.")
     return CheckResult(False, "The script has not started etcd yet.")
 
@@ -128,8 +128,8 @@ def check_script_started(context: StepContext) -> CheckResult:
 def get_highest_seen_revision(decision: RestoreTargets, context: StepContext) -> int:
     """Return the highest revision that this run knows a client may have seen."""
     recorded = (
-        context.get_fact(RAISE_STEP_KEY, HIGHEST_FACT),
-        context.get_fact("safe", "revision"),
+        context.get_fact(step_keys.RAISE_REVISION, HIGHEST_FACT),
+        get_safety_copy(context).revision,
         context.get_fact(CACHES_STEP_KEY, HIGHEST_FACT),
     )
     return max(
@@ -148,7 +148,7 @@ def _get_restored_revision(decision: RestoreTargets, context: StepContext) -> in
     if isinstance(decision, RestoreDecision):
         return get_backup(decision, context).revision
     assert isinstance(decision, QuorumDecision)
-    return context.get_fact("safe", "revision") or decision.revision
+    return get_safety_copy(context).revision or decision.revision
 
 
 @deferred_work
@@ -251,10 +251,10 @@ def _raise_snapshot(
 @precheck(Refusal.FILE_CHANGED)
 def check_revision_raised(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that the revision is as it was set. etcd's pod rewrites revision.json if it runs for a moment."""
-    if context.get_fact(RAISE_STEP_KEY, "not_needed"):
+    if context.get_fact(step_keys.RAISE_REVISION, "not_needed"):
         message = "An earlier version started this restore, and did not check etcd's starting revision."
         return CheckResult(False, f"{message} {advise_new_plan()}", code=Refusal.STATE_CHANGED)
-    start = context.get_fact(RAISE_STEP_KEY, START_FACT)
+    start = context.get_fact(step_keys.RAISE_REVISION, START_FACT)
     if start is None or not decision.etcd_only:
         return CheckResult(True, "The restore does not depend on revision.json.")
     raft_index = fetch_host_report(context, find_host_view(context.view(), decision.recovery.host)).raft_index

@@ -18,16 +18,17 @@ from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.replace.steps import backup_steps
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.outage import describe_measured_outage
+from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.procedures.restore.steps.checks.final_checks import list_remaining_tasks, report_remaining_tasks
 from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_watches, describe_current_loss
 from etcdtui.procedures.restore.steps.checks.verify_backup import list_accepted_risks
 from etcdtui.procedures.restore.steps.rollout import REFRESH_TIMEOUT
 from etcdtui.procedures.restore.steps.run_script import READ_BYTES_PER_SECOND, UPLOAD_BYTES_PER_SECOND
-from etcdtui.procedures.restore.steps.safety_backup import FRESH_BACKUP_STEP_KEY
 from etcdtui.procedures.states import StepState
 from etcdtui.text import format_number, join_with_and, sanitize
 
@@ -168,7 +169,7 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
         yield f"- {outage}"
     for risk in list_accepted_risks(decision, context):
         is_main = risk in decision.accept and risk not in decision.extra_risks
-        phrase = context.get_step_history("begin").phrase if is_main else risk.phrase
+        phrase = context.get_step_history(step_keys.CONFIRMATION).phrase if is_main else risk.phrase
         method = f" by typing “{sanitize(phrase)}”" if phrase else ""
         yield f"- accepted{method}: {sanitize(risk.sentence, 1000)}"
     watch_risk = assess_stale_watches(decision, context)
@@ -182,17 +183,17 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     yield ""
     yield "## What is kept"
     yield ""
-    if context.get_step_history(FRESH_BACKUP_STEP_KEY).state is StepState.DONE:
+    if context.get_step_history(step_keys.FRESH_BACKUP).state is StepState.DONE:
         yield (
             f"- {decision.fresh.host}: {decision.fresh_backup_directory}, the backup taken before the restore"
         )
-    if context.get_fact("safe", "revision"):
+    if get_safety_copy(context).revision:
         yield f"- {recovery.host}: {decision.safety_copy}, a copy of its old data"
         yield f"- {recovery.host}: {decision.moved_data}, what the script moved away"
     else:  # its data was missing or damaged
-        yield f"- {context.get_step_message('safe')}"
+        yield f"- {context.get_step_message(step_keys.SAFETY_COPY)}"
     for node in decision.reachable_others:
-        if context.get_step_history(f"aside {node.host}").has_started:
+        if context.get_step_history(step_keys.name_data_move(node.host)).has_started:
             yield f"- {node.host}: {decision.get_moved_data_path(node)}, its old data"
     yield ""
     yield "## What is left to do"

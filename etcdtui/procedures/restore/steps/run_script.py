@@ -30,10 +30,11 @@ from etcdtui.procedures.engine.procedure import (
     keep_ages_current,
 )
 from etcdtui.procedures.host_query import describe_unreadable_host
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.revision_bump import build_restore_command
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan, parse_script_progress
+from etcdtui.procedures.restore.script_output import advise_new_plan, parse_script_progress
 from etcdtui.procedures.restore.script_progress import make_script_watcher
 from etcdtui.procedures.restore.steps.checks.stale_watches import describe_current_loss, describe_loss
 from etcdtui.procedures.restore.steps.checks.verify_backup import make_verify_backup_steps
@@ -47,7 +48,6 @@ from etcdtui.procedures.restore.steps.failed_script import (
 from etcdtui.procedures.restore.steps.moved_files import make_data_move_change
 from etcdtui.procedures.restore.steps.pod_label import check_pod_label
 from etcdtui.procedures.restore.steps.raise_revision import (
-    RAISE_STEP_KEY,
     RAISED_DIGEST_FACT,
     check_revision_raised,
     make_raise_revision_step,
@@ -71,7 +71,6 @@ from etcdtui.remote.host_download import compute_digest_on_host
 from etcdtui.shell import load_script
 from etcdtui.text import format_duration, format_number, format_size, join_with_and, sanitize
 
-DELIVER_STEP_KEY = "deliver"
 HOST_COMMAND_TIMEOUT = 60.0  # seconds
 UPLOAD_BYTES_PER_SECOND = 20 << 20  # for time estimates
 READ_BYTES_PER_SECOND = 200 << 20
@@ -99,7 +98,7 @@ def estimate_verification_seconds(decision: RestoreDecision) -> float:
 def make_deliver_step(decision: RestoreDecision) -> Step:
     host, noun = decision.recovery.host, decision.source_noun
     return Step(
-        key=DELIVER_STEP_KEY,
+        key=step_keys.DELIVER,
         title=f"Write the {noun} on {host}" if decision.from_survivor else f"Copy the {noun} to {host}",
         explanation="The script restores from a directory that holds only these two files.",
         action=LocalWork(_copy_backup_to_recovery_host(decision)),
@@ -130,7 +129,7 @@ def make_safety_copy_step(decision: RestoreTargets) -> Step:
     )
     rename = make_data_move_change(recovery, new_name, "etcd's data, if it cannot be copied")
     return Step(
-        key="safe",
+        key=step_keys.SAFETY_COPY,
         title=f"Copy the data of {host}",
         explanation="If the restore fails, this copy is used to undo it "
         f"({format_size(decision.data_size)}).",
@@ -175,7 +174,7 @@ def make_restore_script_steps(decision: RestoreDecision, *after_copy: Step) -> t
         *after_copy,
         make_raise_revision_step(decision),
         Step(
-            key=SCRIPT_STEP_KEY,
+            key=step_keys.SCRIPT,
             title=f"Restore etcd on {host}",
             explanation=f"OpenShift's script restores the {decision.source_noun}, as etcd's only member.",
             action=HostJob(
@@ -287,7 +286,7 @@ def check_restore_directory(context: StepContext, decision: RestoreDecision) -> 
     if not result.ok:
         return refuse_as_unknown(describe_unreadable_host(recovery.host))
     paths = {f"{directory}/{name}" for name in result.stdout_text().splitlines()}
-    if not context.get_step_history(RAISE_STEP_KEY).is_settled:
+    if not context.get_step_history(step_keys.RAISE_REVISION).is_settled:
         paths.discard(decision.raised_snapshot)  # from an interrupted attempt at that step
     expected_paths = _list_expected_digests(decision, context).keys()
     if missing_paths := sorted(expected_paths - paths):
@@ -315,7 +314,7 @@ def _list_expected_digests(decision: RestoreDecision, context: StepContext) -> d
     """Return the SHA-256 of each file in the restore directory, by its path."""
     files = get_backup(decision, context).files
     digests = {f"{decision.restore_directory}/{file.name}": file.sha256 for file in files}
-    if raised_digest := context.get_fact(RAISE_STEP_KEY, RAISED_DIGEST_FACT):
+    if raised_digest := context.get_fact(step_keys.RAISE_REVISION, RAISED_DIGEST_FACT):
         digests[decision.raised_snapshot] = raised_digest
     return digests
 
@@ -359,7 +358,10 @@ def check_safety_copy(context: StepContext, decision: RestoreTargets) -> CheckRe
             "Move them elsewhere, then try again.",
             code=Refusal.FILE_CHANGED,
         )
-    if state.has_data and parse_script_progress(context.get_step_output(SCRIPT_STEP_KEY)).restore_pod_started:
+    if (
+        state.has_data
+        and parse_script_progress(context.get_step_output(step_keys.SCRIPT)).restore_pod_started
+    ):
         return CheckResult(
             False,
             f"{recovery.member_directory} on {host} already holds the restored data, "
@@ -413,7 +415,7 @@ def check_safety_copy(context: StepContext, decision: RestoreTargets) -> CheckRe
 @deferred
 def check_script_completed(context: StepContext, decision: RestoreTargets, script: str) -> CheckResult:
     """Check that the script's output shows that it completed. Exit code 0 alone is not enough."""
-    progress = parse_script_progress(context.get_step_output(SCRIPT_STEP_KEY))
+    progress = parse_script_progress(context.get_step_output(step_keys.SCRIPT))
     host = decision.recovery.host
     if not progress.restore_pod_started or progress.error:
         problem = progress.error or "it never started the restore pod"

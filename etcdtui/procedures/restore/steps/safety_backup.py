@@ -21,6 +21,7 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, ProgressFiles, Step, StepContext
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, FreshBackup, RestoreDecision
 from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check
 from etcdtui.procedures.restore.surveying.survey import Survey, fetch_host_report
@@ -29,7 +30,6 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.shell import load_script
 from etcdtui.text import format_size, sanitize
 
-FRESH_BACKUP_STEP_KEY = "fresh"
 CONTINUE_WITHOUT_STEP_KEY = "without"
 BACKUP_TIMEOUT = 900  # seconds; a snapshot from a hung member would never finish
 REFRESH_TIMEOUT = 10.0  # seconds for querying every source again
@@ -85,11 +85,11 @@ def _make_fresh_backup_step(decision: RestoreDecision) -> Step:
         explanation = "It may be needed if the restore fails."
         result = CheckResult(True, fresh.why or "No etcd member responds.")
         return Step(
-            key=FRESH_BACKUP_STEP_KEY, title=title, explanation=explanation, skip_if=lambda context: result
+            key=step_keys.FRESH_BACKUP, title=title, explanation=explanation, skip_if=lambda context: result
         )
     directory, layout = decision.fresh_backup_directory, node.layout
     return Step(
-        key=FRESH_BACKUP_STEP_KEY,
+        key=step_keys.FRESH_BACKUP,
         title=title,
         explanation=f"It may be needed if the restore fails ({format_size(fresh.size)}).",
         action=HostJob(
@@ -143,17 +143,17 @@ def _make_continue_without_backup_step() -> Step:
 
     def check_prompt_not_needed(context: StepContext) -> CheckResult:
         # This fact is recorded when the step's ``skip_if`` passes, that is, if no backup was possible.
-        was_impossible = context.get_fact(FRESH_BACKUP_STEP_KEY, "not_needed") is True
+        was_impossible = context.get_fact(step_keys.FRESH_BACKUP, "not_needed") is True
         if was_impossible:
             return CheckResult(False, "none was tried.")
-        if context.get_fact(FRESH_BACKUP_STEP_KEY, "skipped") is True:
+        if context.get_fact(step_keys.FRESH_BACKUP, "skipped") is True:
             return CheckResult(True, "you have already chosen to continue without it.")
         return CheckResult(True, "a fresh backup was possible, so there is nothing to confirm.")
 
     def make_gate(context: StepContext) -> Gate:
         return Gate(
             GateKind.CONFIRM,
-            prompt=f"{context.get_step_message(FRESH_BACKUP_STEP_KEY)} Continue without a fresh backup?",
+            prompt=f"{context.get_step_message(step_keys.FRESH_BACKUP)} Continue without a fresh backup?",
         )
 
     return Step(

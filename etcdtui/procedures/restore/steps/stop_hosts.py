@@ -15,6 +15,7 @@ from etcdtui.openshift.releases import DISABLE_SCRIPT_NAME
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, HostJob, Step, StepContext
 from etcdtui.procedures.move_aside import build_move_command, describe_mounted_data
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import (
     ControlPlaneNode,
     RestoreTargets,
@@ -31,7 +32,6 @@ from etcdtui.procedures.restore.steps.moved_files import (
 )
 from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
 from etcdtui.procedures.restore.surveying.host_state import (
-    STOPPED_STEP_KEY,
     check_manifest_moved,
     check_pods_stopped,
     check_same_filesystem,
@@ -64,7 +64,7 @@ def _make_confirm_off_step(*hosts: str) -> Step:
         subject = f"{names} are"
         prompt = f"Are {names} powered off? Check each console. They must stay off until they are rebuilt."
     return Step(
-        key=f"off {hosts[0]}",
+        key=step_keys.name_off_confirmation(hosts[0]),
         title=f"Confirm that {subject} off",
         explanation=f"{subject} unreachable. If etcd still ran there, it would form a second cluster.",
         host=hosts[0],
@@ -83,7 +83,7 @@ def make_start_confirmation_step(title: str, explanation: str, gate: Gate) -> St
 
     It is a separate step because a step whose work is already done would skip its gate.
     """
-    return Step(key="begin", title=title, explanation=explanation, gate=gate, skippable=False)
+    return Step(key=step_keys.CONFIRMATION, title=title, explanation=explanation, gate=gate, skippable=False)
 
 
 def make_confirm_stop_step(decision: RestoreTargets) -> Step:
@@ -127,7 +127,7 @@ def make_wait_for_stop_step(decision: RestoreTargets, later_step_key: str) -> St
     """Return the wait for all pods. A run of an earlier release that is past the later step has waited."""
     pod = _get_slowest_pod(decision)
     return Step(
-        key=STOPPED_STEP_KEY,
+        key=step_keys.PODS_STOPPED,
         title="Wait for the pods to stop",
         explanation="They stop on all hosts at the same time. No data is moved until then.",
         skip_if=_check_step_settled(later_step_key),
@@ -164,7 +164,7 @@ def make_move_data_step(
         # The :leftovers command may move it there later.
         later_destination = node.layout.build_old_data_path(f"restore-{decision.stamp}")
     return Step(
-        key=f"aside {node.host}",
+        key=step_keys.name_data_move(node.host),
         title=f"Move the data of {node.host}",
         explanation=f"{why}{location_note}",
         action=HostCommand((*node.layout.sudo, "mv", "-n", "-T", "--", node.member_directory, destination)),
@@ -188,7 +188,7 @@ def _make_stop_pod_step(decision: RestoreTargets, node: ControlPlaneNode, pod: s
     destination = decision.get_moved_manifest_path(node, pod)
     is_moved = check_manifest_moved(decision, node, pod)
     step = Step(
-        key=f"stop {pod} {node.host}",
+        key=step_keys.name_pod_stop(node.host, pod),
         title=f"Stop {pod} on {node.host}",
         explanation="The kubelet stops a pod whose manifest is moved away.",
         action=HostCommand(build_move_command(node.layout.sudo, node.get_manifest_path(pod), destination)),

@@ -31,17 +31,16 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
     pass_with_warnings,
 )
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import (
     COLLECTED_BACKUP_FACT,
-    VERIFY_STEP_KEY,
-    VERIFY_STOPPED_STEP_KEY,
     fetch_delivered_files,
     get_backup,
     locate_local_backup,
 )
 from etcdtui.procedures.restore.decision import ChosenBackup, OldFile, RestoreDecision
 from etcdtui.procedures.restore.revision_bump import build_restore_command
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, advise_new_plan
+from etcdtui.procedures.restore.script_output import advise_new_plan
 from etcdtui.procedures.restore.steps import database_copies
 from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.run_script import (
@@ -66,13 +65,13 @@ def make_verify_survivor_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps before the stop."""
     host = decision.recovery.host
     verify_step = Step(
-        key=VERIFY_STEP_KEY,
+        key=step_keys.VERIFY,
         title=f"Verify the data of {host}",
         explanation="A copy of its database is downloaded. Nothing is stopped unless every page is intact.",
         action=LocalWork(_verify_current_data(decision)),
         host=host,
         prechecks=(make_host_identity_check(decision.recovery),),
-        local_until="deliver",
+        local_until=step_keys.DELIVER,
         skippable=False,
         estimate=estimate_verification_seconds(decision),
         changes=(),
@@ -88,7 +87,7 @@ def _delivers_after_stop(decision: RestoreDecision) -> bool:
 def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps that run once etcd has been stopped."""
     verify_step = Step(
-        key=VERIFY_STOPPED_STEP_KEY,
+        key=step_keys.VERIFY_STOPPED,
         title="Verify the stopped member's data",
         explanation="If it has new writes since the first copy, it is downloaded and verified again.",
         action=LocalWork(_verify_stopped_data(decision)),
@@ -105,7 +104,7 @@ def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     gate = _make_gate(decision, decision.lost, f"revision {format_number(decision.revision)}")
     return tuple(
         replace(step, gate=gate, make_gate=_make_current_gate(decision))
-        if step.key == SCRIPT_STEP_KEY
+        if step.key == step_keys.SCRIPT
         else step
         for step in make_restore_script_steps(decision, *after_copy)
     )
@@ -129,7 +128,7 @@ def _make_gate(decision: RestoreDecision, lost: str, data: str, warning: str = "
 @deferred
 def _make_current_gate(context: StepContext, decision: RestoreDecision) -> Gate:
     data = f"verified, revision {format_number(get_backup(decision, context).revision)}"
-    warning = context.get_fact(VERIFY_STEP_KEY, WARNING_FACT) or ""
+    warning = context.get_fact(step_keys.VERIFY, WARNING_FACT) or ""
     return _make_gate(decision, describe_accepted_loss(decision, context), data, warning)
 
 
@@ -212,7 +211,7 @@ def _verify_stopped_data(context: StepContext, report: Reporter, decision: Resto
     recovery, first = decision.recovery, get_backup(decision, context)
     path, directory = get_database_path(decision.copied_data), locate_local_backup(decision, context)
     position = _read_position(context, recovery.host, path)
-    if position and position == context.get_fact(VERIFY_STEP_KEY, POSITION_FACT):
+    if position and position == context.get_fact(step_keys.VERIFY, POSITION_FACT):
         return CheckResult(True, f"The data of {recovery.host} has not changed since it was verified.")
     fetch_delivered_files(decision, context, report, [first.resources])
     try:

@@ -18,11 +18,11 @@ from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Goal, HostCommand, Step, StepContext, refuse_during_rollout
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import QuorumDecision
 from etcdtui.procedures.restore.script_progress import SLOW_STOP_ADVICE
 from etcdtui.procedures.restore.steps.checks.check_etcd import find_recovery_etcd_access, read_restored_status
 from etcdtui.procedures.restore.steps.pod_start import (
-    USUAL_POD_STEP_KEY,
     USUAL_START_SECONDS,
     make_etcd_start_goal,
     make_pod_start_step,
@@ -30,8 +30,6 @@ from etcdtui.procedures.restore.steps.pod_start import (
 from etcdtui.procedures.restore.steps.stop_hosts import ESTIMATED_STOP_SECONDS_BY_POD, STOP_TIMEOUT_BY_POD
 from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check, read_restore_host_state
 from etcdtui.shell import load_script
-
-REPLACE_STEP_KEY = "usual pod"
 
 
 def make_usual_pod_steps(decision: QuorumDecision) -> tuple[Step, ...]:
@@ -52,11 +50,11 @@ def make_usual_pod_steps(decision: QuorumDecision) -> tuple[Step, ...]:
         estimate=USUAL_START_SECONDS,
         added_on_resume=True,
     )
-    return _make_replace_step(decision), make_pod_start_step(decision, USUAL_POD_STEP_KEY), wait_step
+    return _make_replace_step(decision), make_pod_start_step(decision, step_keys.START_USUAL_POD), wait_step
 
 
 def _check_nothing_to_wait_for(context: StepContext) -> CheckResult:
-    if context.get_fact(REPLACE_STEP_KEY, "skipped"):
+    if context.get_fact(step_keys.INSTALL_USUAL_POD, "skipped"):
         return CheckResult(True, "the pod was not replaced.")
     return CheckResult(False, "The pod was replaced.")
 
@@ -71,7 +69,7 @@ def _make_replace_step(decision: QuorumDecision) -> Step:
         decision.get_moved_manifest_path(node, "etcd"),
     )
     return Step(
-        key=REPLACE_STEP_KEY,
+        key=step_keys.INSTALL_USUAL_POD,
         title=f"Start etcd's usual pod on {host}",
         explanation="etcd and the API go down once more. The script's pod would drop all other members "
         "at every restart.",

@@ -16,11 +16,11 @@ from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Check, StepContext
 from etcdtui.procedures.host_query import check_host_identity, describe_unreadable_host, query_host_state
 from etcdtui.procedures.move_aside import check_move_is_rename
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import STATIC_PODS, ControlPlaneNode, RestoreTargets
 from etcdtui.shell import load_script
 from etcdtui.text import join_with_and, sanitize
 
-STOPPED_STEP_KEY = "stopped"
 HOST_QUERY_TIMEOUT = 20.0  # seconds for one request to a host
 NO_MANIFEST_CLAUSE = "there was no manifest to be moved."
 _LOST_HOST_ADVICE = "If it does not come back, abandon this run and plan again."
@@ -222,15 +222,15 @@ def check_hosts_as_left(
         states = read_host_states(decision, decision.stopped_nodes, context)
     except Unreachable as error:
         return refuse_as_unknown(f"{error.message} {_LOST_HOST_ADVICE}")
-    has_waited = context.get_step_history(STOPPED_STEP_KEY).is_settled
+    has_waited = context.get_step_history(step_keys.PODS_STOPPED).is_settled
     check_pod = _check_pod_stopped_in_state if has_waited else _check_manifest_moved_in_state
     for node, state in states:
         verdicts = [
             check_pod(decision, node, pod, state)
             for pod in decision.pods_to_stop
-            if context.get_step_history(f"stop {pod} {node.host}").is_settled
+            if context.get_step_history(step_keys.name_pod_stop(node.host, pod)).is_settled
         ]
-        if context.get_step_history(f"aside {node.host}").is_settled and with_data:
+        if context.get_step_history(step_keys.name_data_move(node.host)).is_settled and with_data:
             verdicts.append(_check_data_moved_in_state(decision, node, state))
         for verdict in verdicts:
             if get_check_state(verdict) is CheckState.BROKEN:

@@ -16,6 +16,7 @@ from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.registry import read_decision
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.change_report import RESTORE_AND_UNDO_KINDS, has_changes_to_undo
 from etcdtui.procedures.restore.decision import UNDO_KIND, RestoreTargets
 from etcdtui.procedures.restore.earlier_runs import (
@@ -23,7 +24,8 @@ from etcdtui.procedures.restore.earlier_runs import (
     list_related_runs,
     suggest_restoring_old_data,
 )
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
+from etcdtui.procedures.restore.script_output import may_have_started_etcd
+from etcdtui.procedures.restore.step_facts import get_safety_copy, get_started_etcd
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.states import Ending
 from etcdtui.text import format_duration, join_with_and, sanitize
@@ -55,12 +57,12 @@ def require_restored_data(
     # An abandoned undo may have started another etcd, and has moved the restored data itself.
     has_begun_undo = any(map(has_changes_to_undo, list_related_runs(run, runs)))
     is_complete = run.ending is Ending.DONE and not has_begun_undo
-    cluster_id = None if has_begun_undo else history.get_step("etcd").facts.get("cluster_id")
-    old_members = () if is_complete else tuple(history.get_step("safe").facts.get("members") or ())
+    cluster_id = None if has_begun_undo else get_started_etcd(history).cluster_id
+    old_members = () if is_complete else get_safety_copy(history).member_ids
     is_running = DataOrigin(cluster_id, old_members).is_running(survey.view)
     moved = _list_later_data(survey, run, restore, runs)
     # A second attempt of the script moves restored data aside, too.
-    ran_script_once = is_complete and history.get_step(SCRIPT_STEP_KEY).attempt == 1
+    ran_script_once = is_complete and history.get_step(step_keys.SCRIPT).attempt == 1
     for database in moved:
         is_moved_by_script = ran_script_once and database.path.startswith(f"{restore.previous_data}/")
         if is_moved_by_script or _RESTORE_DIRECTORY_PATTERN.search(database.path):
@@ -70,7 +72,7 @@ def require_restored_data(
             raise _make_later_restore_error(run, now, f"A later one left {place}{age}.")
     if is_running is False:
         raise _make_later_restore_error(run, now, "etcd has had a new cluster ID since.")
-    script = history.get_step(SCRIPT_STEP_KEY)
+    script = history.get_step(step_keys.SCRIPT)
     has_own_etcd = has_begun_undo or (script.has_started and may_have_started_etcd(script))
     if not has_own_etcd and (host := _find_host_of_new_cluster(survey, run, restore, old_members)):
         raise _make_later_restore_error(run, now, f"{host} has newer data with other members.")

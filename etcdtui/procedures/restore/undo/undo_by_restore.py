@@ -21,7 +21,7 @@ from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.restore import host_choice
+from etcdtui.procedures.restore import host_choice, step_keys
 from etcdtui.procedures.restore.decision import (
     ChosenBackup,
     ControlPlaneNode,
@@ -39,7 +39,8 @@ from etcdtui.procedures.restore.plan import (
     require_client_url,
     require_restore_possible,
 )
-from etcdtui.procedures.restore.steps.raise_revision import RAISE_STEP_KEY, START_FACT
+from etcdtui.procedures.restore.step_facts import get_safety_copy, get_started_etcd
+from etcdtui.procedures.restore.steps.raise_revision import START_FACT
 from etcdtui.procedures.restore.surveying.databases import get_database_path, read_database
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.text import join_with_and
@@ -66,7 +67,7 @@ def find_old_data(
     """
     reachable_hosts = list_reachable_hosts(cluster.view())
     nodes = {node.host: node for node in restore.stopped_nodes if node.host in reachable_hosts}
-    copied_revision = history.get_step("safe").facts.get("revision") or 0
+    copied_revision = get_safety_copy(history).revision
     backups = list(_iter_fresh_backups(cluster, restore, nodes))
     snapshots = {(snapshot.host, snapshot.path) for snapshot, _ in backups}
     locations = (*iter_kept_data_locations(restore), *other_locations)
@@ -77,7 +78,7 @@ def find_old_data(
     kept = [read_database(cluster, host, path) for host, path in dict.fromkeys(kept_paths) if host in nodes]
     strays = [entry for entry in survey.data.databases if (entry.host, entry.path) not in kept_paths]
     old_ids = _identify_old_cluster(kept, snapshots, restore.highest_revision)
-    old_ids = old_ids or history.get_step("safe").facts.get("members") or ()
+    old_ids = old_ids or get_safety_copy(history).member_ids
     databases = [entry for entry in kept if entry.position and is_same_cluster(entry.member_ids, old_ids)]
     # Elsewhere, as on a host that was off, data may also be from long before the restore, or from after it.
     lowest = max((entry.revision for entry in databases), default=copied_revision or restore.highest_revision)
@@ -151,8 +152,8 @@ def _identify_old_cluster(
 def _find_start_revision(history: RunHistory) -> int | None:
     """Return the revision at which the restored etcd started, if that was recorded."""
     recorded = (
-        history.get_step(RAISE_STEP_KEY).facts.get(START_FACT),
-        history.get_step("etcd").facts.get("revision"),
+        history.get_step(step_keys.RAISE_REVISION).facts.get(START_FACT),
+        get_started_etcd(history).revision,
     )
     return min(filter(None, recorded), default=None)
 

@@ -14,8 +14,8 @@ from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor,
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.jobs.unfinished_jobs import UnfinishedJob
 from etcdtui.procedures.engine.procedure import ClusterAccess
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY
 from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.restore.steps.move_back import find_first_complete_path
 from etcdtui.procedures.restore.surveying.databases import (
@@ -107,7 +107,7 @@ def locate_moved_files(restore: RestoreTargets, undo: UndoParameters) -> MovedFi
     """Return where each file may be now, according to the moves that the restore's steps declare."""
     locations: dict[tuple[str, str], tuple[str, ...]] = {}
     for step in make_steps_for_decision(restore):
-        if step.key == SCRIPT_STEP_KEY and not undo.ran:
+        if step.key == step_keys.SCRIPT and not undo.ran:
             continue  # its directories may hold files from an earlier restore
         for change in step.changes or ():
             if change.path:

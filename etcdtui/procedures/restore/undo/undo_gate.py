@@ -15,7 +15,8 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
     keep_ages_current,
 )
-from etcdtui.procedures.restore.chosen_backup import VERIFY_STEP_KEY, get_backup
+from etcdtui.procedures.restore import step_keys
+from etcdtui.procedures.restore.chosen_backup import get_backup
 from etcdtui.procedures.restore.decision import QUORUM_ACCEPTED, OldFile, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps.collect_old_data import SOURCE_FACT
 from etcdtui.procedures.restore.steps.script_changes import estimate_script_seconds
@@ -127,11 +128,11 @@ def make_current_undo_gate(context: StepContext, targets: RestoreTargets, outloo
 def make_undo_by_restore_gate(context: StepContext, decision: RestoreDecision) -> Gate:
     """Return the gate for the data that was verified, which may not be the planned one."""
     assert decision.old_data is not None
-    source = decision.old_data.databases[context.get_fact(VERIFY_STEP_KEY, SOURCE_FACT) or 0]
+    source = decision.old_data.databases[context.get_fact(step_keys.VERIFY, SOURCE_FACT) or 0]
     outlook = describe_undo_by_restore(
         decision, replace(source, revision=get_backup(decision, context).revision)
     )
-    warnings = (outlook.warning, context.get_fact(VERIFY_STEP_KEY, WARNING_FACT))
+    warnings = (outlook.warning, context.get_fact(step_keys.VERIFY, WARNING_FACT))
     return make_current_undo_gate(decision, replace(outlook, warning=" ".join(filter(None, warnings))))(
         context
     )

@@ -30,6 +30,7 @@ from etcdtui.procedures.move_aside import can_move_data_out
 from etcdtui.procedures.permission_check import require_permissions
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.registry import read_decision, rebuild_procedure
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.change_report import has_changes_to_undo
 from etcdtui.procedures.restore.conditions import iter_restore_conditions
 from etcdtui.procedures.restore.decision import (
@@ -45,7 +46,7 @@ from etcdtui.procedures.restore.earlier_runs import (
     require_undoable_restore,
 )
 from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
-from etcdtui.procedures.restore.script_output import SCRIPT_STEP_KEY, may_have_started_etcd
+from etcdtui.procedures.restore.script_output import may_have_started_etcd
 from etcdtui.procedures.restore.step_order import (
     make_backup_restore_steps,
     make_steps_for_decision,
@@ -210,9 +211,9 @@ def _make_undo_parameters(
     context: PlanContext, run: RunRecord, restore: RestoreTargets, earlier_undos: Sequence[RunRecord]
 ) -> UndoParameters:
     """Collect what the undo needs to know from the records of the restore and of its abandoned undos."""
-    script = build_history(run.entries).get_step(SCRIPT_STEP_KEY)
+    script = build_history(run.entries).get_step(step_keys.SCRIPT)
     script_start_times = [
-        entry.at for entry in run.entries if entry.step == SCRIPT_STEP_KEY and entry.kind == "command"
+        entry.at for entry in run.entries if entry.step == step_keys.SCRIPT and entry.kind == "command"
     ]
     undo = UndoParameters(
         stamp=format_name_timestamp(context.now),
@@ -289,8 +290,8 @@ def _list_other_data_locations(
         in_place = tuple(
             node
             for node in in_place
-            if history.get_step(f"data {node.host}").has_started
-            and not history.get_step(f"manifest etcd {node.host}").has_started
+            if history.get_step(step_keys.name_data_return(node.host)).has_started
+            and not history.get_step(step_keys.name_manifest_return(node.host)).has_started
         )
     else:
         movers += [locate_moved_files(restore, undo).targets, *_list_begun_restores(earlier_undos)]
@@ -317,18 +318,22 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
     undo, origin = decision.undo, decision.data_origin
     steps = tuple(
         replace(step, make_gate=add_restore_age(step.make_gate, undo.started_at, undo.owner, origin.doubt))
-        if step.key == "begin" and step.make_gate and undo.started_at
+        if step.key == step_keys.CONFIRMATION and step.make_gate and undo.started_at
         else step
         for step in steps
     )
     if origin.cluster_id:
         conditions += (
-            Condition("not restored again", check_not_restored_again(origin), frozenset({"begin"})),
+            Condition(
+                "not restored again", check_not_restored_again(origin), frozenset({step_keys.CONFIRMATION})
+            ),
         )
     hosts = [node.host for node in (second_restore or restore).stopped_nodes]
     if jobs := [job for job in decision.undo.open if job.host in hosts]:
         conditions = (
-            Condition("no job running", check_no_job_running(jobs), select_steps(steps, last="begin")),
+            Condition(
+                "no job running", check_no_job_running(jobs), select_steps(steps, last=step_keys.CONFIRMATION)
+            ),
             *conditions,
         )
     procedure = Procedure(
@@ -359,16 +364,18 @@ def _make_second_restore_steps(
     """Return the steps of a restore, with one question about both the stop and the loss."""
 
     def adapt_gate(step: Step) -> Step:
-        if step.key == "begin":
+        if step.key == step_keys.CONFIRMATION:
             return replace(
                 step,
                 title=f"Confirm stopping {decision.cluster_label}",
                 explanation="The current data is moved away and kept on the hosts.",
                 gate=make_undo_gate(decision, outlook),
                 make_gate=make_undo_by_restore_gate(decision),
-                reconfirm_until=f"stop etcd {decision.recovery.host}",  # it may keep writing until then
+                reconfirm_until=step_keys.name_pod_stop(
+                    decision.recovery.host
+                ),  # it may keep writing until then
             )
-        if step.key == SCRIPT_STEP_KEY:
+        if step.key == step_keys.SCRIPT:
             return replace(step, gate=Gate(), make_gate=None, covered_gate=None)
         return step
 

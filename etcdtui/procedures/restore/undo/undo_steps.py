@@ -26,6 +26,7 @@ from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Condition, Goal, Step, StepContext
 from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.conditions import check_quorum_as_accepted
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.phases import assign_phase
@@ -76,7 +77,7 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
             make_wait_for_rollout_step(targets),
             replace(confirm_step, make_gate=make_current_undo_gate(restore, outlook)),
             *make_stop_pods_steps(targets),
-            make_wait_for_stop_step(targets, f"aside {restore.recovery.host}"),
+            make_wait_for_stop_step(targets, step_keys.name_data_move(restore.recovery.host)),
             *(make_move_data_step(targets, node, MOVE_RESTORED_DATA_REASON) for node in nodes),
         ),
         assign_phase(
@@ -105,10 +106,12 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
 def list_move_back_conditions(files: MovedFiles, steps: Sequence[Step]) -> tuple[Condition, ...]:
     restore, targets = files.restore, files.targets
     hosts = [node.host for node in restore.stopped_nodes]
-    until_start = select_steps(steps, before=f"manifest etcd {hosts[0]}")
-    stopping = select_steps(steps, after="begin", last=f"aside {hosts[-1]}")
+    until_start = select_steps(steps, before=step_keys.name_manifest_return(hosts[0]))
+    stopping = select_steps(steps, after=step_keys.CONFIRMATION, last=step_keys.name_data_move(hosts[-1]))
     # Reading every database takes a while, and matters only where etcd is stopped or started.
-    stops_and_starts = frozenset(f"{verb} etcd {host}" for verb in ("stop", "manifest") for host in hosts)
+    stops_and_starts = frozenset(
+        (*map(step_keys.name_pod_stop, hosts), *map(step_keys.name_manifest_return, hosts))
+    )
     reconfirm = make_current_undo_gate(restore, files.outlook)
     return (
         Condition("old data exists", partial(check_old_data_exists, files), select_steps(steps)),
@@ -153,7 +156,7 @@ def _check_nothing_in_the_way(context: StepContext, files: MovedFiles, node: Con
 def _make_move_data_back_step(files: MovedFiles, node: ControlPlaneNode) -> Step:
     """Return the step that moves a host's old data back into etcd's data directory."""
     step = make_move_back_step(
-        f"data {node.host}",
+        step_keys.name_data_return(node.host),
         f"Move back the data of {node.host}",
         "With this data, it is the same member as before the restore.",
         node,
@@ -172,7 +175,7 @@ def _make_move_manifest_back_step(files: MovedFiles, node: ControlPlaneNode, pod
     check_usable = partial(check_manifest_usable, node, pod, (manifest, *locations))
     data_checks = (check_path_complete(node, node.member_directory),) if node in files.nodes_with_data else ()
     step = make_move_back_step(
-        f"manifest {pod} {node.host}",
+        step_keys.name_manifest_return(node.host, pod),
         f"Start {pod} on {node.host}",
         "The kubelet starts the pod when its manifest is back.",
         node,
@@ -250,7 +253,9 @@ def make_wait_for_old_cluster_step(
         if had_quorum:
             return CheckResult(False, f"No quorum yet. {health.summary}")
         started_nodes = [
-            node for node in nodes if not context.get_fact(f"manifest etcd {node.host}", "not_needed")
+            node
+            for node in nodes
+            if not context.get_fact(step_keys.name_manifest_return(node.host), "not_needed")
         ]
         names = join_with_and([node.host for node in started_nodes]) or "no host"
         for node in started_nodes:

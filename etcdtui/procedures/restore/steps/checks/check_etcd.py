@@ -29,13 +29,11 @@ from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.invariant_watch import refuse_for_violation
 from etcdtui.procedures.engine.procedure import StepContext
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import get_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
-from etcdtui.procedures.restore.steps.raise_revision import (
-    RAISE_STEP_KEY,
-    START_FACT,
-    get_highest_seen_revision,
-)
+from etcdtui.procedures.restore.step_facts import get_safety_copy, get_started_etcd
+from etcdtui.procedures.restore.steps.raise_revision import START_FACT, get_highest_seen_revision
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_number, join_with_and
 
@@ -138,7 +136,7 @@ def is_restored_member_list(
     decision: RestoreTargets, context: StepContext, members: Sequence[Member]
 ) -> bool:
     """Return whether the list has the recovery host, and none of the old cluster's other members."""
-    old_ids = context.get_fact("safe", "members") or ()
+    old_ids = get_safety_copy(context).member_ids
     others = [member for member in members if member.name != decision.recovery.node]
     return len(others) < len(members) and not any(member.id in old_ids for member in others)
 
@@ -151,7 +149,7 @@ def make_start_facts(status: EndpointStatus) -> dict[str, int]:
 @precheck(Refusal.STATE_CHANGED)
 def check_restored_etcd_runs(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check that the cluster which this run started has a leader, agrees, and was not replaced by another."""
-    cluster_id, revision = context.get_fact("etcd", "cluster_id"), context.get_fact("etcd", "revision") or 0
+    cluster_id, revision = get_started_etcd(context).cluster_id, get_started_etcd(context).revision
 
     def is_restored(status: EndpointStatus) -> bool:
         return cluster_id in (None, status.cluster_id) and status.revision >= revision
@@ -203,7 +201,7 @@ def count_restored_keys(
     key_count = _count_keys_at_revision(decision, context, access, backup_revision)
     if key_count is not None:
         return KeyCount(backup_revision, key_count, is_conclusive=True)
-    planned_start = context.get_fact(RAISE_STEP_KEY, START_FACT)
+    planned_start = context.get_fact(step_keys.RAISE_REVISION, START_FACT)
     if planned_start is None and decision.bump:
         planned_start = backup_revision + DEFAULT_REVISION_BUMP
     may_be_bumped = planned_start is not None or decision.etcd_only

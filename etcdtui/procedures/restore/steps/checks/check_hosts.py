@@ -14,7 +14,7 @@ from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Step, StepContext
 from etcdtui.procedures.obstacle_checks import probe_members
-from etcdtui.procedures.restore import host_choice, revision_bump
+from etcdtui.procedures.restore import host_choice, revision_bump, step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.host_obstacles import list_restore_obstacles
 from etcdtui.procedures.restore.surveying.host_state import read_restore_host_state
@@ -62,7 +62,7 @@ def check_recovery_host_ready(context: StepContext, decision: RestoreTargets) ->
     if isinstance(decision, RestoreDecision):
         sizes = (decision.backup.snapshot.size, decision.backup.resources.size)
         has_script = revision_bump.is_bump_still_supported(decision, host_report)
-        if context.get_step_history("deliver").is_settled:
+        if context.get_step_history(step_keys.DELIVER).is_settled:
             host_report = _add_free_space(host_report, sum(sizes))
         if revision_bump.will_raise_snapshot(decision):
             host_report = _add_free_space(host_report, -(sizes[0] + host_choice.WAL_BYTES))
@@ -87,7 +87,10 @@ def check_recovery_host_ready(context: StepContext, decision: RestoreTargets) ->
 @precheck(Refusal.NO_HOST)
 def check_no_new_host_fault(context: StepContext, decision: RestoreTargets) -> CheckResult:
     """Check with new probes that no host has a fault that the user has not accepted."""
-    if any(context.get_step_history(f"stop etcd {node.host}").has_started for node in decision.stopped_nodes):
+    if any(
+        context.get_step_history(step_keys.name_pod_stop(node.host)).has_started
+        for node in decision.stopped_nodes
+    ):
         return CheckResult(True, "The restore has begun, and its steps report what they meet.")
     view = context.view()
     stopped_hosts = [

@@ -42,6 +42,7 @@ from etcdtui.procedures.operator.goals import (
     check_without,
 )
 from etcdtui.procedures.operator.wait import OperatorWait
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.outage import describe_measured_outage
 from etcdtui.procedures.restore.steps.api_address import list_address_tasks
@@ -98,7 +99,7 @@ def make_final_check_steps(decision: RestoreTargets, *, ends_run: bool = False) 
         ),
         make_test_watch_step(decision),
         Step(
-            key="watchers",
+            key=step_keys.CHECK_WATCHES,
             title="Check for clients with stale watches",
             explanation="A client whose watch started before the restore may cache objects that "
             "no longer exist.",
@@ -269,7 +270,9 @@ def list_clients_to_restart(decision: RestoreTargets, context: StepContext) -> d
     if not was_ovn_restarted(decision, context):
         clients["network"] = "OVN-Kubernetes or SDN, on every node"
     nodes = (decision.recovery, *decision.reachable_others)
-    if all(context.get_fact(f"kubelet {node.host}", "restarted") is True for node in nodes):
+    if all(
+        context.get_fact(step_keys.name_kubelet_restart(node.host), "restarted") is True for node in nodes
+    ):
         clients["worker kubelets"] = "systemctl restart kubelet on every worker node"
     else:
         clients["kubelets"] = "systemctl restart kubelet on every node"

@@ -19,6 +19,7 @@ from etcdtui.procedures.restore.decision import (
     RestoreDecision,
     RestoreTargets,
 )
+from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.procedures.restore.steps.checks.stale_watches import ACCEPTED_LAST_REVISION, describe_loss
 from etcdtui.procedures.restore.steps.run_script import make_restore_gate
 from etcdtui.procedures.restore.surveying.databases import read_stopped_data
@@ -48,7 +49,7 @@ def _list_accepted_hosts(context: StepContext) -> list[str]:
 def ask_if_loss_grew(context: StepContext, decision: RestoreDecision) -> Gate:
     """Ask if data is newer than planned, as when etcd had quorum for a while, or if it cannot be read."""
     data = read_stopped_data(context, decision)
-    copied_revision = context.get_fact("safe", "revision") or 0
+    copied_revision = get_safety_copy(context).revision
     revision = max(decision.highest_revision, copied_revision, data.highest_stored_revision)
     changes = []
     if revision > decision.highest_revision:

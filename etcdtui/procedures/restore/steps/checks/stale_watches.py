@@ -11,11 +11,12 @@ from etcdtui.monitoring.api_servers import probe_watches
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import WARNING_FACT, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.revision_bump import MIN_REVISION_MARGIN
+from etcdtui.procedures.restore.step_facts import get_safety_copy, get_started_etcd
 from etcdtui.procedures.restore.steps.raise_revision import (
-    RAISE_STEP_KEY,
     UNREADABLE_HOSTS_FACT,
     get_highest_seen_revision,
     list_api_server_hosts,
@@ -80,8 +81,8 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
 
     This uses facts recorded by earlier steps, because rollouts eventually write past every old revision.
     """
-    start_revision = context.get_fact("etcd", "revision") or 0
-    copied_revision = context.get_fact("safe", "revision") or 0  # of the safety copy
+    start_revision = get_started_etcd(context).revision
+    copied_revision = get_safety_copy(context).revision
     highest_revision = get_highest_seen_revision(decision, context)
     if isinstance(decision, RestoreDecision):
         restored_revision = get_backup(decision, context).revision
@@ -92,7 +93,7 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
     was_bumped = (
         start_revision > highest_revision and start_revision - restored_revision >= MIN_BUMP_REVISIONS
     )
-    if context.get_step_history(RAISE_STEP_KEY).has_started:
+    if context.get_step_history(step_keys.RAISE_REVISION).has_started:
         # Writes alone may have passed the old revisions by the time a resumed run first sees etcd.
         was_bumped = start_revision >= highest_revision + MIN_REVISION_MARGIN
     recorded_result = context.get_fact(WATCH_STEP_KEY, "answer")
@@ -101,7 +102,7 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
     watch_message = f"{step_message[:1].lower()}{step_message[1:].rstrip('.')}" if watch_result else ""
     missed_relist = watch_result is not None and watch_result.missed_relist
     clients_will_relist = was_bumped and not missed_relist
-    unreadable_hosts = context.get_fact(RAISE_STEP_KEY, UNREADABLE_HOSTS_FACT) or ()
+    unreadable_hosts = context.get_fact(step_keys.RAISE_REVISION, UNREADABLE_HOSTS_FACT) or ()
     return StaleWatchRisk(
         start_revision=start_revision,
         highest_revision=highest_revision,
@@ -115,7 +116,7 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
 
 def describe_current_loss(decision: RestoreDecision, context: StepContext) -> str:
     """Describe what is lost, including anything written between planning and stopping etcd."""
-    later_revisions = (context.get_fact("safe", "revision"), context.get_accepted(ACCEPTED_LAST_REVISION))
+    later_revisions = (get_safety_copy(context).revision, context.get_accepted(ACCEPTED_LAST_REVISION))
     return describe_loss(
         add_verified_facts(decision, context),
         max([decision.highest_revision, *filter(None, later_revisions)]),

@@ -34,13 +34,9 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import Gate, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.acceptance import find_identity_risk, find_release_risk
-from etcdtui.procedures.restore.chosen_backup import (
-    COLLECTED_BACKUP_FACT,
-    COUNTED_FACT,
-    VERIFY_STEP_KEY,
-    locate_local_backup,
-)
+from etcdtui.procedures.restore.chosen_backup import COLLECTED_BACKUP_FACT, COUNTED_FACT, locate_local_backup
 from etcdtui.procedures.restore.decision import IDENTITY_RISK, RELEASE_RISK, ChosenBackup, RestoreDecision
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, download_from_host
@@ -67,8 +63,8 @@ def make_verify_backup_steps(decision: RestoreDecision, estimate: float) -> tupl
     elif backup.is_verified:
         title, explanation = f"{title} again", "Its files may have changed since they were last verified."
     verification = Step(
-        key=VERIFY_STEP_KEY,
-        local_until="deliver",
+        key=step_keys.VERIFY,
+        local_until=step_keys.DELIVER,
         title=title,
         explanation=explanation,
         action=LocalWork(_fetch_and_verify(decision)),
@@ -102,13 +98,13 @@ def _make_question_step(decision: RestoreDecision, risk_key: str, title: str) ->
 def list_accepted_risks(decision: RestoreDecision, context: StepContext) -> list[AcceptableRisk]:
     """List the risks that the user was asked about. A first verification can add or clear some."""
     main_risks = [risk for risk in decision.accept if risk not in decision.extra_risks]
-    found = context.get_fact(VERIFY_STEP_KEY, _RISKS_FACT) if decision.awaits_verification else None
+    found = context.get_fact(step_keys.VERIFY, _RISKS_FACT) if decision.awaits_verification else None
     return [*main_risks, *decision.early_risks, *msgspec.convert(found or [], list[AcceptableRisk])]
 
 
 @deferred
 def _ask_about_risk(context: StepContext, risk_key: str) -> Gate:
-    risks = msgspec.convert(context.get_fact(VERIFY_STEP_KEY, _RISKS_FACT), list[AcceptableRisk])
+    risks = msgspec.convert(context.get_fact(step_keys.VERIFY, _RISKS_FACT), list[AcceptableRisk])
     return next((make_accept_risk_step(risk).gate for risk in risks if risk.key == risk_key), Gate())
 
 

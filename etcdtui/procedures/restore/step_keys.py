@@ -1,0 +1,51 @@
+"""The keys of the steps that other code of a restore refers to. They are stored, so they never change."""
+
+from __future__ import annotations
+
+from typing import Final
+
+# Preparation
+VERIFY: Final = "prove"
+DELIVER: Final = "deliver"
+FRESH_BACKUP: Final = "fresh"
+
+# The stop
+CONFIRMATION: Final = "begin"
+PODS_STOPPED: Final = "stopped"
+
+# On the recovery host
+SAFETY_COPY: Final = "safe"
+VERIFY_STOPPED: Final = "prove stopped"
+RAISE_REVISION: Final = "raise"
+SCRIPT: Final = "restore"
+START_RESTORE_POD: Final = "start restore pod"
+ETCD_STARTED: Final = "etcd"
+INSTALL_USUAL_POD: Final = "usual pod"
+START_USUAL_POD: Final = "start usual pod"
+API_STARTED: Final = "api"
+
+CHECK_WATCHES: Final = "watchers"
+
+
+def name_off_confirmation(host: str) -> str:
+    return f"off {host}"
+
+
+def name_pod_stop(host: str, pod: str = "etcd") -> str:
+    return f"stop {pod} {host}"
+
+
+def name_data_move(host: str) -> str:
+    return f"aside {host}"
+
+
+def name_kubelet_restart(host: str) -> str:
+    return f"kubelet {host}"
+
+
+def name_data_return(host: str) -> str:
+    return f"data {host}"
+
+
+def name_manifest_return(host: str, pod: str = "etcd") -> str:
+    return f"manifest {pod} {host}"
