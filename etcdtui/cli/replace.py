@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.nodes import ClusterNode
     from etcdtui.model.cluster.view import ClusterView
     from etcdtui.procedures.engine.procedure import Procedure
+    from etcdtui.procedures.replace.decision import Replacement
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -96,7 +97,7 @@ def _run_replace_command(options: argparse.Namespace) -> int:
     else:
         print_dry_run(procedure, steps=options.steps)
         print(f"\n{wrap_for_terminal(_advise_running(node.name, options))}")
-    return EXIT_RISK_TO_ACCEPT if procedure.warning or procedure.decision.accept else EXIT_PLAN_READY
+    return EXIT_RISK_TO_ACCEPT if procedure.warning or _get_replacement(procedure).accept else EXIT_PLAN_READY
 
 
 def _find_unnamed_node(view: ClusterView) -> ClusterNode:
@@ -137,9 +138,15 @@ def _plan_to_json(procedure: Procedure, node: ClusterNode) -> dict[str, Any]:
         "node": node.name or None,
         "member_id": node.row.member.hex_id if node.row else None,
         "warning": procedure.warning or None,
-        "done": list(procedure.decision.members[0].platform.done),
+        "done": list(_get_replacement(procedure).members[0].platform.done),
         "summary": [f"{label}: {fact}" for label, fact in procedure.summary],
         "api_identity": procedure.api_identity,
         "reasons": list(procedure.reasons),
         "steps": steps_to_json(procedure),
     }
+
+
+def _get_replacement(procedure: Procedure) -> Replacement:
+    from etcdtui.procedures.replace.decision import Replacement
+
+    return procedure.get_decision(Replacement)

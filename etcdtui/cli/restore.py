@@ -107,6 +107,7 @@ def show_restore_plan(
     from etcdtui.local_files import LocalFileError
     from etcdtui.procedures.backup.adopt import adopt_backup
     from etcdtui.procedures.restore.advice import advise_on_survey
+    from etcdtui.procedures.restore.decision import RestoreTargets
     from etcdtui.procedures.restore.plan import RestoreRequest
     from etcdtui.procedures.restore.quorum_plan import QuorumRequest
     from etcdtui.stores.search import STAMP_PATTERN
@@ -143,7 +144,7 @@ def show_restore_plan(
         else:
             _print_advice(advice, details=steps)
             print_dry_run(procedure, steps=steps)
-        return EXIT_RISK_TO_ACCEPT if procedure.decision.accept else EXIT_PLAN_READY
+        return EXIT_RISK_TO_ACCEPT if procedure.get_decision(RestoreTargets).accept else EXIT_PLAN_READY
 
 
 def _is_survivor_proposed(advice: RestoreAdvice, host: str | None) -> bool:
@@ -210,10 +211,14 @@ def _advice_to_json(advice: RestoreAdvice) -> dict[str, Any]:
 
 
 def _plan_to_json(advice: RestoreAdvice, procedure: Procedure) -> dict[str, Any]:
-    decision = procedure.decision
+    from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
+
+    decision = procedure.get_decision(RestoreTargets)
     plan = {
         "title": procedure.title,
-        "backup": None if decision.continues_from_survivor else decision.backup.stamp,
+        "backup": None
+        if decision.source.is_survivor
+        else procedure.get_decision(RestoreDecision).backup.stamp,
         "host": decision.recovery.host,
         "api_identity": procedure.api_identity,
         "reasons": list(procedure.reasons),

@@ -16,7 +16,7 @@ from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.debug_pods import prepend_debug_pod_steps
 from etcdtui.procedures.engine.history import RunHistory, build_history
-from etcdtui.procedures.engine.procedure import Procedure, Step
+from etcdtui.procedures.engine.procedure import DecisionT, Procedure, Step
 from etcdtui.procedures.journal.migration import migrate_parameters
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunRecord
 from etcdtui.procedures.kinds import KINDS
@@ -86,12 +86,13 @@ def _correct_scripts(stored: object) -> object:
     return stored
 
 
-def read_decision(run: RunRecord) -> Any:
-    """Return the run's decision as the type that its kind builds from, or None if it cannot be read."""
+def read_decision(run: RunRecord, decision_type: type[DecisionT]) -> DecisionT | None:
+    """Return the run's decision, or None if it cannot be read or is of another type."""
     try:
-        return rebuild_procedure(run).decision
+        decision = rebuild_procedure(run).decision
     except NotAllowed:
         return None
+    return decision if isinstance(decision, decision_type) else None
 
 
 def rebuild_for_resume(run: RunRecord) -> Procedure:

@@ -231,7 +231,9 @@ class MemberActions(BaseApp):
             marks.insert(0, self.marks.judge_unmarked(state.view, target, format_node_label(node)))
 
         def add_waiting_note(procedure: Procedure) -> Procedure:
-            planned_ids = {decision.target.id for decision in procedure.decision.members}
+            from etcdtui.procedures.replace.decision import Replacement
+
+            planned_ids = {decision.target.id for decision in procedure.get_decision(Replacement).members}
             first_mark, *other_marks = marks
             waiting_marks = [mark for mark in other_marks if mark.target not in planned_ids]
             hint = describe_waiting_members((first_mark, *waiting_marks))

@@ -94,7 +94,7 @@ def test_restore_of_a_backup_proposes_the_newer_copy_that_an_abandoned_restore_s
     etcdtui.operations.abandon(etcdtui.operations.get_interruption(restore.id), "Its data is gone.")
     inject(cluster, "wiped", NODE_1)
     plan = etcdtui.plan_restore()
-    assert plan.decision.revision == restore.decision.revision
+    assert plan.decision.planned_revision == restore.decision.planned_revision
     etcdtui.run(plan, leave_after("etcd"))
     assert read_wanted_keys(cluster.state)
 
@@ -169,7 +169,7 @@ def test_newer_copy_of_an_abandoned_restore_is_preferred_to_a_stale_survivor(sim
     cluster.hosts[NODE_3].power_on()
     etcdtui.wait(120)
     assert not advise(etcdtui).prefers_survivor
-    assert etcdtui.plan_restore().decision.revision == plan.decision.revision
+    assert etcdtui.plan_restore().decision.planned_revision == plan.decision.planned_revision
 
 
 @CI

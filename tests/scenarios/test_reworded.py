@@ -15,7 +15,7 @@ from etcdtui.procedures.engine.procedure import Failure, Gate, Goal, JobStatus, 
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.change_report import list_changes
-from etcdtui.procedures.restore.steps.checks.final_checks import make_final_check_steps
+from etcdtui.procedures.restore.older_runs import make_restart_clients_gate
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending, GateKind, StepState
 from tests.sim.cluster import NODE_1, NODE_3
@@ -147,7 +147,7 @@ def test_question_about_stale_watches_does_not_depend_on_earlier_messages(simula
             "past": CheckResult(True, "A watch was answered with 410 Gone.", {"answer": "GONE"}),
             "fresh": CheckResult(True, "Passed over: no room.", {"not_needed": True}),
         }
-        return make_procedure(*make_final_check_steps(decision)).get_step("watchers").make_gate(context).kind
+        return make_restart_clients_gate(decision, ends_run=False)(context).kind
 
     assert assert_independent_of_wording(decide) is gate
 

@@ -8,7 +8,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.restore.undo import undo_plan
-from etcdtui.procedures.restore.undo.undo_files import UndoParameters
+from etcdtui.procedures.restore.undo.undo_decision import UndoParameters
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData

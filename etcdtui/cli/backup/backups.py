@@ -144,6 +144,7 @@ def take_backup(
     """
     from etcdtui.cli.backup import prometheus_metrics
     from etcdtui.procedures.backup.backup_plan import BackupRequest, find_store_problems
+    from etcdtui.procedures.backup.decision import BackupDecision
 
     configured_stores = [store.name for store in config.stores]
     check_names("store", stores or (), configured_stores)
@@ -159,7 +160,7 @@ def take_backup(
                 print_warning(f"a store is failing: {problem}")
             procedure = operations.plan(BackupRequest(host, stores, second_node))
             exit_code = run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
-            if second_node and not procedure.decision.second:
+            if second_node and not procedure.get_decision(BackupDecision).second:
                 exit_code = max(exit_code, EXIT_PARTIAL)  # no other node could take the copy
         except NotAllowed as refusal:
             print_refusal(refusal, cluster.view(), as_json)

@@ -107,7 +107,7 @@ class BackupRequest:
             stores=self.stores,
             second_node=second_node,
         )
-        return add_debug_pod_steps(procedure, context.view, (procedure.decision.host,))
+        return add_debug_pod_steps(procedure, context.view, (procedure.get_decision(BackupDecision).host,))
 
 
 def plan_backup(

@@ -7,8 +7,8 @@ so that the same steps can be rebuilt from the journal after a crash.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
-from dataclasses import asdict, dataclass, field, replace
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol
+from dataclasses import asdict, dataclass, field, is_dataclass, replace
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol, TypeVar
 
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
@@ -38,6 +38,9 @@ if TYPE_CHECKING:
     from etcdtui.model.cluster.probes.probe import MemberProbeResult
     from etcdtui.model.cluster.storage.database_usage import SpaceUsage
     from etcdtui.model.cluster.unread_sources import UnreadSource
+
+
+DecisionT = TypeVar("DecisionT")
 
 
 class KubernetesApi(Protocol):
@@ -497,7 +500,7 @@ class Procedure:
     id: str  # unique: the kind, the time and a few random characters
     cluster: str
     title: str
-    decision: Any  # a frozen dataclass from which the kind's ``build`` makes this plan
+    decision: object  # a frozen dataclass from which the kind's ``build`` makes this plan
     steps: tuple[Step, ...]
     reasons: tuple[str, ...] = ()  # why this host and method were chosen; shown in the details
     summary: LabelledLines = ()  # the decisive facts, at most five lines above the steps
@@ -576,6 +579,7 @@ class Procedure:
         return (("Not read", description),) if description else ()
 
     def make_header(self) -> RunHeader:
+        assert is_dataclass(self.decision) and not isinstance(self.decision, type)
         parameters = asdict(self.decision) | {"debug_pods": self.debug_pods}
         steps = tuple(PlannedStep(step.key, step.title, step.host, step.argv) for step in self.steps)
         return RunHeader(
@@ -589,6 +593,11 @@ class Procedure:
             SCHEMA_VERSION,
             self.openshift_id,
         )
+
+    def get_decision(self, decision_type: type[DecisionT]) -> DecisionT:
+        """Return the decision, for a caller that knows the kind of this procedure."""
+        assert isinstance(self.decision, decision_type)
+        return self.decision
 
     def get_step(self, key: str) -> Step:
         return next(step for step in self.steps if step.key == key)

@@ -164,7 +164,9 @@ def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: st
         "Every key keeps its current value."
     ]
     try:
-        decision = replace(decision, backup=_plan_backup(view, cluster, procedure_id, now).decision)
+        decision = replace(
+            decision, backup=_plan_backup(view, cluster, procedure_id, now).get_decision(BackupDecision)
+        )
     except NotAllowed as exc:
         reasons += [f"No backup can be taken first: {exc.message}", _describe_last_backup(view)]
     prediction = predict_gain(cluster, view, cluster.runtime.monotonic)

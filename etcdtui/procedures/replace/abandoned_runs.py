@@ -14,6 +14,7 @@ from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.registry import read_decision
+from etcdtui.procedures.replace.decision import Replacement
 
 
 def apply_abandoned_exchange(view: ClusterView, runs: Sequence[RunRecord]) -> ClusterView:
@@ -22,7 +23,11 @@ def apply_abandoned_exchange(view: ClusterView, runs: Sequence[RunRecord]) -> Cl
     if view.now - newest_created_at >= NEW_OBJECT_SECONDS:
         return view
     for run in takewhile(lambda run: run.abandon_reason, runs):
-        decision = read_decision(run) if run.started_at <= newest_created_at <= run.entries[-1].at else None
+        decision = (
+            read_decision(run, Replacement)
+            if run.started_at <= newest_created_at <= run.entries[-1].at
+            else None
+        )
         if decision and decision.members[0].is_exchange:
             return replace(view, planned_voters=decision.members[0].platform.lasting_size)
     return view
@@ -39,7 +44,7 @@ def reopen_abandoned_place(
     if name in known_names:
         return view, name
     for run in runs:
-        decision = read_decision(run) if run.abandon_reason else None
+        decision = read_decision(run, Replacement) if run.abandon_reason else None
         if decision and any(member.target.name == name for member in decision.members):
             view = replace(view, planned_voters=decision.members[0].platform.lasting_size)
             names = {node.name for node in assess_cluster(view).nodes} - known_names

@@ -123,7 +123,7 @@ def find_guard_reminders(runs: Iterable[RunRecord]) -> tuple[GuardReminder, ...]
             or any(_has_enabled_guard_since(other, since) for other in ordered if other is not run)
         ):
             continue
-        decision = read_decision(run)
+        decision = read_decision(run, object)
         decision = getattr(decision, "second_restore", None) or decision  # of an undo
         overrides = getattr(decision, "overrides", None)
         awaited_voters = _count_awaited_voters(decision) if run.ending is Ending.DONE else 0
@@ -142,8 +142,8 @@ def _find_inherited_reminder(runs: Sequence[RunRecord]) -> tuple[GuardReminder, 
             continue
         if any(_has_enabled_guard_since(other, run.started_at) for other in runs):
             break
-        decision = read_decision(run)
-        if isinstance(decision, Replacement) and (platform := decision.members[0].platform).enables_guard:
+        decision = read_decision(run, Replacement)
+        if decision and (platform := decision.members[0].platform).enables_guard:
             details = (run.title, str(run.who), run.started_at, platform.overrides, platform.lasting_size)
             return (GuardReminder(run.id, run.cluster_label, *details),)
     return ()

@@ -419,12 +419,19 @@ def _plan_backup(
         )
     except NotAllowed as exc:
         return None, exc
-    name = next((host.node or host.name for host in view.hosts if host.name == procedure.decision.host), "")
+    name = next(
+        (
+            host.node or host.name
+            for host in view.hosts
+            if host.name == procedure.get_decision(BackupDecision).host
+        ),
+        "",
+    )
     if name in find_restore_pods(view):  # which may stay until this replacement has added a member
         return None, NotAllowed(
             f"The backup script fails while {name} runs the restore pod.", code=Refusal.ROLLOUT_RUNNING
         )
-    return procedure.decision, None
+    return procedure.get_decision(BackupDecision), None
 
 
 def build(procedure_id: str, cluster: str, decision: Replacement, reasons: tuple[str, ...] = ()) -> Procedure:

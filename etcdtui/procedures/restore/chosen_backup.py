@@ -12,7 +12,8 @@ import msgspec
 from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.procedures.restore import step_keys
-from etcdtui.procedures.restore.decision import ChosenBackup, RestoreDecision
+from etcdtui.procedures.restore.decision import ChosenBackup, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.remote.host_download import HostFileSpec, download_from_host
 
 COLLECTED_BACKUP_FACT: Final = "backup"
@@ -22,11 +23,23 @@ COUNTED_FACT: Final = "counted"
 def get_backup(decision: RestoreDecision, context: StepContext) -> ChosenBackup:
     if not (decision.makes_backup or decision.awaits_verification):
         return decision.backup
+    return _get_collected_backup(context) or decision.backup
+
+
+def get_restored_revision(decision: RestoreTargets, context: StepContext) -> int:
+    """Return the revision of the data to restore, as the run last read it."""
+    if not decision.source.uses_snapshot:
+        return get_safety_copy(context).revision or decision.planned_revision
+    collected = _get_collected_backup(context)
+    return collected.revision if collected else decision.planned_revision
+
+
+def _get_collected_backup(context: StepContext) -> ChosenBackup | None:
     facts = (
         context.get_fact(key, COLLECTED_BACKUP_FACT) for key in (step_keys.VERIFY_STOPPED, step_keys.VERIFY)
     )
     collected = next(filter(None, facts), None)
-    return msgspec.convert(collected, ChosenBackup) if collected else decision.backup
+    return msgspec.convert(collected, ChosenBackup) if collected else None
 
 
 def add_verified_facts(decision: RestoreDecision, context: StepContext) -> RestoreDecision:

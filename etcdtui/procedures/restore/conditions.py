@@ -83,8 +83,8 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
         delivered = select_steps(steps, after=step_keys.DELIVER)
         yield Condition("backup on host", check_restore_directory(decision), stopping & delivered)
         with_own_data = stopping - {step_keys.SCRIPT}  # a failed attempt may have moved the data
-    if decision.continues_from_survivor:
-        if not (isinstance(decision, RestoreDecision) and decision.moved_database):
+    if decision.source.is_survivor:
+        if decision.source.needs_member_data:
             yield Condition("survivor has data", check_survivor_has_data(decision), with_own_data)
         reconfirm = make_larger_loss_gate(decision)
         yield Condition(

@@ -14,6 +14,7 @@ from etcdtui.model.backups.origin import RunningCluster
 from etcdtui.openshift import releases
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup.downloads.fetch_steps import FetchDecision
+from etcdtui.procedures.restore.source import RestoreSource
 from etcdtui.text import format_number
 
 QUORUM_RESTORE_KIND = "quorum-restore"
@@ -188,14 +189,28 @@ class RestoreTargets:
     stops_all_pods_first: bool = False  # older runs leave the recovery host's other pods to the script
 
     @property
-    def continues_from_survivor(self) -> bool:
-        """Whether the cluster goes on with the recovery host's own data."""
+    def source(self) -> RestoreSource:
+        raise NotImplementedError
+
+    @property
+    def planned_revision(self) -> int:
+        """The revision of the data to restore, at planning time."""
+        raise NotImplementedError
+
+    @property
+    def file_sizes(self) -> tuple[int, int]:
+        """The sizes of the snapshot and the archive that are written on the recovery host."""
+        return 0, 0
+
+    @property
+    def requests_bump(self) -> bool:
+        """Whether the script is asked to raise the revision."""
         return False
 
     @property
     def main_risk(self) -> str:
         """The key of the loss that the restore's own question states."""
-        return UNREADABLE_DATA_RISK if self.continues_from_survivor else NEWER_DATA_RISK
+        return UNREADABLE_DATA_RISK if self.source.is_survivor else NEWER_DATA_RISK
 
     @property
     def extra_risks(self) -> tuple[AcceptableRisk, ...]:
@@ -304,7 +319,7 @@ class RestoreTargets:
     @property
     def upload_bytes(self) -> int:
         """Bytes that are copied to the recovery host."""
-        return 0
+        return sum(self.file_sizes)
 
     @property
     def cluster_label(self) -> str:
@@ -390,19 +405,25 @@ class RestoreDecision(RestoreTargets):
         return f"revision {revision if self.backup.revision else 'unknown'}, to be verified first"
 
     @property
-    def continues_from_survivor(self) -> bool:
-        return self.from_survivor
+    def source(self) -> RestoreSource:
+        if self.from_survivor:
+            return RestoreSource.MOVED_DATABASE if self.moved_database else RestoreSource.MEMBER_COPY
+        return RestoreSource.OLD_DATA if self.old_data else RestoreSource.BACKUP
+
+    @property
+    def requests_bump(self) -> bool:
+        return self.bump
 
     @property
     def unreadable_data(self) -> str:
-        is_needed = self.from_survivor and not self.moved_database
+        is_needed = self.source.needs_member_data
         can_rename = self.renames_unreadable_data and self.recovery.host in self.beside and not is_needed
         return self.get_moved_data_path(self.recovery) if can_rename else ""
 
     @property
     def makes_backup(self) -> bool:
         """Whether the run makes the backup that it restores, so that ``backup`` is only the planned one."""
-        return self.from_survivor or self.old_data is not None
+        return self.source is not RestoreSource.BACKUP
 
     @property
     def source_noun(self) -> str:
@@ -410,8 +431,7 @@ class RestoreDecision(RestoreTargets):
         return "snapshot" if self.makes_backup else "backup"
 
     @property
-    def revision(self) -> int:
-        """The revision of the data to restore, at planning time."""
+    def planned_revision(self) -> int:
         return self.backup.revision
 
     @property
@@ -440,8 +460,8 @@ class RestoreDecision(RestoreTargets):
         return f"the restore of {self.backup.when}"
 
     @property
-    def upload_bytes(self) -> int:
-        return self.backup.size
+    def file_sizes(self) -> tuple[int, int]:
+        return self.backup.snapshot.size, self.backup.resources.size
 
     @property
     def phrase(self) -> str:
@@ -458,8 +478,12 @@ class QuorumDecision(RestoreTargets):
     revision: int
 
     @property
-    def continues_from_survivor(self) -> bool:
-        return True
+    def source(self) -> RestoreSource:
+        return RestoreSource.MEMBER_IN_PLACE
+
+    @property
+    def planned_revision(self) -> int:
+        return self.revision
 
     @property
     def script_path(self) -> str:

@@ -16,10 +16,11 @@ from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.change_report import RESTORE_AND_UNDO_KINDS, has_changes_to_undo
-from etcdtui.procedures.restore.decision import UNDO_KIND
+from etcdtui.procedures.restore.decision import UNDO_KIND, RestoreTargets
 from etcdtui.procedures.restore.step_facts import get_safety_copy, get_started_etcd
 from etcdtui.procedures.restore.steps.raise_revision import START_FACT
 from etcdtui.procedures.restore.surveying.survey import Survey
+from etcdtui.procedures.restore.undo.undo_decision import UndoDecision
 from etcdtui.procedures.states import Ending
 from etcdtui.text import format_duration, sanitize
 
@@ -60,7 +61,7 @@ def find_highest_recorded_revision(runs: Iterable[RunRecord]) -> int:
 
 def add_former_client_urls(survey: Survey, runs: Sequence[RunRecord]) -> Survey:
     """Add the URLs that earlier restores recorded. A host that has not joined since is in no member list."""
-    decisions = (read_decision(run) for run in reversed(runs) if run.kind in RESTORE_KINDS)
+    decisions = (read_decision(run, RestoreTargets) for run in reversed(runs) if run.kind in RESTORE_KINDS)
     nodes = (node for decision in decisions if decision for node in (decision.recovery, *decision.others))
     return replace(
         survey, former_client_urls={node.host: node.client_url for node in nodes if node.client_url}
@@ -102,7 +103,9 @@ def _read_stamp(run: RunRecord) -> str:
 
     The stamp is in the name of every file that a restore moves, so it links an undo to its restore.
     """
-    decision = read_decision(run)
+    decision = (
+        read_decision(run, UndoDecision) if run.kind == UNDO_KIND else read_decision(run, RestoreTargets)
+    )
     return decision.stamp if decision else run.id
 
 
@@ -142,7 +145,7 @@ def require_undoable_restore(restore: RunRecord, runs: Iterable[RunRecord], now:
         is_later_undo = (
             run.kind == UNDO_KIND and run.ending is Ending.DONE and run.started_at > restore.started_at
         )
-        if is_later_undo and getattr(read_decision(run), "second_restore", None):
+        if is_later_undo and (undo := read_decision(run, UndoDecision)) and undo.second_restore:
             raise NotAllowed(
                 f"The last restore was undone {format_duration(now - run.updated_at)} ago by "
                 f"{sanitize(str(run.who))}, and an earlier one cannot be undone.",

@@ -9,7 +9,8 @@ from typing import Final
 from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.procedure import ALREADY_DONE_FACT, Step, StepContext
 from etcdtui.procedures.restore import step_keys
-from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
+from etcdtui.procedures.restore.decision import RestoreTargets
+from etcdtui.procedures.restore.source import RestoreSource
 from etcdtui.text import format_duration
 
 API_SEEN_AT_FACT: Final = "seen_at"  # epoch seconds
@@ -23,7 +24,11 @@ def describe_expected_outage(
     if keys & settled_keys:
         return f"etcd and the API, for about {max(minutes, 1)} min more"
     text = f"etcd and the API, for about {minutes} min"
-    return f"{text} in two outages: etcd restarts once" if isinstance(decision, QuorumDecision) else text
+    return (
+        f"{text} in two outages: etcd restarts once"
+        if decision.source is RestoreSource.MEMBER_IN_PLACE
+        else text
+    )
 
 
 def describe_measured_outage(decision: RestoreTargets, context: StepContext) -> str:

@@ -28,7 +28,6 @@ from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.decision import (
     ChosenBackup,
     ControlPlaneNode,
-    QuorumDecision,
     RestoreDecision,
     RestoreTargets,
 )
@@ -38,6 +37,7 @@ from etcdtui.procedures.restore.earlier_runs import (
     refuse_if_restore_unfinished,
 )
 from etcdtui.procedures.restore.step_order import make_backup_restore_steps, make_restore_procedure
+from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
 from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_host
 from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.surveying.survey import Survey, find_client_url, find_node_name
@@ -207,7 +207,7 @@ def format_restore_warning(survey: Survey, decision: RestoreTargets, advice: Res
 def _warn_about_token(view: ClusterView, decision: RestoreTargets) -> str:
     """Warn if the backup may lack the user's token, and no host could stand in for it."""
     route = view.api_route
-    is_from_backup = isinstance(decision, RestoreDecision) and not decision.from_survivor
+    is_from_backup = not decision.source.is_survivor
     if not (is_from_backup and route.uses_token) or (view.has_host_api and not route.restriction):
         return ""
     reason = route.restriction or ("none offers it" if route.allows_hosts else "host_api is false")
@@ -297,13 +297,12 @@ def require_client_url(recovery: ControlPlaneNode) -> None:
         )
 
 
-def describe_quorum_restore(decision: QuorumDecision | RestoreDecision) -> tuple[str, tuple[str, str]]:
+def describe_quorum_restore(decision: RestoreTargets, moved_path: str = "") -> tuple[str, tuple[str, str]]:
     """Return the title of a plan that continues from a survivor, and the summary row about its data."""
     host = decision.recovery.host
     title = f"Restore the quorum of {decision.cluster_label} on {host}"
-    moved_path = decision.moved_database if isinstance(decision, RestoreDecision) else ""
     source = f"{moved_path} on {host}" if moved_path else host
-    return title, ("Data", f"from {source}, revision {format_number(decision.revision)}")
+    return title, ("Data", f"from {source}, revision {format_number(decision.planned_revision)}")
 
 
 def build(
@@ -312,7 +311,10 @@ def build(
     recovery_host, backup = decision.recovery.host, decision.backup
     title = f"Restore {decision.cluster_label} from the backup of {backup.when} on {recovery_host}"
     source_row = ("Backup", f"{backup.when}, {decision.backup_state}")
-    if decision.from_survivor:
-        title, source_row = describe_quorum_restore(decision)
+    if decision.source.is_survivor:
+        title, source_row = describe_quorum_restore(decision, decision.moved_database)
     steps = make_backup_restore_steps(procedure_id, decision)
-    return make_restore_procedure(KIND, procedure_id, decision, title, source_row, steps, reasons)
+    source_rows = (source_row, ("Skipped", backup.skipped)) if backup.skipped else (source_row,)
+    procedure = make_restore_procedure(KIND, procedure_id, decision, title, source_rows, steps, reasons)
+    restarts = (*summarize_ovn_restart(steps), *revision_bump.summarize_client_restarts(decision))
+    return replace(procedure, summary=(*procedure.summary, *restarts))

@@ -32,6 +32,7 @@ from etcdtui.procedures.restore.decision import (
     ChosenBackup,
     FreshBackup,
     QuorumDecision,
+    RestoreTargets,
 )
 from etcdtui.procedures.restore.earlier_runs import (
     add_former_client_urls,
@@ -121,8 +122,9 @@ def plan_quorum_restore(
             moved_database=route.survivor.path if route.survivor.is_moved else "",
         )
         procedure = restore_plan.build(procedure_id, view.name, restore, (*route.reasons, restore.raising))
-    require_client_url(procedure.decision.recovery)
-    warning = format_restore_warning(survey, procedure.decision, advise_on_survey(survey))
+    targets = procedure.get_decision(RestoreTargets)
+    require_client_url(targets.recovery)
+    warning = format_restore_warning(survey, targets, advise_on_survey(survey))
     warning = f"{warning} {_warn_about_alarms(view, route.candidate.host.name)}".strip()
     return replace(procedure, warning=warning, unread=survey.unread_sources)
 
@@ -232,5 +234,5 @@ def build(
 ) -> Procedure:
     title, source_row = describe_quorum_restore(decision)
     return make_restore_procedure(
-        KIND, procedure_id, decision, title, source_row, make_quorum_restore_steps(decision), reasons
+        KIND, procedure_id, decision, title, (source_row,), make_quorum_restore_steps(decision), reasons
     )

@@ -11,7 +11,7 @@ from etcdtui.procedures.restore.script_output import may_have_started_etcd
 from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.procedures.restore.steps.checks.stale_watches import describe_current_loss, describe_loss
 from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
-from etcdtui.procedures.restore.undo.undo_plan import UndoDecision
+from etcdtui.procedures.restore.undo.undo_decision import UndoDecision
 
 
 def summarize_remaining(procedure: Procedure, context: StepContext) -> LabelledLines:

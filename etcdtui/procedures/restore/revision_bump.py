@@ -46,17 +46,20 @@ def _find_oldest_version(versions: Iterable[str]) -> str:
 
 def compute_script_bump(decision: RestoreTargets, raft_index: int | None) -> int:
     """Return what the restore pod adds to the revision. ``raft_index`` is from revision.json, or None."""
-    if isinstance(decision, RestoreDecision) and not decision.etcd_only:
-        return DEFAULT_REVISION_BUMP if decision.bump else 0
+    if not decision.etcd_only:
+        return DEFAULT_REVISION_BUMP if decision.requests_bump else 0
     if raft_index is None:
         return DEFAULT_REVISION_BUMP
     return math.floor(raft_index * _get_bump_factor(decision))
 
 
-def will_raise_snapshot(decision: RestoreDecision) -> bool:
+def will_raise_snapshot(decision: RestoreTargets) -> bool:
     """Return whether the plan already shows that a copy of the snapshot is needed, and can be raised."""
     highest = max(decision.highest_revision, decision.earlier_revision)
-    return decision.bump and decision.backup.revision + DEFAULT_REVISION_BUMP < highest + MIN_REVISION_MARGIN
+    return (
+        decision.requests_bump
+        and decision.planned_revision + DEFAULT_REVISION_BUMP < highest + MIN_REVISION_MARGIN
+    )
 
 
 def compute_raft_index(decision: RestoreTargets, bump: int) -> int:
@@ -65,7 +68,7 @@ def compute_raft_index(decision: RestoreTargets, bump: int) -> int:
 
 
 def _get_bump_factor(decision: RestoreTargets) -> Fraction:
-    return Fraction("1.2") if isinstance(decision, RestoreDecision) else Fraction("0.2")
+    return Fraction("1.2") if decision.source.uses_snapshot else Fraction("0.2")
 
 
 def decide_revision_bump(bump: RevisionBump, host: str, etcd_version: str) -> tuple[bool, str]:
@@ -98,9 +101,9 @@ def decide_revision_bump(bump: RevisionBump, host: str, etcd_version: str) -> tu
     )
 
 
-def summarize_client_restarts(decision: RestoreTargets) -> LabelledLines:
+def summarize_client_restarts(decision: RestoreDecision) -> LabelledLines:
     """Return the plan's line about the restarts that are left to the user, if they are already certain."""
-    if not isinstance(decision, RestoreDecision) or not decision.etcd_without_bump:
+    if not decision.etcd_without_bump:
         return ()
     version = sanitize(decision.etcd_without_bump)
     return (("Clients", f"you restart them afterwards: etcd {version} cannot raise the revision"),)
@@ -108,7 +111,7 @@ def summarize_client_restarts(decision: RestoreTargets) -> LabelledLines:
 
 def build_restore_command(decision: RestoreDecision) -> tuple[str, ...]:
     """Return the command that runs cluster-restore.sh."""
-    bump_environment = ("env", f"{ENABLE_BUMP_VARIABLE}=true") if decision.bump else ()
+    bump_environment = ("env", f"{ENABLE_BUMP_VARIABLE}=true") if decision.requests_bump else ()
     return (
         *decision.recovery.layout.sudo,
         *bump_environment,
@@ -117,9 +120,9 @@ def build_restore_command(decision: RestoreDecision) -> tuple[str, ...]:
     )
 
 
-def is_bump_still_supported(decision: RestoreDecision, report: HostReport) -> bool:
+def is_bump_still_supported(decision: RestoreTargets, report: HostReport) -> bool:
     """Return whether the script still supports what the plan asks of it."""
     script_behaviour = parse_restore_script(report.script)
-    if not decision.bump:
+    if not decision.requests_bump:
         return True
     return script_behaviour is not None and script_behaviour.bump is RevisionBump.ON_REQUEST

@@ -9,7 +9,8 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.journal.reader import OUTPUT_TAIL_CHARS
-from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.decision import RestoreTargets
+from etcdtui.procedures.restore.source import RestoreSource
 from etcdtui.text import join_with_and, sanitize
 
 _WAITING_PATTERN = re.compile(r"^Waiting for container ([a-z-]+) to stop$")
@@ -157,6 +158,6 @@ def advise_new_plan() -> str:
 
 
 def advise_undo(decision: RestoreTargets) -> str:
-    if isinstance(decision, RestoreDecision) and decision.old_data:
+    if decision.source is RestoreSource.OLD_DATA:
         return f"To start over, stop here, abandon this run, then {format_key(WriteKey.UNDO_RESTORE)}."
     return f"To undo it, stop here, then {format_key(WriteKey.UNDO_RESTORE)}."

@@ -11,11 +11,12 @@ from dataclasses import replace
 from itertools import chain, takewhile
 
 from etcdtui.procedures.accept_steps import make_accept_risk_step
-from etcdtui.procedures.engine.procedure import Procedure, Step
+from etcdtui.procedures.engine.procedure import LabelledLines, Procedure, Step
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.change_report import add_change_report
 from etcdtui.procedures.restore.conditions import iter_restore_conditions
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.older_runs import adapt_older_steps
 from etcdtui.procedures.restore.outage import describe_expected_outage
 from etcdtui.procedures.restore.phases import (
     BRING_UP_PHASE,
@@ -26,8 +27,7 @@ from etcdtui.procedures.restore.phases import (
     format_redeploy_phase,
     format_stop_phase,
 )
-from etcdtui.procedures.restore.questions import merge_questions
-from etcdtui.procedures.restore.revision_bump import summarize_client_restarts
+from etcdtui.procedures.restore.questions import LossQuestion, make_confirmation_step
 from etcdtui.procedures.restore.steps import etcd_only
 from etcdtui.procedures.restore.steps.bring_up_api import make_bring_up_steps
 from etcdtui.procedures.restore.steps.checks.check_hosts import (
@@ -37,25 +37,30 @@ from etcdtui.procedures.restore.steps.checks.final_checks import (
     describe_missing_nodes,
     make_final_check_steps,
 )
+from etcdtui.procedures.restore.steps.checks.larger_loss import ask_if_loss_grew
 from etcdtui.procedures.restore.steps.pod_label import make_pod_label_steps
 from etcdtui.procedures.restore.steps.pod_start import make_pod_start_step
-from etcdtui.procedures.restore.steps.quorum_script import make_quorum_script_steps
+from etcdtui.procedures.restore.steps.quorum_script import make_quorum_question, make_quorum_script_steps
 from etcdtui.procedures.restore.steps.raise_revision import make_read_caches_step
 from etcdtui.procedures.restore.steps.report import make_backup_and_report_steps
-from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps, summarize_ovn_restart
+from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
 from etcdtui.procedures.restore.steps.rollout import make_rollout_steps
-from etcdtui.procedures.restore.steps.run_script import make_copy_to_host_steps, make_restore_script_steps
+from etcdtui.procedures.restore.steps.run_script import (
+    make_backup_question,
+    make_copy_to_host_steps,
+    make_restore_script_steps,
+)
 from etcdtui.procedures.restore.steps.running_rollout import make_wait_for_rollout_step
 from etcdtui.procedures.restore.steps.safety_backup import make_fresh_backup_steps
 from etcdtui.procedures.restore.steps.save_resources import make_save_resources_step
 from etcdtui.procedures.restore.steps.stop_hosts import (
     make_confirm_off_steps,
-    make_confirm_stop_step,
     make_move_data_step,
     make_stop_pods_steps,
     make_wait_for_stop_step,
 )
 from etcdtui.procedures.restore.steps.survivor_data import (
+    make_survivor_question,
     make_survivor_script_steps,
     make_verify_survivor_steps,
 )
@@ -73,10 +78,11 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
     else:
         bring_up_steps = make_bring_up_steps(decision)
         rollout_steps = make_rollout_steps(decision)
-    if decision.from_survivor:  # its data is the current state, so there is no fresh backup
+    if decision.source.is_survivor:  # its data is the current state, so there is no fresh backup
         preparation = assign_phase(
             f"Verify the data of {recovery_host}", *make_verify_survivor_steps(decision)
         )
+        question = make_survivor_question(decision)
         script_steps = make_survivor_script_steps(decision)
     else:
         preparation = assign_phase(
@@ -84,7 +90,9 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
             *make_copy_to_host_steps(decision),
             *make_fresh_backup_steps(decision),
         )
-        script_steps = make_restore_script_steps(decision)
+        # A working cluster always has newer data after the stop, which its question allows for.
+        question = make_backup_question(decision, None if decision.had_quorum else ask_if_loss_grew(decision))
+        script_steps = make_restore_script_steps(decision, question)
     phases = (
         assign_phase(
             CHECK_PHASE,
@@ -92,7 +100,7 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
             *map(make_accept_risk_step, decision.early_risks),
         ),
         preparation,
-        _make_stop_phase(decision),
+        _make_stop_phase(decision, question),
         assign_phase(f"Restore etcd on {recovery_host}", *script_steps, make_pod_start_step(decision)),
         assign_phase(BRING_UP_PHASE, *bring_up_steps, *make_ovn_restart_steps(decision)),
         assign_phase(format_redeploy_phase(decision), *rollout_steps),
@@ -102,34 +110,38 @@ def make_backup_restore_steps(procedure_id: str, decision: RestoreDecision) -> t
             *make_backup_and_report_steps(procedure_id, decision),
         ),
     )
-    return merge_questions(decision, chain.from_iterable(phases))
+    return adapt_older_steps(decision, question, chain.from_iterable(phases))
 
 
 def make_quorum_restore_steps(decision: QuorumDecision) -> tuple[Step, ...]:
     """Return the steps that restore from one member's data. The script was added in OpenShift 4.18."""
+    question = make_quorum_question(decision)
     phases = (
         assign_phase(
             CHECK_PHASE,
             make_host_check_step(decision),
             *map(make_accept_risk_step, decision.extra_risks),
         ),
-        _make_stop_phase(decision),
+        _make_stop_phase(decision, question),
         assign_phase(f"Restore the quorum on {decision.recovery.host}", *make_quorum_script_steps(decision)),
         assign_phase(BRING_UP_PHASE, *etcd_only.make_api_and_node_steps(decision)),
         assign_phase(format_redeploy_phase(decision), *etcd_only.make_etcd_rollout_steps(decision)),
         assign_phase(VERIFY_PHASE, *make_final_check_steps(decision, ends_run=True)),
     )
-    return merge_questions(decision, chain.from_iterable(phases))
+    return adapt_older_steps(decision, question, chain.from_iterable(phases))
 
 
-def _make_stop_phase(decision: RestoreTargets) -> Iterator[Step]:
-    """What need not wait for the pods is done while they stop, or before if it needs them."""
+def _make_stop_phase(decision: RestoreTargets, question: LossQuestion) -> Iterator[Step]:
+    """To shorten the outage, quick steps run while the pods are stopping.
+
+    The caches can be read then only if the API servers keep running.
+    """
     read_caches = (make_read_caches_step(decision),)
     return assign_phase(
         format_stop_phase(decision),
         *make_confirm_off_steps(decision),
         make_wait_for_rollout_step(decision),
-        make_confirm_stop_step(decision),
+        make_confirmation_step(decision, question),
         *(() if decision.etcd_only else read_caches),
         make_save_resources_step(decision),
         *make_stop_pods_steps(decision),
@@ -153,12 +165,11 @@ def make_restore_procedure(
     procedure_id: str,
     decision: RestoreTargets,
     title: str,
-    source_row: tuple[str, str],
+    source_rows: LabelledLines,
     steps: tuple[Step, ...],
     reasons: tuple[str, ...],
 ) -> Procedure:
-    """Return the procedure with these steps. ``source_row`` is the summary row that says what is restored."""
-    skipped = decision.backup.skipped if isinstance(decision, RestoreDecision) else ""
+    """Return the procedure with these steps. ``source_rows`` say what is restored."""
     return mark_restore_stages(
         Procedure(
             kind,
@@ -170,11 +181,8 @@ def make_restore_procedure(
             reasons,
             summary=(
                 ("Lost", decision.lost),
-                source_row,
-                *((("Skipped", skipped),) if skipped else ()),
+                *source_rows,
                 ("Down", describe_expected_outage(decision, steps)),
-                *summarize_ovn_restart(decision),
-                *summarize_client_restarts(decision),
             ),
             conditions=tuple(iter_restore_conditions(decision, steps)),
             incomplete=describe_missing_nodes(decision),

@@ -25,7 +25,10 @@ def list_stages(procedure: Procedure) -> tuple[RestoreStage, ...]:
     """List the stages that lead to this run. Only a restore has any."""
     if procedure.kind not in RESTORE_KINDS:
         return ()
-    return SURVIVOR_STAGES if procedure.decision.continues_from_survivor else tuple(RestoreStage)
+    from etcdtui.procedures.restore.decision import RestoreTargets
+
+    source = procedure.get_decision(RestoreTargets).source
+    return SURVIVOR_STAGES if source.is_survivor else tuple(RestoreStage)
 
 
 def render_stages(

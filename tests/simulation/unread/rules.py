@@ -154,7 +154,7 @@ def _check_planned_losses(answer, reference, withheld):
         if HAS_QUORUM_RISK in true_risks and not risks & {HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK}:
             yield Breach(Rule.LOSS, f"{kind} does not ask about a working cluster", decision.lost)
         if kind == "quorum-restore":
-            is_smaller = decision.revision < full.revision and not risks & {
+            is_smaller = decision.planned_revision < full.planned_revision and not risks & {
                 NEWER_DATA_RISK,
                 UNREADABLE_DATA_RISK,
             }

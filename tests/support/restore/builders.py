@@ -26,7 +26,7 @@ from etcdtui.procedures.restore import plan
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.undo import undo_plan
-from etcdtui.procedures.restore.undo.undo_files import UndoParameters
+from etcdtui.procedures.restore.undo.undo_decision import UndoParameters
 from tests.support.clusters.views import (
     NODE_NAMES,
     NOW,

@@ -8,6 +8,7 @@ from typing import cast
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.procedure import Gate, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
+from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.restore.steps.checks import final_checks
 from tests.support.clusters.views import make_healthy_view
 from tests.support.procedures.fakes import FakeContext
@@ -30,7 +31,7 @@ def evaluate_watchers_step(decision: RestoreTargets, context: FakeContext) -> tu
     """Return the question of an older run and the step's message. The last page must agree with them."""
     (step,) = [
         candidate
-        for candidate in final_checks.make_final_check_steps(replace(decision, merges_questions=False))
+        for candidate in make_steps_for_decision(replace(decision, merges_questions=False))
         if candidate.key == "watchers"
     ]
     assert step.make_gate is not None

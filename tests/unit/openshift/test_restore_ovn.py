@@ -11,7 +11,7 @@ from etcdtui.errors import Cancelled, NotFound, UnexpectedOutput, Unreachable
 from etcdtui.openshift import ovn, releases
 from etcdtui.procedures.engine.procedure import LocalWork, ManualTask, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
-from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
+from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from etcdtui.procedures.states import GateKind
 from tests.support.clusters.views import make_healthy_view
 from tests.support.procedures.fakes import FakeContext, FakeRunner
@@ -84,7 +84,7 @@ def make_context(cluster: FakeOvnApi | None, runner: FakeRunner | None = None) -
 
 
 def find_ovn_step(decision: RestoreDecision, key: str) -> Step:
-    return next(ovn_step for ovn_step in make_ovn_restart_steps(decision) if ovn_step.key == key)
+    return next(ovn_step for ovn_step in make_steps_for_decision(decision) if ovn_step.key == key)
 
 
 @pytest.mark.parametrize(

@@ -47,7 +47,7 @@ def name_by_address(value, field=""):
 
 def plan_by_address(run):
     """Return the run's plan as it is for a user who knows the second node by its address."""
-    parameters = name_by_address(serialize_decision(registry.read_decision(run)))
+    parameters = name_by_address(serialize_decision(registry.read_decision(run, object)))
     return registry.build_from_parameters(run.kind, run.id, ADDRESS, parameters)
 
 
@@ -60,7 +60,7 @@ def restore():
 def test_run_recorded_by_address_is_rebuilt_with_the_same_commands_under_the_own_name(run, tmp_path):
     Journal(tmp_path).import_run(plan_by_address(run), (), NOW)
     resumed = registry.rebuild_for_resume(rename_host(Journal(tmp_path).read_run(run.id), ADDRESS, NODE))
-    expected = registry.load_builder(run.kind)(run.id, ADDRESS, registry.read_decision(run))
+    expected = registry.load_builder(run.kind)(run.id, ADDRESS, registry.read_decision(run, object))
     assert [(s.key, s.host, s.argv) for s in resumed.steps] == [
         (s.key, s.host, s.argv) for s in expected.steps
     ]

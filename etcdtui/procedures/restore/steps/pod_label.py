@@ -17,7 +17,8 @@ from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.host_query import describe_unreadable_host, query_host_state
-from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
+from etcdtui.procedures.restore.decision import RestoreTargets
+from etcdtui.procedures.restore.source import RestoreSource
 from etcdtui.procedures.restore.steps.raise_revision import check_script_started
 from etcdtui.procedures.restore.surveying.host_state import HOST_QUERY_TIMEOUT, make_host_identity_check
 from etcdtui.shell import load_script
@@ -55,7 +56,7 @@ def make_pod_label_steps(decision: RestoreTargets) -> tuple[Step, ...]:
 def _get_pod_path(decision: RestoreTargets) -> str:
     """Return the path of the manifest that the script copies."""
     layout = decision.recovery.layout
-    name = "quorum-restore-pod.yaml" if isinstance(decision, QuorumDecision) else "pod.yaml"
+    name = "quorum-restore-pod.yaml" if decision.source is RestoreSource.MEMBER_IN_PLACE else "pod.yaml"
     return layout.resolve(f"{layout.host_certificates}/configmaps/restore-etcd-pod/{name}")
 
 

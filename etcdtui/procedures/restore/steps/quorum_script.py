@@ -14,6 +14,7 @@ from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostJob, Step, StepContext
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
+from etcdtui.procedures.restore.questions import LossQuestion
 from etcdtui.procedures.restore.script_output import advise_new_plan
 from etcdtui.procedures.restore.script_progress import make_script_watcher
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
@@ -32,7 +33,9 @@ from etcdtui.procedures.restore.steps.pod_start import (
     make_etcd_start_goal,
     make_pod_start_step,
 )
-from etcdtui.procedures.restore.steps.raise_revision import make_raise_revision_step
+from etcdtui.procedures.restore.steps.raise_revision import (
+    make_raise_raft_index_step,
+)
 from etcdtui.procedures.restore.steps.run_script import (
     check_script_completed,
     list_script_checks,
@@ -57,7 +60,7 @@ from etcdtui.text import format_number
 def make_quorum_script_steps(decision: QuorumDecision) -> tuple[Step, ...]:
     return (
         make_safety_copy_step(decision),
-        make_raise_revision_step(decision),
+        make_raise_raft_index_step(decision),
         _make_run_script_step(decision),
         make_pod_start_step(decision),
         _make_wait_for_etcd_step(decision),
@@ -79,8 +82,7 @@ def _make_run_script_step(decision: QuorumDecision) -> Step:
             after_cancel=report_state_after_cancel(decision),
         ),
         host=host,
-        gate=_make_script_gate(decision, decision.lost),
-        make_gate=lambda context: _make_script_gate(decision, describe_accepted_loss(decision, context)),
+        covered_gate=make_quorum_question(decision).gate,
         prechecks=(*list_script_checks(decision), _check_survivor_revision(decision)),
         goal=Goal(
             check_script_completed(decision, releases.QUORUM_RESTORE_SCRIPT_NAME),
@@ -97,6 +99,13 @@ def _make_run_script_step(decision: QuorumDecision) -> Step:
     )
 
 
+def make_quorum_question(decision: QuorumDecision) -> LossQuestion:
+    return LossQuestion(
+        _make_script_gate(decision, decision.lost),
+        lambda context: _make_script_gate(decision, describe_accepted_loss(decision, context)),
+    )
+
+
 def _make_script_gate(decision: QuorumDecision, lost: str) -> Gate:
     recovery = decision.recovery
     return Gate(
@@ -104,7 +113,7 @@ def _make_script_gate(decision: QuorumDecision, lost: str) -> Gate:
         decision.phrase,
         f"Continue {decision.cluster} with only the data on {recovery.host}? Lost: {lost.rstrip('.')}.",
         facts=(
-            ("Data", f"revision {format_number(decision.revision)}"),
+            ("Data", f"revision {format_number(decision.planned_revision)}"),
             ("Undo", f"{format_key(WriteKey.UNDO_RESTORE)}, as long as the copied data is kept"),
         ),
         command=format_typed_command((*recovery.layout.sudo, decision.script_path)),
@@ -140,11 +149,11 @@ def _check_survivor_revision(context: StepContext, decision: QuorumDecision) -> 
             code=Refusal.FILE_CHANGED,
         )
     revision_text = format_number(position.revision)
-    if position.revision < decision.revision:
+    if position.revision < decision.planned_revision:
         return CheckResult(
             False,
             f"The data on {recovery.host} is at revision {revision_text}, "
-            f"but was at {format_number(decision.revision)}, "
+            f"but was at {format_number(decision.planned_revision)}, "
             f"so it is not the same data. {advise_new_plan()}",
             code=Refusal.FILE_CHANGED,
         )
@@ -158,18 +167,18 @@ def _make_wait_for_etcd_step(decision: QuorumDecision) -> Step:
         status = read_restored_status(decision, context, find_recovery_etcd_access(decision, context))
         if isinstance(status, CheckResult):
             return status
-        if status.revision < decision.revision:
+        if status.revision < decision.planned_revision:
             return CheckResult(
                 False,
                 f"etcd on {host} is at revision {format_number(status.revision)}, but its data was at "
-                f"{format_number(decision.revision)}. This is not the same data.",
+                f"{format_number(decision.planned_revision)}. This is not the same data.",
             )
         loss_message = f"Lost: {describe_accepted_loss(decision, context).rstrip('.')}."
         return CheckResult(
             True,
             f"etcd on {host} is healthy without the old members, "
             f"at revision {format_number(status.revision)} (before: "
-            f"{format_number(decision.revision)}). {loss_message}",
+            f"{format_number(decision.planned_revision)}). {loss_message}",
             make_start_facts(status),
         )
 

@@ -6,7 +6,9 @@ of the restored data, which falls short if an earlier restore has raised it sinc
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from etcdtui.errors import CommandFailed
@@ -29,8 +31,8 @@ from etcdtui.procedures.engine.procedure import (
     pass_with_warnings,
 )
 from etcdtui.procedures.restore import revision_bump, step_keys
-from etcdtui.procedures.restore.chosen_backup import get_backup
-from etcdtui.procedures.restore.decision import QuorumDecision, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.chosen_backup import get_restored_revision
+from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.script_output import advise_new_plan, may_have_started_etcd
 from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.procedures.restore.surveying.databases import read_database, read_stopped_data
@@ -52,22 +54,35 @@ OLD_TOOLS_EXIT_CODE = 4  # the same for tools that could not be refreshed
 _FIRST_VERSION_WITH_BUMP = (3, 5, 10)
 
 
-def make_raise_revision_step(decision: RestoreTargets) -> Step:
-    host = decision.recovery.host
+def make_raise_raft_index_step(decision: RestoreTargets) -> Step:
+    """Return the step for OpenShift 4.18 and later."""
+    work = _raise_revision(decision, partial(_raise_by_raft_index, decision))
+    return _make_raise_step(
+        decision.recovery.host,
+        LocalWork(work, _build_raft_index_command(decision, "NUMBER")),
+        "The restore pod derives the amount from maxRaftIndex, which is set accordingly.",
+        f"maxRaftIndex is raised in {decision.revision_file}",
+    )
+
+
+def make_raise_revision_step(decision: RestoreDecision) -> Step:
     if decision.etcd_only:
-        method = "The restore pod derives the amount from maxRaftIndex, which is set accordingly."
-        change = f"maxRaftIndex is raised in {decision.revision_file}"
-        argv = _build_raft_index_command(decision, "NUMBER")
-    else:
-        assert isinstance(decision, RestoreDecision)
-        argv = _build_raise_snapshot_command(decision, "AMOUNT")
-        method = "If the script would add too little, the host's etcdutl raises a copy of the snapshot."
-        change = "a copy of the snapshot with a higher revision may be next to it"
+        return make_raise_raft_index_step(decision)
+    work = _raise_revision(decision, partial(_raise_by_snapshot, decision))
+    return _make_raise_step(
+        decision.recovery.host,
+        LocalWork(work, _build_raise_snapshot_command(decision, "AMOUNT")),
+        "If the script would add too little, the host's etcdutl raises a copy of the snapshot.",
+        "a copy of the snapshot with a higher revision may be next to it",
+    )
+
+
+def _make_raise_step(host: str, action: LocalWork, method: str, change: str) -> Step:
     return Step(
         key=step_keys.RAISE_REVISION,
         title="Raise the starting revision",
         explanation=f"A client that has seen a higher revision would keep stale objects. {method}",
-        action=LocalWork(_raise_revision(decision), argv=argv),
+        action=action,
         host=host,
         skip_if=check_script_started(),
         polls=PollScope.MEMBERS,
@@ -144,18 +159,16 @@ def list_api_server_hosts(decision: RestoreTargets, context: StepContext) -> lis
     return sorted({node.host for node in decision.stopped_nodes} - arbiters)
 
 
-def _get_restored_revision(decision: RestoreTargets, context: StepContext) -> int:
-    if isinstance(decision, RestoreDecision):
-        return get_backup(decision, context).revision
-    assert isinstance(decision, QuorumDecision)
-    return get_safety_copy(context).revision or decision.revision
-
-
 @deferred_work
-def _raise_revision(context: StepContext, report: Reporter, decision: RestoreTargets) -> CheckResult:
+def _raise_revision(
+    context: StepContext,
+    report: Reporter,
+    decision: RestoreTargets,
+    raise_above: Callable[[StepContext, Reporter, int], CheckResult],
+) -> CheckResult:
     data = read_stopped_data(context, decision)
     highest = max(get_highest_seen_revision(decision, context), data.highest_revision_of_any_cluster)
-    result = _set_start_revision(context, report, decision, highest)
+    result = raise_above(context, report, highest)
     hosts = _list_hosts_with_unknown_revision(decision, data)
     if not result.allowed or not hosts:
         return result
@@ -177,16 +190,24 @@ def _list_hosts_with_unknown_revision(decision: RestoreTargets, data: DataInvent
     return list_hosts(entry for entry in data.databases if entry.unreadable or entry.host in vanished_hosts)
 
 
-def _set_start_revision(
-    context: StepContext, report: Reporter, decision: RestoreTargets, highest: int
+def _compute_needed_bump(restored: int, highest: int) -> int:
+    return max(0, highest - restored) + DEFAULT_REVISION_BUMP
+
+
+def _raise_by_raft_index(
+    decision: RestoreTargets, context: StepContext, report: Reporter, highest: int
 ) -> CheckResult:
-    restored = _get_restored_revision(decision, context)
-    needed_bump = max(0, highest - restored) + DEFAULT_REVISION_BUMP
-    if decision.etcd_only:
-        raft_index = revision_bump.compute_raft_index(decision, needed_bump)
-        _write_raft_index(context, report, decision, raft_index)
-        return _report_start(highest, restored + revision_bump.compute_script_bump(decision, raft_index))
-    assert isinstance(decision, RestoreDecision)
+    restored = get_restored_revision(decision, context)
+    raft_index = revision_bump.compute_raft_index(decision, _compute_needed_bump(restored, highest))
+    _write_raft_index(context, report, decision, raft_index)
+    return _report_start(highest, restored + revision_bump.compute_script_bump(decision, raft_index))
+
+
+def _raise_by_snapshot(
+    decision: RestoreDecision, context: StepContext, report: Reporter, highest: int
+) -> CheckResult:
+    restored = get_restored_revision(decision, context)
+    needed_bump = _compute_needed_bump(restored, highest)
     script_bump = revision_bump.compute_script_bump(decision, None)
     if restored + script_bump >= highest + revision_bump.MIN_REVISION_MARGIN:
         return _report_start(highest, restored + script_bump)
@@ -259,7 +280,7 @@ def check_revision_raised(context: StepContext, decision: RestoreTargets) -> Che
         return CheckResult(True, "The restore does not depend on revision.json.")
     raft_index = fetch_host_report(context, find_host_view(context.view(), decision.recovery.host)).raft_index
     bump = revision_bump.compute_script_bump(decision, raft_index)
-    if _get_restored_revision(decision, context) + bump >= start:
+    if get_restored_revision(decision, context) + bump >= start:
         return CheckResult(True, f"etcd is still set to start at revision {format_number(start)}.")
     return CheckResult(
         False,

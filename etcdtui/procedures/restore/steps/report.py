@@ -128,7 +128,7 @@ def _write_report(context: StepContext, report: Reporter, decision: RestoreDecis
     result, lost_writes = f"is restored to {decision.backup.when}", "after the backup"
     if decision.old_data:
         result, lost_writes = "has the data from before the restore again", "since the restore"
-    if decision.from_survivor:
+    if decision.source.is_survivor:
         result = f"continues with the data of {decision.recovery.host}"
         lost_writes = "just before quorum was lost"
     owner_advice = f"Have application owners check what was written {lost_writes}. {saved_message}"
@@ -149,7 +149,7 @@ def _format_time_with_zone(timestamp: float) -> str:
 def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: StepContext) -> Iterator[str]:
     """Yield the lines of the report, in Markdown."""
     backup, recovery = get_backup(decision, context), decision.recovery
-    if decision.from_survivor:
+    if decision.source.is_survivor:
         yield f"# {sanitize(decision.cluster)} continues with the data of {recovery.host}"
     else:
         yield f"# {sanitize(decision.cluster)} was restored to {backup.when}"
@@ -157,13 +157,13 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     yield f"- written {_format_time_with_zone(context.now())}"
     if decision.old_data:
         yield f"- from the data before the restore of {_format_time_with_zone(backup.taken)}, to undo it"
-    elif decision.from_survivor:
+    elif decision.source.is_survivor:
         yield f"- from the database of {recovery.host}, as it was when its etcd had stopped"
     else:
         yield f"- from the backup {backup.stamp}, taken {_format_time_with_zone(backup.taken)}"
     yield f"- with revision {format_number(backup.revision)} and {backup.live_keys} keys"
     yield f"- on {recovery.host}, using its own cluster-restore.sh"
-    describe_loss = describe_accepted_loss if decision.from_survivor else describe_current_loss
+    describe_loss = describe_accepted_loss if decision.source.is_survivor else describe_current_loss
     yield f"- lost: {describe_loss(decision, context)}"
     if outage := describe_measured_outage(decision, context):
         yield f"- {outage}"
@@ -203,5 +203,5 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
     yield ""
     yield "## What application owners must check"
     yield ""
-    for task in SURVIVOR_CHECKLIST if decision.from_survivor else APPLICATION_OWNER_CHECKLIST:
+    for task in SURVIVOR_CHECKLIST if decision.source.is_survivor else APPLICATION_OWNER_CHECKLIST:
         yield f"- [ ] {task}"

@@ -5,6 +5,7 @@ Its databases on the nodes are newer than the backup, and are never updated agai
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
@@ -38,6 +39,7 @@ from etcdtui.remote.runner import CommandResult
 from etcdtui.text import join_with_and, sanitize
 
 CHOICE_STEP_KEY, MANUAL_STEP_KEY = "network", "ovn by hand"
+CONTROL_PLANE_STEP_KEY, WORKERS_STEP_KEY = "ovn", "ovn workers"
 API_ANSWER_TIMEOUT = 120.0  # seconds
 NODE_RESET_TIMEOUT = 120.0  # seconds for the services of one node to restart
 POD_READY_TIMEOUT = 600.0
@@ -70,28 +72,24 @@ def make_ovn_restart_steps(decision: RestoreDecision) -> tuple[Step, ...]:
 
 def _make_per_node_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     nodes = (decision.recovery, *decision.reachable_others)
-    restarts: tuple[Step, ...] = (
-        _make_ovn_control_plane_step(decision),
-        *(_make_ovn_node_step(decision, node) for node in nodes),
+    return (
+        cover_gate(_make_ovn_control_plane_step(decision)),
+        *(cover_gate(_make_ovn_node_step(decision, node)) for node in nodes),
+        _make_ovn_workers_step(decision),
     )
-    if decision.merges_questions:
-        restarts = tuple(map(cover_gate, restarts))
-    return (*restarts, _make_ovn_workers_step(decision))
 
 
-def summarize_ovn_restart(decision: RestoreTargets) -> LabelledLines:
+def summarize_ovn_restart(steps: Sequence[Step]) -> LabelledLines:
     """Return the plan's line about the restarts that run without a question, if there are any."""
-    steps = make_ovn_restart_steps(decision) if isinstance(decision, RestoreDecision) else ()
-    if not any(step.covered_gate for step in steps):
+    if not any(step.key == CONTROL_PLANE_STEP_KEY and step.covered_gate for step in steps):
         return ()
     return (("Network", "with OVN-Kubernetes, each node is offline for about a minute"),)
 
 
 def was_ovn_restarted(decision: RestoreTargets, context: StepContext) -> bool:
     """Return whether this run restarted OVN-Kubernetes on every node."""
-    if not isinstance(decision, RestoreDecision):
-        return False
-    per_node = (context.get_fact(step.key, "restarted") for step in _make_per_node_steps(decision))
+    keys = (CONTROL_PLANE_STEP_KEY, *map(_name_node_step, decision.stopped_nodes), WORKERS_STEP_KEY)
+    per_node = (context.get_fact(key, "restarted") for key in keys)
     return bool(context.get_fact(MANUAL_STEP_KEY, "restarted")) or all(per_node)
 
 
@@ -133,7 +131,7 @@ def _check_not_chosen(context: StepContext, cleanup: OvnCleanup) -> CheckResult:
 
 def _make_ovn_control_plane_step(decision: RestoreDecision) -> Step:
     return Step(
-        key="ovn",
+        key=CONTROL_PLANE_STEP_KEY,
         title="Restart the OVN-Kubernetes control plane",
         explanation=f"OpenShift {OvnCleanup.PER_NODE} needs this after every restore.",
         action=LocalWork(
@@ -155,10 +153,14 @@ def _make_ovn_control_plane_step(decision: RestoreDecision) -> Step:
     )
 
 
+def _name_node_step(node: ControlPlaneNode) -> str:
+    return f"ovn {node.host}"
+
+
 def _make_ovn_node_step(decision: RestoreDecision, node: ControlPlaneNode) -> Step:
     host = node.host
     return Step(
-        key=f"ovn {host}",
+        key=_name_node_step(node),
         title=f"Restart OVN-Kubernetes on {host}",
         explanation=_RESTART_REASON,
         action=LocalWork(_make_node_restart_work(node), argv=ovn.build_reset_command(node.layout)),
@@ -237,7 +239,7 @@ def _make_ovn_workers_step(decision: RestoreDecision) -> Step:
     recovery = decision.recovery
     command = ovn.format_worker_cleanup_command(recovery.node or recovery.host, recovery.layout)
     return Step(
-        key="ovn workers",
+        key=WORKERS_STEP_KEY,
         title="Restart OVN-Kubernetes on worker nodes",
         explanation="etcdtui has no SSH access to these nodes. "
         f"Run the command where ssh can reach them and {recovery.host}.",

@@ -20,6 +20,7 @@ from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import (
     Check,
     Gate,
+    GateFactory,
     Goal,
     HostJob,
     LocalWork,
@@ -33,6 +34,7 @@ from etcdtui.procedures.host_query import describe_unreadable_host
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.questions import LossQuestion
 from etcdtui.procedures.restore.revision_bump import build_restore_command
 from etcdtui.procedures.restore.script_output import advise_new_plan, parse_script_progress
 from etcdtui.procedures.restore.script_progress import make_script_watcher
@@ -99,7 +101,7 @@ def make_deliver_step(decision: RestoreDecision) -> Step:
     host, noun = decision.recovery.host, decision.source_noun
     return Step(
         key=step_keys.DELIVER,
-        title=f"Write the {noun} on {host}" if decision.from_survivor else f"Copy the {noun} to {host}",
+        title=f"Write the {noun} on {host}" if decision.source.is_survivor else f"Copy the {noun} to {host}",
         explanation="The script restores from a directory that holds only these two files.",
         action=LocalWork(_copy_backup_to_recovery_host(decision)),
         host=host,
@@ -166,7 +168,9 @@ def list_script_checks(decision: RestoreTargets) -> tuple[Check, ...]:
     )
 
 
-def make_restore_script_steps(decision: RestoreDecision, *after_copy: Step) -> tuple[Step, ...]:
+def make_restore_script_steps(
+    decision: RestoreDecision, question: LossQuestion, *after_copy: Step
+) -> tuple[Step, ...]:
     """Return the steps that run once etcd has been stopped, with ``after_copy`` among them."""
     recovery, host = decision.recovery, decision.recovery.host
     return (
@@ -185,8 +189,8 @@ def make_restore_script_steps(decision: RestoreDecision, *after_copy: Step) -> t
                 after_cancel=report_state_after_cancel(decision),
             ),
             host=host,
-            gate=make_restore_gate(decision, describe_loss(decision, decision.highest_revision)),
-            make_gate=_make_current_restore_gate(decision),
+            covered_gate=question.gate,
+            make_gate=question.ask_again,
             prechecks=(*list_script_checks(decision), check_backup_digests(decision)),
             already_done=check_restored_etcd_started(decision),
             cancel_note=describe_script_cancellation(),
@@ -200,6 +204,11 @@ def make_restore_script_steps(decision: RestoreDecision, *after_copy: Step) -> t
             derive_changes=make_script_change_reporter(decision),
         ),
     )
+
+
+def make_backup_question(decision: RestoreDecision, ask_again: GateFactory | None = None) -> LossQuestion:
+    gate = make_restore_gate(decision, describe_loss(decision, decision.highest_revision))
+    return LossQuestion(gate, _make_current_restore_gate(decision), ask_again)
 
 
 @deferred
@@ -261,7 +270,7 @@ def _copy_backup_to_recovery_host(
                 decision.restore_directory,
             )
             runner.run((*sudo, *args), timeout=HOST_COPY_TIMEOUT)
-    if decision.from_survivor:  # if that fails, the verified copy is uploaded
+    if decision.source.is_survivor:  # if that fails, the verified copy is uploaded
         database = decision.moved_database or decision.first_database_copy
         make_snapshot_on_host(context, decision, database, backup.snapshot)
         runner.run((*sudo, "rm", "-f", "--", decision.first_database_copy), timeout=HOST_COMMAND_TIMEOUT)

@@ -22,7 +22,8 @@ from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unkno
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Goal, Step, StepContext, refuse_during_rollout
-from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.source import RestoreSource
 from etcdtui.procedures.restore.surveying.host_state import read_host_states
 from etcdtui.text import join_with_and, sanitize
 
@@ -137,7 +138,7 @@ def _may_answer_soon(view: ClusterView, operator: Unknown) -> bool:
 def _is_quorum_lost(view: ClusterView, decision: RestoreTargets) -> bool:
     """Return whether quorum is lost, and not just for an election. No installer starts without it."""
     health = assess_cluster(view).health
-    is_undo = isinstance(decision, RestoreDecision) and decision.old_data is not None
+    is_undo = decision.source is RestoreSource.OLD_DATA
     if health.level is HealthLevel.NO_QUORUM and not (decision.may_have_had_quorum or is_undo):
         return True  # it was already lost when this was planned
     failed_count = sum(

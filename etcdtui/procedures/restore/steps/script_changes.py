@@ -9,8 +9,9 @@ from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange
 from etcdtui.procedures.engine.history import StepHistory
-from etcdtui.procedures.restore.decision import QuorumDecision, RestoreTargets
+from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.script_output import ScriptProgress, parse_script_progress
+from etcdtui.procedures.restore.source import RestoreSource
 from etcdtui.procedures.restore.steps.moved_files import (
     UNDO_ORDER_DATA,
     make_data_move_change,
@@ -27,7 +28,7 @@ def estimate_script_seconds(decision: RestoreTargets) -> float:
 
 def list_script_changes(decision: RestoreTargets) -> tuple[StepChange, ...]:
     """Return the changes that the script makes if it completes."""
-    if isinstance(decision, QuorumDecision):
+    if decision.source is RestoreSource.MEMBER_IN_PLACE:
         description = (
             f"etcd keeps using the old data; a copy from before the restore is in {decision.previous_data}"
         )
@@ -96,7 +97,7 @@ def make_script_change_reporter(decision: RestoreTargets) -> ChangesFromHistory:
 
 def _make_still_running_change(decision: RestoreTargets, script_label: str) -> StepChange:
     description = f"{script_label} was started and may still be running"
-    if not isinstance(decision, QuorumDecision):
+    if decision.source.uses_snapshot:
         description += (
             f"; it moves manifests to {decision.moved_manifests} and the old data to {decision.previous_data}"
         )
@@ -111,7 +112,7 @@ def _iter_moves_from_progress(
     decision: RestoreTargets, progress: ScriptProgress, *, succeeded: bool
 ) -> Iterable[StepChange]:
     """Yield the moves that the script made. A move is certain only if the script's output shows it."""
-    if isinstance(decision, QuorumDecision):
+    if decision.source is RestoreSource.MEMBER_IN_PLACE:
         yield from list_script_changes(decision)
         return
     if succeeded or progress.old_data_moved:

@@ -6,14 +6,10 @@ skip a manifest that is gone. They only require that all have stopped before any
 
 from __future__ import annotations
 
-import posixpath
-from dataclasses import replace
-
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.sources.poll_scope import PollScope
-from etcdtui.openshift.releases import DISABLE_SCRIPT_NAME
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, HostJob, Step, StepContext
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
 from etcdtui.procedures.move_aside import build_move_command, describe_mounted_data
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import (
@@ -23,11 +19,9 @@ from etcdtui.procedures.restore.decision import (
 from etcdtui.procedures.restore.script_progress import (
     SLOW_STOP_ADVICE,
     get_usual_stop_seconds,
-    make_script_watcher,
 )
 from etcdtui.procedures.restore.steps.moved_files import (
     make_data_move_change,
-    make_disable_etcd_reporter,
     make_manifest_move_change,
 )
 from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
@@ -48,14 +42,12 @@ EMPTY_DATA_DIR_REASON = "A new member must start with an empty data directory."
 
 
 def make_confirm_off_steps(decision: RestoreTargets) -> tuple[Step, ...]:
-    """Return the steps in which the user confirms that the unreachable hosts are powered off."""
+    """Return the step, if any, in which the user confirms that the unreachable hosts are powered off."""
     hosts = [node.host for node in decision.powered_off_others]
-    if hosts and decision.merges_questions:
-        return (_make_confirm_off_step(*hosts),)
-    return tuple(map(_make_confirm_off_step, hosts))
+    return (make_confirm_off_step(*hosts),) if hosts else ()
 
 
-def _make_confirm_off_step(*hosts: str) -> Step:
+def make_confirm_off_step(*hosts: str) -> Step:
     names = join_with_and(hosts)
     if len(hosts) == 1:
         subject = f"{names} is"
@@ -86,24 +78,6 @@ def make_start_confirmation_step(title: str, explanation: str, gate: Gate) -> St
     return Step(key=step_keys.CONFIRMATION, title=title, explanation=explanation, gate=gate, skippable=False)
 
 
-def make_confirm_stop_step(decision: RestoreTargets) -> Step:
-    """Return the confirmation before anything is stopped, even if only on the recovery host."""
-    components = "etcd, and with it the API," if decision.etcd_only else "etcd and the API"
-    cluster_name = decision.cluster
-    if decision.may_have_had_quorum:
-        explanation = f"{cluster_name} will be down until the restore is complete."
-    else:
-        explanation = f"{cluster_name} has already lost quorum."
-    gate = Gate(
-        GateKind.PHRASE,
-        decision.cluster_label,
-        f"Stop {components} on {format_affected_hosts(decision)}? All data is kept.",
-        facts=(("Down", f"until {decision.description} is done"),),
-        action="Stop etcd",
-    )
-    return make_start_confirmation_step(f"Confirm stopping {decision.cluster_label}", explanation, gate)
-
-
 def estimate_stop_seconds(decision: RestoreTargets) -> float:
     """Return how long it usually takes to stop all hosts."""
     return ESTIMATED_STOP_SECONDS_BY_POD[_get_slowest_pod(decision)]
@@ -124,7 +98,7 @@ def make_stop_pods_steps(decision: RestoreTargets) -> tuple[Step, ...]:
 
 
 def make_wait_for_stop_step(decision: RestoreTargets, later_step_key: str) -> Step:
-    """Return the wait for all pods. A run of an earlier release that is past the later step has waited."""
+    """Return the wait for all pods. A run of an earlier etcdtui that is past the later step has waited."""
     pod = _get_slowest_pod(decision)
     return Step(
         key=step_keys.PODS_STOPPED,
@@ -187,7 +161,7 @@ def _make_stop_pod_step(decision: RestoreTargets, node: ControlPlaneNode, pod: s
     installer_checks = (check_no_installer(decision, node),) if pod == "etcd" else ()
     destination = decision.get_moved_manifest_path(node, pod)
     is_moved = check_manifest_moved(decision, node, pod)
-    step = Step(
+    return Step(
         key=step_keys.name_pod_stop(node.host, pod),
         title=f"Stop {pod} on {node.host}",
         explanation="The kubelet stops a pod whose manifest is moved away.",
@@ -200,23 +174,4 @@ def _make_stop_pod_step(decision: RestoreTargets, node: ControlPlaneNode, pod: s
         skippable=False,
         estimate=1.0,
         changes=(make_manifest_move_change(node, pod, destination),),
-    )
-    return _use_disable_script(step, decision, node) if node.disabled else step
-
-
-def _use_disable_script(step: Step, decision: RestoreTargets, node: ControlPlaneNode) -> Step:
-    """Runs of earlier releases use this script, which moves the manifest and then waits for that one host."""
-    layout, moved_manifest = node.layout, decision.get_moved_manifest_path(node, "etcd")
-    script = posixpath.join(posixpath.dirname(layout.resolve(layout.restore_script)), DISABLE_SCRIPT_NAME)
-    undo_advice = f"To undo it: sudo mv {node.disabled_manifest} {node.get_manifest_path('etcd')}"
-    watch = make_script_watcher(decision, node, DISABLE_SCRIPT_NAME, undo_advice)
-    change = make_manifest_move_change(
-        node, "etcd", node.disabled_manifest, earlier_destination=moved_manifest
-    )
-    return replace(
-        step,
-        action=HostJob((*layout.sudo, script), directory=layout.resolve(layout.jobs), watch=watch),
-        cancel_note=f"The script stops. {undo_advice}",
-        changes=(change,),
-        derive_changes=make_disable_etcd_reporter(node, moved_manifest),
     )

@@ -39,6 +39,7 @@ from etcdtui.procedures.restore.chosen_backup import (
     locate_local_backup,
 )
 from etcdtui.procedures.restore.decision import ChosenBackup, OldFile, RestoreDecision
+from etcdtui.procedures.restore.questions import LossQuestion
 from etcdtui.procedures.restore.revision_bump import build_restore_command
 from etcdtui.procedures.restore.script_output import advise_new_plan
 from etcdtui.procedures.restore.steps import database_copies
@@ -80,7 +81,7 @@ def make_verify_survivor_steps(decision: RestoreDecision) -> tuple[Step, ...]:
 
 
 def _delivers_after_stop(decision: RestoreDecision) -> bool:
-    """A run of an earlier release has no first copy on the host, and would have to upload it."""
+    """A run of an earlier etcdtui has no first copy on the host, and would have to upload it."""
     return not (decision.stops_all_pods_first or decision.moved_database)
 
 
@@ -101,13 +102,12 @@ def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     after_copy = [] if decision.moved_database else [verify_step]
     if _delivers_after_stop(decision):
         after_copy.append(make_deliver_step(decision))
-    gate = _make_gate(decision, decision.lost, f"revision {format_number(decision.revision)}")
-    return tuple(
-        replace(step, gate=gate, make_gate=_make_current_gate(decision))
-        if step.key == step_keys.SCRIPT
-        else step
-        for step in make_restore_script_steps(decision, *after_copy)
-    )
+    return make_restore_script_steps(decision, make_survivor_question(decision), *after_copy)
+
+
+def make_survivor_question(decision: RestoreDecision) -> LossQuestion:
+    gate = _make_gate(decision, decision.lost, f"revision {format_number(decision.planned_revision)}")
+    return LossQuestion(gate, _make_current_gate(decision))
 
 
 def _make_gate(decision: RestoreDecision, lost: str, data: str, warning: str = "") -> Gate:
@@ -160,7 +160,7 @@ def _verify_current_data(context: StepContext, report: Reporter, decision: Resto
         problem = packing.facts.get(WARNING_FACT) or error.message
         return CheckResult(False, f"The restore needs the static pods' files of {host}. {problem} {advice}")
     backup = database_copies.describe_collected_backup(decision.backup, facts, directory)
-    result = _report_snapshot(backup, directory, facts, decision.revision, advice)
+    result = _report_snapshot(backup, directory, facts, decision.planned_revision, advice)
     return replace(result, facts={**result.facts, POSITION_FACT: _read_position(context, host, path)})
 
 

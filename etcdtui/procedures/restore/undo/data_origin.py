@@ -4,20 +4,19 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from dataclasses import dataclass
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.storage.surviving_data import Survivor, is_same_cluster
-from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.procedure import StepContext
 from etcdtui.procedures.journal.reader import RunRecord
+from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.restore import step_keys
-from etcdtui.procedures.restore.change_report import RESTORE_AND_UNDO_KINDS, has_changes_to_undo
+from etcdtui.procedures.restore.change_report import has_changes_to_undo
 from etcdtui.procedures.restore.decision import UNDO_KIND, RestoreTargets
 from etcdtui.procedures.restore.earlier_runs import (
     find_highest_recorded_revision,
@@ -27,26 +26,12 @@ from etcdtui.procedures.restore.earlier_runs import (
 from etcdtui.procedures.restore.script_output import may_have_started_etcd
 from etcdtui.procedures.restore.step_facts import get_safety_copy, get_started_etcd
 from etcdtui.procedures.restore.surveying.survey import Survey
+from etcdtui.procedures.restore.undo.undo_decision import DataOrigin, UndoDecision
 from etcdtui.procedures.states import Ending
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 MIN_IDLE_SECONDS = 1800.0  # in which somebody else can have restored the cluster unnoticed
 _RESTORE_DIRECTORY_PATTERN = re.compile(r"-(?:before|restore)-(\d{8}-\d{6})/")
-
-
-@dataclass(frozen=True, slots=True)
-class DataOrigin:
-    """How to recognise the etcd that a restore started. ``doubt`` is a warning if that is not certain."""
-
-    cluster_id: int | None = None
-    old_members: tuple[int, ...] = ()  # may have come back beside an unfinished restore
-    doubt: str = ""
-
-    def is_running(self, view: ClusterView) -> bool | None:
-        """Return None if that is unknown. A member without a leader may be left over from any time."""
-        statuses = (endpoint.status.get_if_fresh(view.now, endpoint.max_age) for endpoint in view.endpoints)
-        ids = {s.cluster_id for s in statuses if s and s.leader_id and s.member_id not in self.old_members}
-        return self.cluster_id in ids if ids and self.cluster_id else None
 
 
 def require_restored_data(
@@ -134,10 +119,10 @@ def _list_later_data(
 def _list_recorded_stamps(runs: Sequence[RunRecord]) -> set[str]:
     stamps = set()
     for run in runs:
-        if run.kind in RESTORE_AND_UNDO_KINDS and (decision := read_decision(run)):
-            stamps.add(decision.stamp)
-            if run.kind == UNDO_KIND:
-                stamps.add((decision.second_restore or decision.undo).stamp)
+        if run.kind in RESTORE_KINDS and (restore := read_decision(run, RestoreTargets)):
+            stamps.add(restore.stamp)
+        elif run.kind == UNDO_KIND and (undo := read_decision(run, UndoDecision)):
+            stamps |= {undo.stamp, (undo.second_restore or undo.undo).stamp}
     return stamps
 
 

@@ -12,7 +12,6 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.storage.surviving_data import DataPosition, Survivor, is_same_cluster
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
-from etcdtui.procedures.engine.jobs.unfinished_jobs import UnfinishedJob
 from etcdtui.procedures.engine.procedure import ClusterAccess
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
@@ -23,34 +22,9 @@ from etcdtui.procedures.restore.surveying.databases import (
     read_current_database,
     read_database,
 )
+from etcdtui.procedures.restore.undo.undo_decision import UndoParameters
 from etcdtui.procedures.restore.undo.undo_gate import UndoOutlook, describe_move_back
 from etcdtui.text import join_with_and
-
-
-@dataclass(frozen=True, slots=True)
-class UndoParameters:
-    """What an undo needs to know besides the restore's decision.
-
-    ``stamp`` becomes part of the names of newly moved files. ``ran`` is whether the restore's script started,
-    and ``since`` when, in epoch seconds. ``open`` lists the restore's jobs without a recorded end, and
-    ``bare`` the hosts that have no old data. ``beside`` is as in RestoreTargets, or None in older records.
-    """
-
-    stamp: str
-    ran: bool
-    since: float = 0.0
-    open: tuple[UnfinishedJob, ...] = ()
-    bare: tuple[str, ...] = ()
-    beside: tuple[str, ...] | None = None
-    failed_before_etcd: bool = False  # every attempt of the script ended before it could start etcd
-    has_quorum: bool = False  # when the undo was planned
-    was_restore_finished: bool = False
-    started_at: float = 0.0  # of the restore; 0 in older records
-    owner: str = ""  # who ran the restore
-
-    @property
-    def may_have_started_etcd(self) -> bool:
-        return self.ran and not self.failed_before_etcd
 
 
 @dataclass(frozen=True, slots=True)

@@ -7,7 +7,7 @@ revision, so the old data is restored like a backup.
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
@@ -58,7 +58,6 @@ from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
 from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.surveying.survey import survey_hosts
 from etcdtui.procedures.restore.undo.data_origin import (
-    DataOrigin,
     check_not_restored_again,
     has_been_idle,
     require_restored_data,
@@ -68,11 +67,8 @@ from etcdtui.procedures.restore.undo.undo_by_restore import (
     find_old_data,
     iter_kept_data_locations,
 )
-from etcdtui.procedures.restore.undo.undo_files import (
-    UndoParameters,
-    check_data_is_of_one_cluster,
-    locate_moved_files,
-)
+from etcdtui.procedures.restore.undo.undo_decision import UndoDecision, UndoParameters
+from etcdtui.procedures.restore.undo.undo_files import check_data_is_of_one_cluster, locate_moved_files
 from etcdtui.procedures.restore.undo.undo_gate import (
     UndoOutlook,
     add_restore_age,
@@ -87,28 +83,6 @@ from etcdtui.text import sanitize
 
 KIND = UNDO_KIND
 _WAIT_FOR_SCRIPT_HINT = "Resume that run until its result is known, then undo it."
-
-
-@dataclass(frozen=True, slots=True)
-class UndoDecision:
-    """The undo's parameters, and the decision of the restore or quorum restore that it undoes."""
-
-    undo: UndoParameters
-    restore: RestoreDecision | None = None
-    quorum: QuorumDecision | None = None
-    second_restore: RestoreDecision | None = None  # None if the files are moved back
-    data_origin: DataOrigin = field(default_factory=DataOrigin)
-
-    @property
-    def undone_restore(self) -> RestoreTargets:
-        decision = self.restore or self.quorum
-        if decision is None:
-            raise ValueError("it names no restore")
-        return decision
-
-    @property
-    def stamp(self) -> str:
-        return self.undone_restore.stamp
 
 
 @dataclass(frozen=True, slots=True)
@@ -160,7 +134,8 @@ def _require_ended_restore(run: RunRecord, *, will_be_abandoned: bool) -> None:
 
 def _plan_undo(context: PlanContext, run: RunRecord) -> Procedure:
     cluster, procedure_id = context.cluster, context.make_run_id(KIND)
-    restore: RestoreDecision | QuorumDecision = rebuild_procedure(run).decision
+    restore = rebuild_procedure(run).decision
+    assert isinstance(restore, RestoreDecision | QuorumDecision)
     history = build_history(run.entries)
     if not _has_started_moving_files(make_steps_for_decision(restore), history):
         raise NotAllowed(
@@ -230,7 +205,7 @@ def _make_undo_parameters(
         failed_before_etcd=script.has_started and not may_have_started_etcd(script),
     )
     # With the same paths, this undo finds the files that an abandoned one has moved away.
-    for earlier in filter(None, map(read_decision, earlier_undos)):
+    for earlier in filter(None, (read_decision(run, UndoDecision) for run in earlier_undos)):
         return replace(undo, stamp=earlier.undo.stamp, beside=earlier.undo.beside)
     return undo
 
@@ -265,7 +240,7 @@ def _find_files_to_move_back(
 
 def _list_begun_restores(earlier_undos: Sequence[RunRecord]) -> list[RestoreDecision]:
     """List the second restores of abandoned undos that have moved anything."""
-    decisions = (read_decision(run) for run in earlier_undos if has_changes_to_undo(run))
+    decisions = (read_decision(run, UndoDecision) for run in earlier_undos if has_changes_to_undo(run))
     return [decision.second_restore for decision in decisions if decision and decision.second_restore]
 
 
@@ -277,11 +252,8 @@ def _list_other_data_locations(
     earlier_undos: Sequence[RunRecord],
 ) -> list[tuple[str, str]]:
     """List the hosts and directories to which other runs may have moved the data from before the restore."""
-    movers = [
-        decision
-        for decision in map(read_decision, list_abandoned_predecessors(run, context.list_runs()))
-        if decision
-    ]
+    predecessors = list_abandoned_predecessors(run, context.list_runs())
+    movers = [decision for earlier in predecessors if (decision := read_decision(earlier, RestoreTargets))]
     in_place = restore.stopped_nodes
     if undo.may_have_started_etcd:
         # An abandoned undo of an earlier version may have moved it back, without starting etcd yet.
@@ -310,9 +282,9 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         reason = "The restored etcd never started, so the old files are moved back. Nothing is deleted."
     else:
         outlook = describe_undo_by_restore(second_restore)
-        restarts = (*summarize_ovn_restart(second_restore), *summarize_client_restarts(second_restore))
-        summary = (*outlook.summary, *restarts)
         steps = _make_second_restore_steps(procedure_id, second_restore, outlook)
+        restarts = (*summarize_ovn_restart(steps), *summarize_client_restarts(second_restore))
+        summary = (*outlook.summary, *restarts)
         conditions = tuple(iter_restore_conditions(second_restore, steps))
         reason = "The old data is restored like a backup, so that etcd's revision does not go backwards."
     undo, origin = decision.undo, decision.data_origin

@@ -66,7 +66,7 @@ def test_restore_recorded_by_a_released_version_can_be_undone(record, tmp_path):
     lines = [json.dumps(line) for line in (record, *command_entries, *end_entries)]
     (tmp_path / "old.jsonl").write_text("\n".join(lines) + "\n", "utf-8")
     journal = Journal(tmp_path)
-    plan = make_move_back_plan(read_decision(journal.read_run("old")))
+    plan = make_move_back_plan(read_decision(journal.read_run("old"), object))
     moves_back = collect_undo_moves(plan.decision.undone_restore)
     assert moves
     for step in moves:

@@ -12,7 +12,8 @@ from etcdtui.openshift import watches
 from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, StepContext
 from etcdtui.procedures.restore.decision import RestoreTargets
-from etcdtui.procedures.restore.steps import report, run_script
+from etcdtui.procedures.restore.step_order import make_steps_for_decision
+from etcdtui.procedures.restore.steps import report
 from etcdtui.procedures.restore.steps.checks import final_checks, stale_watches
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_number
@@ -83,7 +84,7 @@ def test_writes_between_planning_and_stopping_are_counted_as_lost() -> None:
         FakeWatchApi([EXPIRED_EVENT], **BUMPED),
     )
     lost = f"{format_number(10_400 - 800)} revisions: everything written since {decision.backup.when}"
-    (step,) = [step for step in run_script.make_restore_script_steps(decision) if step.key == "restore"]
+    (step,) = [step for step in make_steps_for_decision(decision) if step.key == "begin"]
     assert step.make_gate is not None
     gate = step.make_gate(cast(StepContext, context))
     assert lost in gate.prompt and gate.phrase == decision.phrase

@@ -8,7 +8,7 @@ from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.engine.procedure import JobStatus
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.script_progress import make_script_watcher
-from etcdtui.procedures.restore.steps.run_script import make_restore_script_steps
+from etcdtui.procedures.restore.step_order import make_steps_for_decision
 from tests.support.procedures.fakes import (
     FAST_INTERVALS,
     FakeJobs,
@@ -73,7 +73,7 @@ def test_script_that_prints_nothing_for_minutes_raises_an_alarm_that_offers_undo
 
 
 def test_restore_step_has_a_watchdog(sandbox: RestoreSandbox) -> None:
-    (step,) = [s for s in make_restore_script_steps(sandbox.decision) if s.key == "restore"]
+    (step,) = [s for s in make_steps_for_decision(sandbox.decision) if s.key == "restore"]
     assert step.action.watch is not None
 
 

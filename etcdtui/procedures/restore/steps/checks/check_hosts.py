@@ -15,7 +15,7 @@ from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Step, StepContext
 from etcdtui.procedures.obstacle_checks import probe_members
 from etcdtui.procedures.restore import host_choice, revision_bump, step_keys
-from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreDecision, RestoreTargets
+from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
 from etcdtui.procedures.restore.host_obstacles import list_restore_obstacles
 from etcdtui.procedures.restore.surveying.host_state import read_restore_host_state
 from etcdtui.procedures.restore.surveying.survey import fetch_host_report, find_host_view
@@ -59,15 +59,15 @@ def check_recovery_host_ready(context: StepContext, decision: RestoreTargets) ->
     """Check that the recovery host has the planned scripts, its certificates and enough disk space."""
     host = find_host_view(context.view(), decision.recovery.host)
     host_report = fetch_host_report(context, host)
-    if isinstance(decision, RestoreDecision):
-        sizes = (decision.backup.snapshot.size, decision.backup.resources.size)
+    sizes = decision.file_sizes
+    if decision.source.uses_snapshot:
         has_script = revision_bump.is_bump_still_supported(decision, host_report)
         if context.get_step_history(step_keys.DELIVER).is_settled:
             host_report = _add_free_space(host_report, sum(sizes))
         if revision_bump.will_raise_snapshot(decision):
             host_report = _add_free_space(host_report, -(sizes[0] + host_choice.WAL_BYTES))
     else:
-        sizes, has_script = (0, 0), can_restore_quorum(host_report)
+        has_script = can_restore_quorum(host_report)
     try:
         script = host_choice.require_runnable_script(context.view(), host, host_report, sizes)
     except NotAllowed as exc:

@@ -26,7 +26,6 @@ from etcdtui.procedures.engine.procedure import (
     INCOMPLETE_FACT,
     NEXT_STEPS_FACT,
     Check,
-    Gate,
     Goal,
     LocalWork,
     Reporter,
@@ -53,7 +52,6 @@ from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_w
 from etcdtui.procedures.restore.steps.nodes_ready import make_late_approval_step
 from etcdtui.procedures.restore.steps.restart_ovn import was_ovn_restarted
 from etcdtui.procedures.restore.steps.rollout import describe_operator_problem, get_expected_node_names
-from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.remote.runner import Runner
 from etcdtui.text import format_count, join_with_and, sanitize
@@ -71,7 +69,6 @@ def make_final_check_steps(decision: RestoreTargets, *, ends_run: bool = False) 
 
     With ``ends_run``, no report follows, so the last step's message lists the remaining tasks.
     """
-    make_gate = _make_restart_clients_gate(decision, ends_run=ends_run)
     return (
         make_late_approval_step(),
         Step(
@@ -103,7 +100,6 @@ def make_final_check_steps(decision: RestoreTargets, *, ends_run: bool = False) 
             title="Check for clients with stale watches",
             explanation="A client whose watch started before the restore may cache objects that "
             "no longer exist.",
-            make_gate=None if decision.merges_questions else make_gate,
             prechecks=(_report_watch_risk(decision, ends_run=ends_run),),
         ),
     )
@@ -288,26 +284,6 @@ def _report_watch_risk(context: StepContext, decision: RestoreTargets, *, ends_r
         message = f"{message} {describe_measured_outage(decision, context)}".strip()
         return CheckResult(True, message, report_remaining_tasks(decision, context))
     return CheckResult(True, f"{watch_risk.summary}: {watch_risk.explanation}.")
-
-
-@deferred
-def _make_restart_clients_gate(context: StepContext, decision: RestoreTargets, *, ends_run: bool) -> Gate:
-    """Return the gate that asks the user to restart clients, if their watches may be stale.
-
-    With ``ends_run``, the gate also says why, because no later message of the run will.
-    """
-    watch_risk = assess_stale_watches(decision, context)
-    if not watch_risk.clients_may_be_stale:
-        return Gate()
-    clients = list_clients_to_restart(decision, context)
-    client_rows = [(name.capitalize(), instructions) for name, instructions in clients.items()]
-    reason_rows = (("Why", f"{watch_risk.summary}: {watch_risk.explanation}"),) if ends_run else ()
-    return Gate(
-        GateKind.CONFIRM,
-        prompt="Restart these clients: they may still hold the state from before the restore.",
-        facts=(*client_rows, *reason_rows),
-        action="Done",
-    )
 
 
 def describe_missing_nodes(decision: RestoreTargets) -> str:

@@ -13,9 +13,8 @@ from etcdtui.model.advice.data_inventory import DataInventory, list_hosts
 from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import Gate, StepContext, keep_ages_current
-from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_backup
+from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_restored_revision
 from etcdtui.procedures.restore.decision import (
-    QuorumDecision,
     RestoreDecision,
     RestoreTargets,
 )
@@ -77,14 +76,13 @@ def ask_if_loss_grew(context: StepContext, decision: RestoreDecision) -> Gate:
 
 
 def _count_planned_revisions(decision: RestoreTargets) -> int:
-    assert isinstance(decision, RestoreDecision | QuorumDecision)
-    return max(0, decision.highest_revision - decision.revision)
+    return max(0, decision.highest_revision - decision.planned_revision)
 
 
 def _count_lost_revisions(context: StepContext, decision: RestoreTargets, data: DataInventory) -> int:
     """Return how far the data that is kept is behind the newest, now that all hosts are stopped."""
-    if isinstance(decision, RestoreDecision):
-        return max(0, data.highest_stored_revision - get_backup(decision, context).revision)
+    if decision.source.uses_snapshot:
+        return max(0, data.highest_stored_revision - get_restored_revision(decision, context))
     survivor = next(member for member in data.members if member.host == decision.recovery.host)
     # The script's own check refuses a survivor that cannot be read.
     return max(0, data.highest_stored_revision - (survivor.revision or decision.highest_revision))

@@ -12,7 +12,7 @@ from etcdtui.openshift.watches import WatchResult
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import WARNING_FACT, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.restore import step_keys
-from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_backup
+from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_restored_revision
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.revision_bump import MIN_REVISION_MARGIN
 from etcdtui.procedures.restore.step_facts import get_safety_copy, get_started_etcd
@@ -84,8 +84,8 @@ def assess_stale_watches(decision: RestoreTargets, context: StepContext) -> Stal
     start_revision = get_started_etcd(context).revision
     copied_revision = get_safety_copy(context).revision
     highest_revision = get_highest_seen_revision(decision, context)
-    if isinstance(decision, RestoreDecision):
-        restored_revision = get_backup(decision, context).revision
+    if decision.source.uses_snapshot:
+        restored_revision = get_restored_revision(decision, context)
         nothing_lost = False
     else:  # A survivor's data is complete if it is the newest.
         restored_revision = copied_revision or decision.highest_revision

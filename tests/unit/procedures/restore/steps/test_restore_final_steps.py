@@ -275,7 +275,8 @@ def test_quorum_restore_reports_its_result_and_warns_about_reused_revisions() ->
     )
     assert decision.safety_copy in result.facts[NEXT_STEPS_FACT][-1]
     assert step.make_gate is None and "Restart clients" in result.facts[NEXT_STEPS_FACT][-2]
-    _, reason = evaluate_watchers_step(decision, context)
+    gate, _ = evaluate_watchers_step(decision, context)
+    reason = dict(gate.facts)["Why"]
     assert "new writes may reuse old revisions" in reason and "not raised" not in reason
 
 
