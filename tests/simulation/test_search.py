@@ -31,6 +31,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "guard off after a repair that takes no lock": "replace-external,4.19,3,api,resume,8420236,"
+    "backups=local,saved=outdated,faults=lasting,leaves=unattended,at=201,hours=336,"
+    "later=filling-disk,returns=colleague,slow-learner,skips",
     "undo as the only next step": "enter-outage,4.19,3,ssh,resume,8411156,login=none,saved=none,"
     "faults=lasting,lagging,garbled,clock-drifts:3:0:planning:running:0,"
     "read-errors:2:0:planning:running:0,host-off:1:606:change:paused:0",

@@ -68,9 +68,7 @@ class Trait(Flag):
     MAY_FOLLOW_SLOWNESS = auto()  # a slow member or host can cause it, and then comes first
 
     # What its repair needs
-    CURE_LEAVES_ETCD = (
-        auto()
-    )  # it touches no manifest, data or member, so it undoes no restore or replacement
+    CURE_LEAVES_ETCD = auto()  # it touches no manifest, data or member, so it undoes no open run
     NEEDS_SSH = auto()  # a debug pod needs a working kubelet, and planning does not create one
     NEEDS_KUBELET = auto()  # the repair stops or restarts etcd
     HAS_MANUAL_REPAIR = auto()  # the manual has a way that works while the planned one is blocked

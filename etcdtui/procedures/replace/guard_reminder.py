@@ -17,6 +17,7 @@ from etcdtui.model.cluster.view import API_MAX_AGE_SECONDS, ClusterView
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
+from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.replace.decision import Replacement
@@ -179,11 +180,9 @@ def find_reminders_after_runs(runs: Iterable[RunRecord], view: ClusterView) -> t
 
     The owner of a run whose lock was broken or borrowed may never return. Those who only watch get a finding.
     """
-    recent = [entry for run in runs for entry in run.entries if view.now - entry.at < RECENT_RUN_SECONDS]
-    has_changed_cluster = any(entry.kind == "lock" for entry in recent)
-    is_view_outdated = any(
-        _is_guard_enabled_entry(entry) and view.now - entry.at < API_MAX_AGE_SECONDS for entry in recent
-    )
+    recent = [run for run in runs if view.now - run.updated_at < RECENT_RUN_SECONDS]
+    has_changed_cluster = any(run.kind in KINDS and KINDS[run.kind].writes for run in recent)
+    is_view_outdated = any(_has_enabled_guard_since(run, view.now - API_MAX_AGE_SECONDS) for run in recent)
     return find_external_reminders(view) if has_changed_cluster and not is_view_outdated else ()
 
 
