@@ -134,8 +134,9 @@ class SimulatedCluster:
             self._step()
 
     def _step(self):
+        is_api_up = self.api.is_up
         for host in self.hosts.values():
-            host.run_kubelet()
+            host.run_kubelet(is_api_up)
         self.etcd.step()
         if self.etcd.quorum:
             self.last_agreed_state = self.etcd.quorum.state

@@ -10,7 +10,6 @@ import tarfile
 import time
 from dataclasses import replace
 
-from etcdtui.lab.metadata import format_timestamp
 from etcdtui.model.cluster.etcd_versions import supports_revision_bump
 from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.procedures import move_aside
@@ -249,17 +248,6 @@ def set_pod_label(shell, path, label):
         return _fail_to_read(shell, path)
     shell.files[path] = replace(shell.files[path], edited_label=int(label))
     return 0
-
-
-@imitates("restore/pod_start")
-def print_pod_start(shell, manifest):
-    host, pod = shell.host, shell.host.pods.get("etcd")
-    if manifest not in shell.files or not host.is_runtime_up:
-        return 1
-    # Manifests have no time here. One that the kubelet has not acted on counts as new.
-    written_at = pod.started_at if pod and pod.manifest == shell.files[manifest] else shell.cluster.now
-    started = [f"started {format_timestamp(host.etcd.started_at)}"] if host.etcd else []
-    return _print_state(shell, [f"written {int(written_at)}", *started])
 
 
 @imitates("restore/raise_snapshot")

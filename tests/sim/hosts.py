@@ -19,6 +19,7 @@ STOP_SECONDS = {
     "kube-scheduler": 15.0,
 }
 FIRST_BACKOFF_SECONDS, MAX_BACKOFF_SECONDS = 10.0, 300.0
+KUBELET_START_SECONDS = 22.0  # without an API, it first tries twice to read its Node
 SHORT_RUN_SECONDS = 60.0  # of an etcd that is stopped again and again
 KEPT_REVISIONS = 5
 GIB = 1 << 30
@@ -79,6 +80,9 @@ class Host:
         self.running_etcdctl_count = 0  # processes of the host's own copy, which cannot be written meanwhile
         self.must_register = True  # a kubelet creates its Node only when it starts
         self.kubelet_certificates = set()  # their signers
+        self.kubelet_started_at, self.has_reached_api = self.booted_at, True
+        self._pod_workers = {}  # the manifest for which this kubelet has started a pod of each name
+        self._manifest_times = {}  # by pod: its manifest, and when that was first seen
         # Faults
         self.kubelet = "active"
         self.is_runtime_up = True
@@ -160,6 +164,18 @@ class Host:
 
     def start_kubelet(self):
         self.kubelet, self.must_register, self.kubelet_waits_until = "active", True, 0.0
+        self.read_manifest_times()
+        self.kubelet_started_at, self.has_reached_api = self._scheduler.now(), False
+        self._pod_workers = {name: pod.manifest for name, pod in self.pods.items() if self._is_wanted(name)}
+
+    def read_manifest_times(self):
+        known, now = self._manifest_times, self._scheduler.now()
+        for name, path in MANIFESTS.items():
+            if (manifest := self.files.get(path)) is None:
+                known.pop(name, None)
+            elif name not in known or known[name][0] is not manifest:
+                known[name] = (manifest, now)
+        return {name: time for name, (_, time) in known.items()}
 
     def end_etcd(self, exit_code, last_line=""):
         if self.is_etcd_running:
@@ -184,12 +200,18 @@ class Host:
             self.etcd_installed_at = self._scheduler.now()
             self.files.update({path: Manifest(revision, kind) for kind, path in RESTORE_PODS.items()})
 
-    def run_kubelet(self):
+    def run_kubelet(self, is_api_up):
+        """Until it reaches the API, it stops no pod (deletePod) and frees no name (allowStaticPodStart)."""
+        self.has_reached_api |= is_api_up and not self.is_partitioned
+        self.read_manifest_times()
         now, can_start_pods = self._scheduler.now(), self.can_start_pods
         for name, path in MANIFESTS.items():
             pod, manifest = self.pods.get(name), self.files.get(path)
             if pod is None:
                 is_waiting = name == "etcd" and now < self.kubelet_waits_until
+                if not self.has_reached_api:
+                    is_name_taken = self._pod_workers.get(name, manifest) != manifest
+                    is_waiting |= is_name_taken or now < self.kubelet_started_at + KUBELET_START_SECONDS
                 if manifest is not None and can_start_pods and not is_waiting:
                     self.start_pod(name, now)
             elif name == "etcd" and self.has_stray_etcd:
@@ -200,16 +222,25 @@ class Host:
             elif pod.stops_at is not None:
                 if now >= pod.stops_at:
                     self._remove_pod(name)
-            elif pod.manifest is not manifest and pod.manifest != manifest and can_start_pods:
-                if name == "etcd" and self.is_etcd_working:
-                    self.etcd.signalled_at = now
-                pod.stops_at = now + STOP_SECONDS[name]
-        if can_start_pods and "etcd" in self.pods and self.pods["etcd"].stops_at is None:
+            elif not self._is_wanted(name) and can_start_pods and self.has_reached_api:
+                self.stop_pod(name)
+        if can_start_pods and self._is_wanted("etcd") and self.pods["etcd"].stops_at is None:
             if self.restart_exit_code is not None:
                 self._end_short_run(now)
             self._restart_etcd_after_backoff(now)
 
+    def _is_wanted(self, name):
+        pod, manifest = self.pods.get(name), self.files.get(MANIFESTS[name])
+        return pod is not None and (pod.manifest is manifest or pod.manifest == manifest)
+
+    def stop_pod(self, name):
+        pod, now = self.pods[name], self._scheduler.now()
+        if name == "etcd" and self.is_etcd_working:
+            self.etcd.signalled_at = now
+        pod.stops_at = pod.stops_at or now + STOP_SECONDS[name]
+
     def start_pod(self, name, now):
+        self._pod_workers[name] = self.files[MANIFESTS[name]]
         self.pods[name] = Pod(self.files[MANIFESTS[name]], now)
         if name == "etcd":
             self._start_etcd(now, attempt=0)

@@ -18,6 +18,7 @@ from tests.sim import (
     jobs,
     log_scripts,
     openshift_scripts,
+    pod_scripts,
     record_scripts,
 )
 from tests.sim.etcdctl import run_etcdctl
@@ -27,6 +28,7 @@ from tests.sim.scheduler import Killed
 SCRIPTS = (
     host_scripts.SCRIPTS
     | jobs.SCRIPTS
+    | pod_scripts.SCRIPTS
     | api_scripts.SCRIPTS
     | api_pods.SCRIPTS
     | log_scripts.SCRIPTS

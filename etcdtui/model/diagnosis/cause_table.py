@@ -170,8 +170,7 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         | Trait.HIDDEN_RISK
         | Trait.PREVENTS_RESTART
         | Trait.COMES_FIRST
-        | Trait.NEEDS_SSH
-        | Trait.HOLDS_PODS,
+        | Trait.NEEDS_SSH,
     ),
     "KUBELET_FAILING": CauseInfo(
         RecommendedAction.REPAIR,

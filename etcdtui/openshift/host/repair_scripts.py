@@ -12,7 +12,6 @@ from etcdtui.shell import load_script
 STATE_SCRIPT = load_script("repair/host_state")
 _RESTORE_MANIFEST_SCRIPT = load_script("repair/restore_manifest")
 MANIFEST = "etcd-pod.yaml"
-UNIT = "kubelet.service"
 SHORT_ID_LENGTH = 13  # characters of a container ID, as crictl lists it
 # A container gets time to exit by itself, but a frozen process cannot use it.
 STOP_GRACE_SECONDS, FROZEN_STOP_GRACE_SECONDS = 30, 1
@@ -89,14 +88,6 @@ def parse_state(lines: tuple[str, ...]) -> StaticPodState:
         container=next(iter(sections.get("container", ())), ""),
         candidates=tuple(manifests),
     )
-
-
-def build_start_kubelet_command(layout: Layout, *, running: bool) -> tuple[str, ...]:
-    """Return the command that starts the kubelet.
-
-    A kubelet that is running but starts nothing is restarted, which does not affect containers.
-    """
-    return (*layout.sudo, "systemctl", "restart" if running else "start", UNIT)
 
 
 def build_stop_container_command(layout: Layout, container: str, *, frozen: bool) -> tuple[str, ...]:

@@ -14,6 +14,7 @@ from etcdtui.model.cluster.storage.surviving_data import is_same_cluster
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.host import repair_scripts
+from etcdtui.openshift.host.static_pod_state import build_start_kubelet_command
 from etcdtui.openshift.operators import parse_rollout
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
@@ -24,6 +25,7 @@ from etcdtui.procedures.engine.procedure import (
     Gate,
     Goal,
     HostCommand,
+    LocalWork,
     Step,
     StepContext,
     pass_with_warnings,
@@ -38,8 +40,10 @@ from etcdtui.procedures.restore.surveying.databases import (
     read_database,
 )
 from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.static_pods import PodTarget, replace_pods
 
 CONTAINER_START_TIMEOUT = 120.0  # seconds; long, because the host is slow to release etcd's ports
+POD_STEP_KEY = "start pod"
 
 
 # -- the kubelet
@@ -49,9 +53,7 @@ def decide_kubelet_start(
     cluster: ClusterAccess, probe: MemberProbeResult, decision: RepairDecision
 ) -> RepairDecision:
     stopped = probe.own_host is not None and probe.own_host.kubelet in ("inactive", "failed")
-    return replace(
-        decision, argv=repair_scripts.build_start_kubelet_command(decision.layout, running=not stopped)
-    )
+    return replace(decision, argv=build_start_kubelet_command(decision.layout, running=not stopped))
 
 
 def make_kubelet_steps(decision: RepairDecision) -> tuple[Step, ...]:
@@ -151,7 +153,8 @@ def _make_pruned_revision_error(host: str, source: str) -> NotAllowed:
 
 def make_manifest_conditions(decision: RepairDecision, keys: frozenset[str]) -> tuple[Condition, ...]:
     return (
-        *member_checks.make_common_conditions(decision, keys),
+        member_checks.make_risk_condition(decision, keys),
+        member_checks.make_cause_condition(decision, keys - {POD_STEP_KEY}),
         Condition("revision is installed", _check_revision_installed(decision), keys),
         Condition("member is listed", member_checks.check_still_member(decision), keys),
     )
@@ -212,7 +215,28 @@ def make_manifest_steps(decision: RepairDecision) -> tuple[Step, ...]:
             "etcd's static pod manifest was copied back", planned="etcd's static pod manifest is back"
         ),
     )
-    return (replace(step, prechecks=(_check_data_is_not_restored(decision),)),)
+    step = replace(step, prechecks=(_check_data_is_not_restored(decision),))
+    if decision.listed:  # with quorum, the kubelet has the API
+        return (step,)
+    pod_step = Step(
+        key=POD_STEP_KEY,
+        title=f"Restart the kubelet on {decision.host}",
+        explanation="Without the API, it may not start the pod. Containers that are left of the former pod "
+        "are stopped first.",
+        action=LocalWork(
+            replace_pods([PodTarget(decision.host, decision.layout)]),
+            build_start_kubelet_command(decision.layout, running=True),
+        ),
+        host=decision.host,
+        skip_if=step.already_done,
+        goal=step.goal,
+        estimate=30.0,
+        changes=(
+            StepChange("its kubelet was restarted", host=decision.host, planned="etcd's pod is running"),
+        ),
+        added_on_resume=True,
+    )
+    return replace(step, goal=None, estimate=0.0), pod_step
 
 
 @precheck(Refusal.OTHER_CLUSTER)

@@ -91,7 +91,9 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
             "loss", check_loss_accepted(decision), frozenset({step_keys.SCRIPT}), reconfirm=reconfirm
         )
     after_script = select_steps(steps, after=step_keys.SCRIPT)
-    pod_starts = after_script.intersection((step_keys.START_RESTORE_POD, step_keys.START_USUAL_POD))
+    pod_starts = after_script.intersection(
+        (step_keys.START_RESTORE_POD, step_keys.STOP_RESTORE_POD, step_keys.START_USUAL_POD)
+    )
     yield Condition("manifest in place", check_etcd_manifest_exists(decision), pod_starts)
     after_script -= pod_starts
     yield Condition("restored etcd runs", check_restored_etcd_runs(decision), after_script, may_recover=True)

@@ -56,8 +56,9 @@ from etcdtui.procedures.restore.steps.save_resources import make_save_resources_
 from etcdtui.procedures.restore.steps.stop_hosts import (
     make_confirm_off_steps,
     make_move_data_step,
+    make_start_kubelets_step,
+    make_stop_containers_step,
     make_stop_pods_steps,
-    make_wait_for_stop_step,
 )
 from etcdtui.procedures.restore.steps.survivor_data import (
     make_survivor_question,
@@ -147,7 +148,8 @@ def _make_stop_phase(decision: RestoreTargets, question: LossQuestion) -> Iterat
         *make_stop_pods_steps(decision),
         *make_pod_label_steps(decision),
         *(read_caches if decision.etcd_only else ()),
-        make_wait_for_stop_step(decision, step_keys.SAFETY_COPY),
+        make_start_kubelets_step(decision),
+        make_stop_containers_step(decision, step_keys.SAFETY_COPY),
         *(make_move_data_step(decision, node) for node in decision.reachable_others),
     )
 

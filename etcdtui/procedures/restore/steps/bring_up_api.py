@@ -19,11 +19,11 @@ from etcdtui.procedures.restore.steps.checks.check_keys import make_compare_keys
 from etcdtui.procedures.restore.steps.missing_manifests import list_unstarted_pods, make_start_pods_step
 from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
 from etcdtui.procedures.restore.steps.pod_start import (
-    KUBELET_RESTART_TIMEOUT,
     USUAL_START_SECONDS,
     make_etcd_start_goal,
 )
 from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check, read_restore_host_state
+from etcdtui.procedures.static_pods import KUBELET_RESTART_TIMEOUT
 from etcdtui.text import sanitize
 
 API_START_TIMEOUT = 900.0  # seconds

@@ -1,6 +1,6 @@
 """Stops the pods of all hosts and moves their data away; an unreachable host must be confirmed as off.
 
-All manifests are moved before any pod is waited for. OpenShift's scripts need no order among the pods, and
+All manifests are moved before any container is stopped. OpenShift's scripts need no order among the pods, and
 skip a manifest that is gone. They only require that all have stopped before any data is moved.
 """
 
@@ -8,8 +8,10 @@ from __future__ import annotations
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.sources.poll_scope import PollScope
+from etcdtui.openshift.host.static_pod_state import build_start_kubelet_command
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
-from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Step, StepContext
+from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, LocalWork, Step, StepContext
 from etcdtui.procedures.move_aside import build_move_command, describe_mounted_data
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import (
@@ -18,7 +20,6 @@ from etcdtui.procedures.restore.decision import (
 )
 from etcdtui.procedures.restore.script_progress import (
     SLOW_STOP_ADVICE,
-    get_usual_stop_seconds,
 )
 from etcdtui.procedures.restore.steps.moved_files import (
     make_data_move_change,
@@ -33,11 +34,17 @@ from etcdtui.procedures.restore.surveying.host_state import (
     make_host_identity_check,
 )
 from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.static_pods import (
+    MANUAL_STOP_ARGV,
+    PodTarget,
+    check_no_kubelet_stopped,
+    start_stopped_kubelets,
+    stop_pods,
+)
 from etcdtui.text import join_with_and
 
 # etcd uses its whole grace period, and so does an API server without etcd. The other pods are quicker.
 ESTIMATED_STOP_SECONDS_BY_POD = {"etcd": 35.0, "kube-apiserver": 130.0}
-STOP_TIMEOUT_BY_POD = {"etcd": 120.0, "kube-apiserver": 300.0}
 EMPTY_DATA_DIR_REASON = "A new member must start with an empty data directory."
 
 
@@ -97,24 +104,52 @@ def make_stop_pods_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     )
 
 
-def make_wait_for_stop_step(decision: RestoreTargets, later_step_key: str) -> Step:
-    """Return the wait for all pods. A run of an earlier etcdtui that is past the later step has waited."""
-    pod = _get_slowest_pod(decision)
+def list_pod_targets(decision: RestoreTargets) -> list[PodTarget]:
+    return [
+        PodTarget(node.host, node.layout, decision.list_stopped_pods(node)) for node in decision.stopped_nodes
+    ]
+
+
+def make_start_kubelets_step(decision: RestoreTargets) -> Step:
+    """It follows the manifests' move, because somebody may have stopped a kubelet to keep its etcd down."""
+    targets = list_pod_targets(decision)
+    return Step(
+        key="start kubelets",
+        title="Start any stopped kubelet",
+        explanation="Each host needs it to run its new member. Without a manifest, it starts no etcd yet.",
+        action=LocalWork(
+            start_stopped_kubelets(targets),
+            build_start_kubelet_command(decision.recovery.layout, running=False),
+        ),
+        skip_if=check_no_kubelet_stopped(targets),
+        polls=PollScope.MEMBERS,
+        changes=(StepChange("stopped kubelets were started", planned="every kubelet is running"),),
+        added_later=True,
+    )
+
+
+def make_stop_containers_step(decision: RestoreTargets, later_step_key: str) -> Step:
+    """A run of an earlier etcdtui that is past the later step has waited for each pod by itself."""
     return Step(
         key=step_keys.PODS_STOPPED,
-        title="Wait for the pods to stop",
-        explanation="They stop on all hosts at the same time. No data is moved until then.",
+        title="Stop the pods' containers",
+        explanation="They stop on all hosts at the same time, with their grace period. No data is moved "
+        "until then.",
+        action=LocalWork(stop_pods(list_pod_targets(decision)), MANUAL_STOP_ARGV),
         skip_if=_check_step_settled(later_step_key),
+        polls=PollScope.MEMBERS,
         goal=Goal(
             check_pods_stopped(decision),
-            STOP_TIMEOUT_BY_POD[pod],
-            usual_seconds=get_usual_stop_seconds(pod),
             alternatives=SLOW_STOP_ADVICE.format(host="its host"),
             polls=PollScope.NOTHING,
         ),
         skippable=False,
         estimate=estimate_stop_seconds(decision),
+        changes=(
+            StepChange("the pods' containers were stopped", planned="the pods' containers are stopped"),
+        ),
         added_on_resume=True,
+        replaces=step_keys.PODS_STOPPED,  # which only waited for the kubelet
     )
 
 
@@ -164,7 +199,7 @@ def _make_stop_pod_step(decision: RestoreTargets, node: ControlPlaneNode, pod: s
     return Step(
         key=step_keys.name_pod_stop(node.host, pod),
         title=f"Stop {pod} on {node.host}",
-        explanation="The kubelet stops a pod whose manifest is moved away.",
+        explanation="Without its manifest, the kubelet does not start it again.",
         action=HostCommand(build_move_command(node.layout.sudo, node.get_manifest_path(pod), destination)),
         host=node.host,
         prechecks=(make_host_identity_check(node), *installer_checks),

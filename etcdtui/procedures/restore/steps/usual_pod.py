@@ -17,18 +17,24 @@ from etcdtui.model.obstacles.table import list_obstacles
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, precheck
-from etcdtui.procedures.engine.procedure import Goal, HostCommand, Step, StepContext, refuse_during_rollout
+from etcdtui.procedures.engine.procedure import (
+    HostCommand,
+    LocalWork,
+    Step,
+    StepContext,
+    refuse_during_rollout,
+)
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import QuorumDecision
-from etcdtui.procedures.restore.script_progress import SLOW_STOP_ADVICE
 from etcdtui.procedures.restore.steps.checks.check_etcd import find_recovery_etcd_access, read_restored_status
 from etcdtui.procedures.restore.steps.pod_start import (
     USUAL_START_SECONDS,
     make_etcd_start_goal,
     make_pod_start_step,
 )
-from etcdtui.procedures.restore.steps.stop_hosts import ESTIMATED_STOP_SECONDS_BY_POD, STOP_TIMEOUT_BY_POD
+from etcdtui.procedures.restore.steps.stop_hosts import ESTIMATED_STOP_SECONDS_BY_POD
 from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check, read_restore_host_state
+from etcdtui.procedures.static_pods import MANUAL_STOP_ARGV, PodTarget, stop_pods
 from etcdtui.shell import load_script
 
 
@@ -50,7 +56,12 @@ def make_usual_pod_steps(decision: QuorumDecision) -> tuple[Step, ...]:
         estimate=USUAL_START_SECONDS,
         added_on_resume=True,
     )
-    return _make_replace_step(decision), make_pod_start_step(decision, step_keys.START_USUAL_POD), wait_step
+    return (
+        _make_replace_step(decision),
+        _make_stop_step(decision),
+        make_pod_start_step(decision, step_keys.START_USUAL_POD),
+        wait_step,
+    )
 
 
 def _check_nothing_to_wait_for(context: StepContext) -> CheckResult:
@@ -77,14 +88,26 @@ def _make_replace_step(decision: QuorumDecision) -> Step:
         host=host,
         prechecks=(make_host_identity_check(node), _check_can_restart(decision)),
         already_done=_check_usual_pod_runs(decision),
-        goal=Goal(
-            _check_restore_pod_gone(decision),
-            STOP_TIMEOUT_BY_POD["etcd"],
-            alternatives=SLOW_STOP_ADVICE.format(host=host),
-            polls=PollScope.NOTHING,
-        ),
-        estimate=ESTIMATED_STOP_SECONDS_BY_POD["etcd"],
         changes=(StepChange("etcd runs in its usual pod", host=host),),
+        added_on_resume=True,
+    )
+
+
+def _make_stop_step(decision: QuorumDecision) -> Step:
+    node = decision.recovery
+    return Step(
+        key=step_keys.STOP_RESTORE_POD,
+        title=f"Stop the script's pod on {node.host}",
+        explanation="The kubelet would do that only after it has reached the API.",
+        action=LocalWork(stop_pods([PodTarget(node.host, node.layout)]), MANUAL_STOP_ARGV),
+        host=node.host,
+        skip_if=_check_nothing_to_stop(decision),
+        prechecks=(make_host_identity_check(node),),
+        polls=PollScope.NOTHING,
+        estimate=ESTIMATED_STOP_SECONDS_BY_POD["etcd"],
+        changes=(
+            StepChange("the script's pod was stopped", host=node.host, planned="the script's pod is stopped"),
+        ),
         added_on_resume=True,
     )
 
@@ -103,11 +126,13 @@ def _check_can_restart(context: StepContext, decision: QuorumDecision) -> CheckR
 
 
 @deferred
-def _check_restore_pod_gone(context: StepContext, decision: QuorumDecision) -> CheckResult:
+def _check_nothing_to_stop(context: StepContext, decision: QuorumDecision) -> CheckResult:
+    if (result := _check_nothing_to_wait_for(context)).allowed:
+        return result
     host = decision.recovery.host
     state = read_restore_host_state(decision, decision.recovery, context)
     if "etcdctl" in state.running_containers or (state.runtime_responded and not state.running_containers):
-        return CheckResult(True, f"The script's pod has stopped on {host}.")
+        return CheckResult(True, "it has already stopped.")
     return CheckResult(False, f"The script's pod has not stopped on {host} yet.")
 
 

@@ -20,10 +20,13 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.cluster.operators.open_items import describe_blocked_rollout
+from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.openshift.containers import ETCD_POD_FILTER
+from etcdtui.openshift.host.static_pod_state import build_start_kubelet_command
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.deferred import precheck
-from etcdtui.procedures.engine.procedure import Condition, Goal, Step, StepContext
+from etcdtui.procedures.engine.procedure import Condition, Goal, LocalWork, Step, StepContext
 from etcdtui.procedures.operator.goals import build_open_item_facts, check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.restore import step_keys
@@ -40,10 +43,11 @@ from etcdtui.procedures.restore.steps.move_back import (
 )
 from etcdtui.procedures.restore.steps.running_rollout import make_wait_for_rollout_step
 from etcdtui.procedures.restore.steps.stop_hosts import (
+    list_pod_targets,
     make_move_data_step,
     make_start_confirmation_step,
+    make_stop_containers_step,
     make_stop_pods_steps,
-    make_wait_for_stop_step,
 )
 from etcdtui.procedures.restore.surveying.host_state import (
     check_hosts_as_left,
@@ -56,6 +60,7 @@ from etcdtui.procedures.restore.undo.undo_files import (
     check_old_data_exists,
 )
 from etcdtui.procedures.restore.undo.undo_gate import make_current_undo_gate, make_undo_gate
+from etcdtui.procedures.static_pods import PodTarget, check_pods_started, read_pods, start_pods
 from etcdtui.text import join_with_and
 
 MOVE_RESTORED_DATA_REASON = "This makes way for the old data."
@@ -77,7 +82,7 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
             make_wait_for_rollout_step(targets),
             replace(confirm_step, make_gate=make_current_undo_gate(restore, outlook)),
             *make_stop_pods_steps(targets),
-            make_wait_for_stop_step(targets, step_keys.name_data_move(restore.recovery.host)),
+            make_stop_containers_step(targets, step_keys.name_data_move(restore.recovery.host)),
             *(make_move_data_step(targets, node, MOVE_RESTORED_DATA_REASON) for node in nodes),
         ),
         assign_phase(
@@ -92,6 +97,7 @@ def make_move_back_steps(files: MovedFiles) -> tuple[Step, ...]:
                 for node in nodes
                 for pod in restore.pods_to_stop
             ),
+            _make_pod_start_step(targets),
         ),
         assign_phase(
             "Check the old cluster",
@@ -192,6 +198,23 @@ def _make_move_manifest_back_step(files: MovedFiles, node: ControlPlaneNode, pod
     return replace(step, skip_if=check_unusable)
 
 
+def _make_pod_start_step(decision: RestoreTargets) -> Step:
+    targets = list_pod_targets(decision)
+    return Step(
+        key="start pods",
+        title="Restart the kubelets that are waiting",
+        explanation="Without the API, a kubelet may not start a pod whose manifest is back.",
+        action=LocalWork(
+            start_pods(targets), build_start_kubelet_command(decision.recovery.layout, running=True)
+        ),
+        skip_if=check_pods_started(targets),
+        polls=PollScope.NOTHING,
+        estimate=30.0,
+        changes=(StepChange("kubelets were restarted", planned="the kubelets have started the pods"),),
+        added_on_resume=True,
+    )
+
+
 def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
     """Check that the etcd operator has settled.
 
@@ -257,15 +280,20 @@ def make_wait_for_old_cluster_step(
             for node in nodes
             if not context.get_fact(step_keys.name_manifest_return(node.host), "not_needed")
         ]
-        names = join_with_and([node.host for node in started_nodes]) or "no host"
+        running_hosts, failure_note = [], ""
         for node in started_nodes:
             state = read_restore_host_state(restore, node, context)
-            if not state.has_data or "etcd" not in state.running_containers:
+            if state.has_data and "etcd" in state.running_containers:
+                running_hosts.append(node.host)
+            elif state.has_data and read_pods(context, PodTarget(node.host, node.layout)).has_exited("etcd"):
+                failure_note += f" etcd on {node.host} exits with its old data."  # as a damaged member does
+            else:
                 return CheckResult(False, f"etcd on {node.host} is not running yet.")
+        names = join_with_and(running_hosts) or "no host"
         return report_success(
             context,
             f"etcd is running on {names} with its old data. {restore.cluster} is as it was before the "
-            "restore, still without quorum.",
+            f"restore, still without quorum.{failure_note}",
             f"Restore quorum first: {format_key(WriteKey.RESTORE)} shows how",
         )
 

@@ -259,22 +259,3 @@ def test_usual_pod_takes_the_label_of_the_quorum_restore_pod(root, label):
     manifest = write_file(root / "manifests/etcd-pod.yaml", RESTORE_POD.replace("LABEL", f'"{label}"'))
     assert run_script("usual_pod", manifest, resources, usual).returncode == 0
     assert (manifest.read_text(), usual.read_text()) == (USUAL_POD.replace("LABEL", label), installed)
-
-
-@pytest.mark.parametrize(
-    ("listing", "started"),
-    [("printf 'new\\nold\\n'", ["started 2026-01-02T03:04:05.678Z"]), (":", []), ("exit 1", None)],
-    ids=["containers", "none", "no runtime"],
-)
-def test_start_of_the_newest_container_is_printed_only_if_the_runtime_answers(
-    root, tmp_path, listing, started
-):
-    inspection = '{\n  "status": {\n    "startedAt": "2026-01-02T03:04:05.678Z",\n'
-    crictl = f"#!/bin/sh\ncase $* in 'ps -a -q '*) {listing};; 'inspect new') echo '{inspection}';; esac\n"
-    write_file(tmp_path / "bin/crictl", crictl).chmod(0o700)
-    manifest = write_file(root / "etcd-pod.yaml")
-    os.utime(manifest, (1, 1))  # as after cp -p
-    if started is None:
-        assert run_script("pod_start", manifest).returncode == 1
-    else:
-        assert query("pod_start", manifest) == [f"written {int(manifest.stat().st_ctime)}", *started]

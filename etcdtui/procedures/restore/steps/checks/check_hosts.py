@@ -15,7 +15,7 @@ from etcdtui.procedures.engine.deferred import precheck
 from etcdtui.procedures.engine.procedure import Step, StepContext
 from etcdtui.procedures.obstacle_checks import probe_members
 from etcdtui.procedures.restore import host_choice, revision_bump, step_keys
-from etcdtui.procedures.restore.decision import ControlPlaneNode, RestoreTargets
+from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.host_obstacles import list_restore_obstacles
 from etcdtui.procedures.restore.surveying.host_state import read_restore_host_state
 from etcdtui.procedures.restore.surveying.survey import fetch_host_report, find_host_view
@@ -114,22 +114,18 @@ def check_no_new_host_fault(context: StepContext, decision: RestoreTargets) -> C
                 f"{name} could not be checked for faults. Nothing was stopped. Try again, or power it off "
                 "and plan again."
             )
-    for node in decision.stopped_nodes:
-        if node.host not in hosts.values() and not _can_control_pods(context, decision, node):
+    for node in decision.stopped_nodes:  # a host without a member has no diagnosis
+        if (
+            node.host not in hosts.values()
+            and not read_restore_host_state(decision, node, context).runtime_responded
+        ):
             return CheckResult(
                 False,
-                f"The kubelet or CRI-O on {node.host} is not running, so a restore could not stop and start "
+                f"CRI-O on {node.host} is not running, so a restore could not stop and start "
                 "its pods. Nothing was stopped. Power it off and plan again, or run there: "
-                "sudo systemctl start crio kubelet",
+                "sudo systemctl start crio",
             )
     return CheckResult(True, "No host has a new fault.")
-
-
-def _can_control_pods(context: StepContext, decision: RestoreTargets, node: ControlPlaneNode) -> bool:
-    """Ask the host itself, because one without a member has no diagnosis."""
-    argv = (*node.layout.sudo, "systemctl", "is-active", "kubelet.service")
-    is_kubelet_active = context.runner(node.host).run(argv, timeout=host_choice.HOST_TIMEOUT).ok
-    return is_kubelet_active and read_restore_host_state(decision, node, context).runtime_responded
 
 
 def _add_free_space(report: HostReport, backup_bytes: int) -> HostReport:

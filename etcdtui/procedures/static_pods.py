@@ -1,0 +1,232 @@
+"""Stops and starts static pods after their manifests were moved, for restores, undos and repairs.
+
+A kubelet that has not reached the API since its start stops no pod, and starts no other pod of that name. One
+that has lost the API first tries for minutes to delete the old mirror pod. So containers are stopped through
+the runtime, and the kubelet is restarted, which does not affect running containers.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial
+from typing import Final, TypeVar
+
+from etcdtui.errors import Unreachable
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.openshift.host.printed_values import group_by_keyword
+from etcdtui.openshift.host.static_pod_state import (
+    MAX_GRACE_SECONDS,
+    HostPods,
+    StaticContainer,
+    build_start_kubelet_command,
+    build_state_command,
+    build_stop_command,
+    parse_host_pods,
+)
+from etcdtui.openshift.paths import Layout
+from etcdtui.parallel import Failure, Value, call_for_each
+from etcdtui.procedures.engine.deferred import deferred, deferred_work
+from etcdtui.procedures.engine.procedure import ClusterAccess, Reporter, StepContext
+from etcdtui.procedures.host_query import query_host_state
+from etcdtui.remote.runner import CommandResult
+from etcdtui.text import join_with_and, sanitize
+
+QUERY_TIMEOUT = 30.0
+KUBELET_RESTART_TIMEOUT = 120.0
+# Without an API, a new kubelet starts its pods after about 22 s, or after a request of 34 s has timed out.
+KUBELET_START_SECONDS = 60.0
+MAX_KUBELET_RESTARTS = 2
+MAX_STOP_ROUNDS = 3  # the kubelet may have been starting a container as its manifest was moved
+POLL_INTERVAL = 1.0
+MANUAL_STOP_ARGV: Final = ("sudo", "crictl", "stop", "--timeout=GRACE_PERIOD", "CONTAINER_ID")
+FOUND_STARTED_FACT: Final = "found_started"
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True, slots=True)
+class PodTarget:
+    host: str
+    layout: Layout
+    pods: tuple[str, ...] = ("etcd",)
+
+
+def read_pods(context: ClusterAccess, target: PodTarget) -> HostPods:
+    """Raises Unreachable and its subclasses, also if the container runtime does not answer."""
+    lines = query_host_state(
+        context, target.host, build_state_command(target.layout, target.pods), timeout=QUERY_TIMEOUT
+    )
+    state = parse_host_pods(group_by_keyword(lines or ()))
+    if state is None:
+        raise Unreachable(
+            f"The containers on {target.host} could not be listed.",
+            "Check there that CRI-O is running: sudo systemctl status crio",
+        )
+    return state
+
+
+@deferred_work
+def stop_pods(context: StepContext, report: Reporter, targets: Sequence[PodTarget]) -> CheckResult:
+    """Stop the containers that have outlived their manifest, on all hosts at the same time.
+
+    If the kubelet is stopping one too, the runtime sends it no second signal.
+    """
+    outdated = _find_outdated_containers(context, targets)
+    results: dict[PodTarget, CommandResult] = {}
+    for _ in range(MAX_STOP_ROUNDS):
+        if not outdated:
+            break
+        report.check_before_change()
+        for target, containers in outdated.items():
+            seconds = max(container.grace_seconds for container in containers)
+            report.log(
+                f"Stopping {_format_names(containers)} on {target.host}, which takes up to {seconds} s"
+            )
+        commands = {
+            target: build_stop_command(target.layout, containers) for target, containers in outdated.items()
+        }
+        results = _run_commands(context, commands, MAX_GRACE_SECONDS + QUERY_TIMEOUT)
+        outdated = _find_outdated_containers(context, outdated)
+    for target, containers in outdated.items():
+        error = f": {sanitize(results[target].reason, 200)}" if results[target].stderr else ""
+        return CheckResult(
+            False,
+            f"{_format_names(containers)} could not be stopped on {target.host}{error}. "
+            "Try again. If that does not help, reboot the host first.",
+        )
+    return CheckResult(True, f"The pods have stopped on {_format_hosts(targets)}.")
+
+
+@deferred_work
+def start_pods(context: StepContext, report: Reporter, targets: Sequence[PodTarget]) -> CheckResult:
+    """Restart each kubelet that is not starting its pods. The caller then waits until they work."""
+    restarted: list[PodTarget] = []
+    for _ in range(MAX_KUBELET_RESTARTS):
+        _wait_for_new_kubelets(context, report, targets, restarted)
+        if restarted and not _find_unstarted(context, targets):
+            break
+        report.check_before_change()
+        waiting = list(_find_unstarted(context, targets))  # the checks may have taken long
+        if not waiting:
+            break
+        result = _start_kubelets(context, waiting, running=True)
+        if not result.allowed:
+            return result
+        report.log(f"{result.reason} It usually starts the pods within 30 s.")
+        restarted += waiting
+    if restarted:
+        return CheckResult(True, f"The kubelet on {_format_hosts(restarted)} was restarted.")
+    return CheckResult(
+        True, f"The kubelet on {_format_hosts(targets)} has started the pods.", {FOUND_STARTED_FACT: True}
+    )
+
+
+@deferred_work
+def replace_pods(context: StepContext, report: Reporter, targets: Sequence[PodTarget]) -> CheckResult:
+    """Stop what is left of the former pods first, because their sidecars hold ports."""
+    result = stop_pods(targets)(context, report)
+    return start_pods(targets)(context, report) if result.allowed else result
+
+
+@deferred
+def check_pods_started(context: StepContext, targets: Sequence[PodTarget]) -> CheckResult:
+    if waiting := _find_unstarted(context, targets):
+        return CheckResult(False, f"The kubelet on {_format_hosts(waiting)} has not started the pods yet.")
+    return CheckResult(True, "the kubelet has already started the pods.")
+
+
+@deferred
+def check_no_kubelet_stopped(context: StepContext, targets: Sequence[PodTarget]) -> CheckResult:
+    if stopped := _find_stopped_kubelets(context, targets):
+        return CheckResult(False, f"The kubelet on {_format_hosts(stopped)} is stopped.")
+    return CheckResult(True, "no kubelet is stopped.")
+
+
+@deferred_work
+def start_stopped_kubelets(
+    context: StepContext, report: Reporter, targets: Sequence[PodTarget]
+) -> CheckResult:
+    stopped = _find_stopped_kubelets(context, targets)
+    if not stopped:
+        return CheckResult(True, "No kubelet is stopped.")
+    report.check_before_change()
+    return _start_kubelets(context, stopped, running=False)
+
+
+def _wait_for_new_kubelets(
+    context: StepContext, report: Reporter, targets: Sequence[PodTarget], restarted: Sequence[PodTarget]
+) -> None:
+    """A restart would make them begin again. An interrupted attempt or a reboot may have started them."""
+    deadline = context.runtime.monotonic() + KUBELET_START_SECONDS
+    while context.runtime.monotonic() < deadline:
+        is_starting = any(
+            target in restarted or state.has_new_kubelet(target.pods, KUBELET_START_SECONDS)
+            for target, state in _find_unstarted(context, targets).items()
+        )
+        if not is_starting or report.cancelled.wait(POLL_INTERVAL):
+            return
+
+
+def _start_kubelets(context: StepContext, targets: Sequence[PodTarget], *, running: bool) -> CheckResult:
+    commands = {target: build_start_kubelet_command(target.layout, running=running) for target in targets}
+    for target, result in _run_commands(context, commands, KUBELET_RESTART_TIMEOUT).items():
+        if not result.ok:
+            return CheckResult(
+                False,
+                f"The kubelet on {target.host} failed to start: {result.reason}. "
+                "Fix that, then try again. To see why, run there: sudo journalctl -u kubelet",
+            )
+    return CheckResult(
+        True, f"The kubelet on {_format_hosts(targets)} was {'restarted' if running else 'started'}."
+    )
+
+
+def _find_outdated_containers(
+    context: StepContext, targets: Iterable[PodTarget]
+) -> dict[PodTarget, list[StaticContainer]]:
+    return {
+        target: containers
+        for target, state in _read_all_pods(context, targets).items()
+        if (containers := state.list_outdated_containers(target.pods))
+    }
+
+
+def _find_unstarted(context: StepContext, targets: Iterable[PodTarget]) -> dict[PodTarget, HostPods]:
+    states = _read_all_pods(context, targets)
+    return {target: state for target, state in states.items() if state.list_unstarted_pods(target.pods)}
+
+
+def _find_stopped_kubelets(context: StepContext, targets: Iterable[PodTarget]) -> list[PodTarget]:
+    return [target for target, state in _read_all_pods(context, targets).items() if state.is_kubelet_stopped]
+
+
+def _read_all_pods(context: StepContext, targets: Iterable[PodTarget]) -> dict[PodTarget, HostPods]:
+    return _call_for_targets(context, partial(read_pods, context), targets)
+
+
+def _run_commands(
+    context: StepContext, commands: Mapping[PodTarget, tuple[str, ...]], timeout: float
+) -> dict[PodTarget, CommandResult]:
+    return _call_for_targets(
+        context, lambda target: context.runner(target.host).run(commands[target], timeout=timeout), commands
+    )
+
+
+def _call_for_targets(
+    context: StepContext, function: Callable[[PodTarget], T], targets: Iterable[PodTarget]
+) -> dict[PodTarget, T]:
+    """Raises the first error, once all calls have ended."""
+    outcomes = call_for_each("controlling static pods", function, targets, runtime=context.runtime)
+    for outcome in outcomes.values():
+        if isinstance(outcome, Failure):
+            raise outcome.error
+    return {target: outcome.value for target, outcome in outcomes.items() if isinstance(outcome, Value)}
+
+
+def _format_hosts(targets: Iterable[PodTarget]) -> str:
+    return join_with_and(list(dict.fromkeys(target.host for target in targets)))
+
+
+def _format_names(containers: Iterable[StaticContainer]) -> str:
+    return join_with_and(sorted({sanitize(container.pod, 100) for container in containers}))
