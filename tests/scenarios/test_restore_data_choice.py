@@ -227,10 +227,7 @@ def test_fault_of_a_host_is_offered_as_a_repair_before_the_survivor_continues(si
 
 @pytest.mark.parametrize(
     "fault",
-    [
-        {"kubelet": "inactive"},
-        *(pytest.param(f, marks=CI) for f in ({"kubelet": "masked"}, {"is_runtime_up": False})),
-    ],
+    [{"kubelet": "masked"}, pytest.param({"is_runtime_up": False}, marks=CI)],
 )
 def test_working_cluster_is_not_stopped_while_a_host_cannot_stop_its_pods(simulate, fault):
     cluster, etcdtui = simulate(back_up, release="4.19")
@@ -241,20 +238,28 @@ def test_working_cluster_is_not_stopped_while_a_host_cannot_stop_its_pods(simula
 
 
 @CI
-def test_kubelet_that_stops_during_the_question_ends_the_run_before_any_change(simulate):
+def test_kubelet_that_is_masked_during_the_question_ends_the_run_before_any_change(simulate):
     cluster, etcdtui = simulate(back_up, release="4.19")
-    user = User().at(
-        "begin", StepState.WAITING, lambda: setattr(cluster.hosts[NODE_1], "kubelet", "inactive")
-    )
+    user = User().at("begin", StepState.WAITING, lambda: setattr(cluster.hosts[NODE_1], "kubelet", "masked"))
     finished = etcdtui.run(etcdtui.plan_restore(host=NODE_1), user)
     assert finished.ending is not Ending.DONE and "kubelet" in finished.message
     assert len(cluster.voting_hosts) == 3 and not list_host_changes(cluster)
 
 
 @CI
-def test_stopped_kubelet_of_a_host_without_a_member_ends_the_run_before_any_change(simulate):
+def test_working_cluster_is_not_stopped_if_a_stopped_kubelet_cannot_be_started(simulate):
     cluster, etcdtui = simulate(back_up, release="4.19")
-    cluster.hosts[NODE_3].kubelet = "inactive"
+    cluster.hosts[NODE_1].kubelet = "inactive"
+    cluster.command_failures["start"] = "Job for kubelet.service failed"
+    finished = etcdtui.run(etcdtui.plan_restore(host=NODE_1))
+    assert "failed to start" in finished.message and len(cluster.voting_hosts) == 3
+    assert not list_host_changes(cluster)
+
+
+@CI
+def test_stopped_runtime_of_a_host_without_a_member_ends_the_run_before_any_change(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19")
+    cluster.hosts[NODE_3].is_runtime_up = False
     cluster.remove_member(NODE_3)
     etcdtui.wait(60)
     finished = etcdtui.run(etcdtui.plan_restore(host=NODE_1))

@@ -89,7 +89,7 @@ def test_run_of_an_earlier_version_resets_the_label_on_resume_unless_the_script_
         if step.key != "label"
     )
     etcdtui.run(replace(plan, steps=old_steps), leave_after(until))
-    etcdtui.resume(plan, leave_after("usual pod"))
+    etcdtui.resume(plan, leave_after("usual etcd"))
     manifest = cluster.hosts[NODE_1].pods["etcd"].manifest
     assert ("label", state) in etcdtui.user.states and (manifest.restore, manifest.label) == (None, label)
 

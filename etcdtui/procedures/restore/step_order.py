@@ -138,6 +138,9 @@ def _make_stop_phase(decision: RestoreTargets, question: LossQuestion) -> Iterat
     The caches can be read then only if the API servers keep running.
     """
     read_caches = (make_read_caches_step(decision),)
+    # A working cluster is not stopped unless its kubelets start. A dead one must not get its old members
+    # back.
+    start_kubelets = (make_start_kubelets_step(decision),)
     return assign_phase(
         format_stop_phase(decision),
         *make_confirm_off_steps(decision),
@@ -145,10 +148,11 @@ def _make_stop_phase(decision: RestoreTargets, question: LossQuestion) -> Iterat
         make_confirmation_step(decision, question),
         *(() if decision.etcd_only else read_caches),
         make_save_resources_step(decision),
+        *(start_kubelets if decision.had_quorum else ()),
         *make_stop_pods_steps(decision),
         *make_pod_label_steps(decision),
         *(read_caches if decision.etcd_only else ()),
-        make_start_kubelets_step(decision),
+        *(() if decision.had_quorum else start_kubelets),
         make_stop_containers_step(decision, step_keys.SAFETY_COPY),
         *(make_move_data_step(decision, node) for node in decision.reachable_others),
     )

@@ -111,12 +111,11 @@ def list_pod_targets(decision: RestoreTargets) -> list[PodTarget]:
 
 
 def make_start_kubelets_step(decision: RestoreTargets) -> Step:
-    """It follows the manifests' move, because somebody may have stopped a kubelet to keep its etcd down."""
     targets = list_pod_targets(decision)
     return Step(
         key="start kubelets",
         title="Start any stopped kubelet",
-        explanation="Each host needs it to run its new member. Without a manifest, it starts no etcd yet.",
+        explanation="Each host needs it to run its new member.",
         action=LocalWork(
             start_stopped_kubelets(targets),
             build_start_kubelet_command(decision.recovery.layout, running=False),

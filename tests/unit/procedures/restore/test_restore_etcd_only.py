@@ -46,7 +46,7 @@ def test_plan_stops_only_etcd_on_all_hosts_before_it_waits() -> None:
     steps = [key for key in list_step_keys(make_etcd_only_plan()) if not key.startswith("accept")]
     assert steps[:5] == ["check", "prove", "deliver", "fresh", "without"]
     assert steps[5:] == [
-        *("no rollout", "begin", "resources"),
+        *("no rollout", "begin", "resources", "start kubelets"),
         *("stop etcd masternode1", "stop etcd masternode2", "stop etcd masternode3", "label", "caches"),
         *("stopped", "aside masternode1", "aside masternode2"),
         *("safe", "raise", "restore", "start restore pod", "etcd", "keys", "api"),
