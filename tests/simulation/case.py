@@ -49,6 +49,7 @@ class Trait(StrEnum):
     SCRIPT_LEFTOVERS = "script-leftovers"  # each host has unique data where the restore script keeps old data
     RESTORED_BY_HAND = "restored-by-hand"  # just before, on a host whose disk has failed since
     HOSTS_RETURN = "hosts-return"  # before an undo, with the data from before the restore
+    BOOTED = "booted"  # all hosts that are on have booted since the API went down
     POWER_CUT = "power-cut"  # quorum is lost because hosts are off
     FROZEN = "frozen"  # quorum is lost because members are frozen
     LEFT_DURING_JOB = "left-during-job"  # the restore that is undone never saw the end of its safety copy

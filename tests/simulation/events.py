@@ -153,6 +153,21 @@ def _reboot(world, host):
     return cure
 
 
+def _cut_power(world):
+    """All hosts boot again by themselves, whatever their data."""
+    hosts = truth.list_live_hosts(world.cluster)
+    for host in hosts:
+        host.power_off()
+
+    def restore_power():
+        for host in hosts:
+            if host.power is PowerState.OFF:
+                host.power_on()
+
+    world.call_later(REBOOT_SECONDS, partial(_end_fault, world, "power-fails", restore_power))
+    return restore_power
+
+
 def _revive_members(world):
     for host in world.cluster.hosts.values():
         if host.power is PowerState.OFF:
@@ -520,6 +535,7 @@ EVENTS = {
     "leader-changes": _harmless(_elect_leader, Scope.ONE_HOST),
     "host-off": _lasting(_power_off, Scope.ONE_HOST, 2),
     "host-reboots": Event(_reboot, Scope.ONE_HOST, 2),
+    "power-fails": Event(_cut_power, weight=2),
     "ssh-hangs": _harmless(_on_host("ssh_fault", "silent"), Scope.ANY_HOSTS),
     "ssh-refused": _harmless(_on_host("ssh_fault", "refused"), Scope.ANY_HOSTS),
     "ssh-login-refused": _harmless(_on_host("ssh_fault", "login"), Scope.ANY_HOSTS),

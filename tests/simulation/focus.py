@@ -35,6 +35,7 @@ _DATA_CHANGES = {
     "read-errors": 2,
     "host-off": 1,
     "host-isolated": 1,
+    "power-fails": 1.5,
     "ssh-hangs": 1,
     "repaired-by-hand": 2,
     "restored-by-hand": 1,
@@ -53,6 +54,7 @@ _OUTAGE = {
     Trait.CHOOSES_HOST: 0.25,
     Trait.RESTORED_BEFORE: 0.2,
     Trait.RESTORED_BY_HAND: 0.1,
+    Trait.BOOTED: 0.35,
 }
 _SKIPS = {Trait.SKIPS: 0.15}
 _PROPOSAL = {

@@ -309,6 +309,13 @@ def _garble_newer_databases(world):
             host.end_etcd(2, host.data.damage)
 
 
+def _reboot_live_hosts(world):
+    world.log("start: the power is cut")
+    for host in truth.list_live_hosts(world.cluster):
+        host.power_off()
+        host.power_on()
+
+
 def _cause_outage(world):
     traits = world.traits
     if Trait.RESTORED_BY_HAND in traits and can_restore_by_hand(world):
@@ -321,6 +328,8 @@ def _cause_outage(world):
         _fail_majority(world)
     if Trait.GARBLED in traits:
         _garble_newer_databases(world)
+    if Trait.BOOTED in traits:
+        _reboot_live_hosts(world)
     if world.random.random() < 0.5:
         world.start_etcdtui()  # it has never seen the cluster work
     world.etcdtui.wait(60)
@@ -342,9 +351,7 @@ def _lose_majority_for_good(world):
     hosts = world.random.sample(list(world.cluster.hosts.values()), world.size)
     _lose_hosts(world, hosts[: world.random.randint(world.size // 2 + 1, world.size)])
     if Trait.POWER_CUT in world.traits:
-        for host in truth.list_live_hosts(world.cluster):
-            host.power_off()
-            host.power_on()
+        _reboot_live_hosts(world)
     world.etcdtui.wait(60)
 
 
