@@ -170,6 +170,11 @@ def remove_job_record(runner: Runner, job: Job, timeout: float) -> None:
         )
 
 
+def is_full_disk_error(error: Exception) -> bool:
+    """Return whether a job or lock script did nothing because its directory has no free space."""
+    return isinstance(error, CommandFailed) and _DIRECTORY_STATE_BY_EXIT_CODE.get(error.status) == "full"
+
+
 def describe_script_failure(result: CommandResult, directory: str) -> tuple[str, str]:
     """Return a clause that says why a job or lock script failed, and a hint on what to do."""
     if state := _DIRECTORY_STATE_BY_EXIT_CODE.get(result.status):

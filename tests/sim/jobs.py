@@ -40,6 +40,10 @@ def _read_clock(shell):
     return int(shell.cluster.now + shell.host.clock_offset)
 
 
+def _fail_for_space(shell):
+    return shell.fail("No space left on device", 75)
+
+
 def start_job(shell, directory, job_id, owner, *argv):
     host = shell.host
     if job_id in host.jobs:
@@ -47,6 +51,8 @@ def start_job(shell, directory, job_id, owner, *argv):
     for other_id, other in host.jobs.items():
         if other.argv == argv and other.state == "running":
             return shell.fail(f"the same command is already running as {other_id}; wait for it to finish")
+    if not host.disk.free:
+        return _fail_for_space(shell)
     job = host.jobs[job_id] = Job(argv, type(shell)(shell.cluster, host), host.process, _read_clock(shell))
 
     def run():
@@ -93,6 +99,8 @@ def remove_job(shell, directory, job_id):
 def take_lock(shell, directory, run, fields, size=""):
     if shell.host.lock is not None or f"{directory}/lock.lost.{run}" in shell.files:
         return refresh_lock(shell, directory, run)
+    if not shell.host.disk.free:
+        return _fail_for_space(shell)
     now = _read_clock(shell)
     shell.host.lock = HostLock(run, now, now, fields, shell.stdin)
     return _print_lock(shell, "taken")
@@ -144,7 +152,10 @@ def break_lock(shell, directory, run, fields, other_run, stale_seconds, size="",
             return _print_lock(shell, "held")
     elif mode == "heir":
         return _print_lock(shell, "gone")
-    shell.host.lock = HostLock(run, now, now, fields, shell.stdin, lock if mode == "borrow" else None)
+    if not shell.host.disk.free and (lock is None or mode == "borrow"):  # each needs a new file
+        return _fail_for_space(shell)
+    shared = shell.stdin if shell.host.disk.free else b""
+    shell.host.lock = HostLock(run, now, now, fields, shared, lock if mode == "borrow" else None)
     _print_lock(shell, "taken")
     if mode == "heir":
         marker = format_lock(shell.host, shell.cluster.now).encode()

@@ -18,12 +18,15 @@ from etcdtui.procedures.engine.jobs.job_follower import (
     make_job,
 )
 from etcdtui.procedures.engine.local_work import ChecksOutdated, Worker
-from etcdtui.procedures.engine.procedure import Step, Work
+from etcdtui.procedures.engine.procedure import HostJob, Step, Work
 from etcdtui.procedures.engine.session import RunSession
 from etcdtui.procedures.engine.step_outcome import prompt_after_failure, prompt_after_unknown_result
 from etcdtui.procedures.journal.reader import JournalError
 from etcdtui.procedures.states import StepState
+from etcdtui.remote.background_jobs import is_full_disk_error
 from etcdtui.remote.runner import Runner
+
+ATTACHED_JOB_TIMEOUT = 900.0  # seconds
 
 
 class Executor:
@@ -117,6 +120,8 @@ class Executor:
         except JournalError:
             raise
         except (JobLost, EtcdTuiError) as exc:
+            if isinstance(step.action, HostJob) and step.action.may_run_attached and is_full_disk_error(exc):
+                return self.run_command(step, ATTACHED_JOB_TIMEOUT)
             return self._handle_job_error(step, follower, exc)
 
     def resume_job(self, step: Step, step_history: StepHistory) -> CommandOutcome | None:

@@ -303,6 +303,8 @@ class HostJob:
     after_cancel: Check | None = None  # determines the state after a cancellation
     # Output that shows a passing failure with no effects, after which the job is retried without a question.
     retry_on: str = ""
+    # It is safe to interrupt and repeat, so it runs as a plain command if its record finds no disk space.
+    may_run_attached: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -506,6 +508,7 @@ class Procedure:
     summary: LabelledLines = ()  # the decisive facts, at most five lines above the steps
     conditions: tuple[Condition, ...] = field(default=(), compare=False)  # besides the lock
     lockless: bool = False  # its kind normally locks the hosts, but none can be locked
+    works_on_full_disks: bool = False  # it needs no space, and no lock if no host has space for one
     was_reordered: bool = False  # a run of an earlier release resumes in today's order of its steps
     retired_hosts: tuple[str, ...] = ()  # gone once it is done, so that their locks do not matter
     planned_voters: int = 0  # the size that it aims at

@@ -175,6 +175,8 @@ def build(
 ) -> Procedure:
     steps: tuple[Step, ...] = make_repair_steps(decision)
     changing_keys = frozenset(step.key for step in steps if step.changes)
+    repair = decision.cause.info.repair
+    frees_disk = repair is not None and repair.kind is RepairKind.FREE_DISK
     return Procedure(
         KIND,
         procedure_id,
@@ -189,6 +191,7 @@ def build(
             *summarise_risks(decision.accept),
         ),
         conditions=get_repair_strategy(decision.cause).make_conditions(decision, changing_keys),
+        works_on_full_disks=frees_disk,
         noun="repair",
         cured_cause=decision.cause,
     )

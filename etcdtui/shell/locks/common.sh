@@ -46,14 +46,20 @@ remove() {
   rm -f "$g"
   return 1
 }
+full() { [ "$(space "$d" 2>/dev/null)" = full ]; }
+# compose: prints a lock of run $id, with the padding $1.
+compose() { printf '{"run": "%s", "since": %s, %s%s\n' "$id" "$(date +%s)" "$1" "$rest"; }
 # new: writes a lock of run $id into the file $n.
 new() {
   n=$f.$id.$$
-  (umask 077; printf '{"run": "%s", "since": %s, %s\n' "$id" "$(date +%s)" "$rest" >"$n") ||
-    { rm -f "$n"; failed; }
+  (umask 077; compose '' >"$n") || { rm -f "$n"; return 1; }
 }
 take() {
-  new
+  if ! new; then
+    # A lock that exists still counts on a full disk.
+    if full && there; then keep; answer held; fi
+    failed
+  fi
   # Repeated in case a lock is just being removed.
   for try in 1 2 3; do
     if why=$(ln "$n" "$f" 2>&1); then rm -f "$n"; share; answer taken; fi

@@ -1,10 +1,15 @@
 # shellcheck shell=sh
 # Arguments: target, then possible sources, the most likely first.
-# Never overwrites anything. A hard link shows whether a rename is possible: mv itself would copy to the final
-# name, and device numbers do not distinguish bind mounts. After a copy the source is kept under another name.
+# Never overwrites anything. A rename creates no file, so it works on a full disk. Between mounts, mv itself would
+# copy to the final name. After a copy the source is kept under another name.
+. ../common/mount.sh
 
+identify() { mount_of "$1"; stat -L -c %d -- "$1"; }
 umask 077
 to=$1 part=${1%/*}/.${1##*/}.etcdtui-part; shift
+# Outside a job, an attempt whose connection was lost may still be copying.
+exec 8<"${to%/*}"
+if command -v flock >/dev/null 2>&1; then flock 8; fi
 if [ -e "$to" ]; then
   [ -e "$part" ] || exit 0
   echo "both $to and the incomplete copy $part exist: check which of them is correct" >&2
@@ -13,11 +18,7 @@ fi
 rm -rf -- "$part" || exit 1
 for from; do
   [ -e "$from" ] || continue
-  here=${from%/*}/.etcdtui-one-filesystem-$$ there=${to%/*}/.etcdtui-one-filesystem-$$
-  : >"$here" || exit 1
-  if ln -- "$here" "$there" 2>/dev/null; then one=yes; else one=; fi
-  rm -f -- "$here" "$there"
-  if [ -n "$one" ]; then
+  if [ "$(identify "${from%/*}")" = "$(identify "${to%/*}")" ]; then
     echo "moving $from to $to"
     mv -n -T -- "$from" "$to" && [ ! -e "$from" ]; exit
   fi

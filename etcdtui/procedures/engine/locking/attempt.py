@@ -5,12 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass, field
 
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.lock import Lock
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
-from etcdtui.procedures.engine.procedure import Step
-
-FULL_DISK_HINT = "If its disk is full, free a little space first: sudo journalctl --vacuum-size=200M"
+from etcdtui.procedures.engine.procedure import Procedure, Step
 
 
 @dataclass(frozen=True, slots=True)
@@ -28,16 +27,20 @@ class LockAttempt:
     newly_locked: bool = False
     is_confirmed: bool = False  # whether any host answered that this run has its lock
     unreachable_hosts: frozenset[str] = frozenset()
+    full_hosts: frozenset[str] = frozenset()  # no other run's lock is in the way there, but none can be written
 
 
-def judge_attempt(attempt: LockAttempt, step: Step) -> CheckResult:
+def judge_attempt(attempt: LockAttempt, procedure: Procedure, step: Step) -> CheckResult:
     """Decide whether the locks suffice. Only those that were confirmed just now count."""
     if step.is_protective:
         return CheckResult(True, "")
-    if not attempt.is_confirmed:
+    # No other run can lock such a host either. The next attempt takes the lock if there is space by then.
+    may_run_unlocked = procedure.works_on_full_disks and attempt.full_hosts
+    if not (attempt.is_confirmed or may_run_unlocked):
         reasons = " ".join(attempt.failures.values()) or "No hosts are known."
-        has_write_failed = attempt.failures.keys() - attempt.unreachable_hosts
-        hint = attempt.hint or (FULL_DISK_HINT if has_write_failed else "")
+        hint = attempt.hint
+        if attempt.full_hosts:
+            hint += f" If etcd shares that disk, run: {format_cli_command('fix', min(attempt.full_hosts))}"
         message = f"No host could be locked against other runs. {reasons} {hint}".strip()
         if attempt.unreachable_hosts:
             return refuse_as_unknown(message, Refusal.LOCKED)

@@ -40,6 +40,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending
 from etcdtui.remote import lock
+from etcdtui.remote.background_jobs import is_full_disk_error
 from etcdtui.remote.lock import LockClaim, LockReply, LockResult
 from etcdtui.remote.lock_guard import GuardedRunner
 from etcdtui.remote.runner import Runner
@@ -137,7 +138,7 @@ class RunLocks:
             on_new_lock()
         if self._held_hosts:
             self._start_refreshing()
-        result = judge_attempt(attempt, step)
+        result = judge_attempt(attempt, self._procedure, step)
         if not result.allowed:
             return result
         if attempt.failures != self._reported_failures:
@@ -154,7 +155,9 @@ class RunLocks:
         attempt = self._lock_all_hosts(
             [name for name in self._list_lockable_hosts() if name in recorded_hosts]
         )
-        return not (attempt.other_lock or self._takeover_message) and judge_attempt(attempt, step).allowed
+        if attempt.other_lock or self._takeover_message:
+            return False
+        return judge_attempt(attempt, self._procedure, step).allowed
 
     def guard_runner(self, step: Step, host_name: str) -> Runner:
         """Return the runner for a step's changes, whose host checks the lock with each command."""
@@ -266,6 +269,7 @@ class RunLocks:
         newly_locked: list[str] = []
         failures: dict[str, str] = {}
         unreachable_hosts: set[str] = set()
+        full_hosts: set[str] = set()
         hint = self._paused_run = ""
         self._publisher.note_hosts(self._cluster.view())
         lock_host = partial(self._lock_host, self._publisher.pack({*host_names} - {*self._reported_failures}))
@@ -277,6 +281,8 @@ class RunLocks:
                     hint = outcome.error.hint or hint
                     if isinstance(outcome.error, Unreachable):
                         unreachable_hosts.add(host_name)
+                    elif is_full_disk_error(outcome.error):
+                        full_hosts.add(host_name)
                     continue
                 assert isinstance(outcome, Value)
                 if outcome.value.result in (LockResult.HELD, LockResult.LOST):
@@ -297,6 +303,7 @@ class RunLocks:
             newly_locked=bool(newly_locked),
             is_confirmed=len(failures) < len(host_names),
             unreachable_hosts=frozenset(unreachable_hosts),
+            full_hosts=frozenset(full_hosts),
         )
 
     def _ask_hosts(self, request: Callable[[str], T], host_names: Sequence[str]) -> dict[str, Outcome[T]]:
