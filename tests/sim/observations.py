@@ -18,9 +18,11 @@ from etcdtui.model.cluster.probes.probe import (
     Port,
     ServerCertificate,
 )
+from etcdtui.model.cluster.storage.disk_contents import DiskContents, PathSize
 from etcdtui.model.membership.members import DiskMetrics, Traffic
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.openshift import etcd_pod
+from etcdtui.openshift.host.job_directory import describe_job_directory_fault
 from etcdtui.openshift.host.lock_state import parse_lock
 from etcdtui.openshift.host.probe_output import parse_machine_of_node
 from tests.sim.containers import read_containers
@@ -129,6 +131,7 @@ def read_host_facts(cluster, host, *, has_host_access):
     return replace(
         facts,
         backup_disk=host.disk,
+        job_directory_fault="" if host.disk.free else describe_job_directory_fault(f"full {LAYOUT.jobs}"),
         manifests=tuple(posixpath.basename(path) for path in MANIFESTS.values() if path in host.files),
         pods_without_resources=tuple(_list_pods_without_resources(host.files)),
         backup_directory=LAYOUT.backups,
@@ -174,6 +177,7 @@ def inspect_host(cluster, host, *, has_host_access):
     if host.is_etcd_running and host.etcd.stall == "defragmenting":
         started_at = (host.etcd.stalled_at or cluster.now) + host.clock_offset
         directory = replace(directory, defrag_written_at=now - 2, defrag_started_at=started_at - 2)
+    logs = PathSize("/var/log", host.disk.total - host.disk.free)
     return HostInspection(
         name=host.name,
         hostname=host.hostname,
@@ -185,6 +189,7 @@ def inspect_host(cluster, host, *, has_host_access):
         kubelet=host.kubelet,
         data=directory,
         disk=host.disk,
+        disk_contents=DiskContents((logs,)) if host.disk.is_full and has_host_access else None,
         time_source=host.time_source,
         has_host_access=has_host_access,
     )

@@ -11,6 +11,7 @@ from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.advice.backup_proposal import find_proposed_backup
 from etcdtui.model.advice.data_inventory import DataInventory
+from etcdtui.model.advice.full_disks import add_disk_contents
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -31,7 +32,7 @@ from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_bac
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.causes import Cause, RepairKind
 from etcdtui.model.problems.quorum_outlook import (
     Prospect,
     QuorumOutlook,
@@ -292,7 +293,7 @@ def _make_repair_alternative(view: ClusterView, health: ClusterHealth, row: Memb
             verb = "Remove"
         return Alternative(f"{verb} {name}", reason, AlternativeKind.REPLACE, row.member.id)
     verb = "Wait for" if kind is NextStepKind.WAIT else "Repair"
-    return _make_diagnosis_alternative(f"{verb} {name}", reason, row)
+    return _make_diagnosis_alternative(f"{verb} {name}", add_disk_contents(reason, view, diagnosis), row)
 
 
 # -- without a quorum
@@ -357,9 +358,20 @@ def _make_start_alternative(
         verb = "is" if len(others) == 1 else "are"
         pronoun = "it" if len(rows) == 1 else "them"
         outcome = f" {_join_labels(others)} {verb} waiting for {pronoun} to regain quorum."
-    action = "Start" if can_start else "Repair"
-    title = f"{action} etcd on {_join_labels(rows)}"
-    return _make_diagnosis_alternative(title, f"The data is intact.{outcome}", rows[0])
+    problems = [assess_cluster(view).find_problem(row.member.id) for row in rows]
+    diagnoses = [problem.diagnosis for problem in problems if problem and problem.diagnosis]
+    faults = [diagnosis for diagnosis in diagnoses if not _is_only_stopped(diagnosis.cause)]
+    action = "Start etcd" if can_start and not faults else "Repair etcd"
+    if sum(fault.cause is Cause.DISK_FULL for fault in faults) == len(rows):
+        action = "Free disk space"
+    causes = [add_disk_contents(f"{fault.headline}.", view, fault) for fault in faults]
+    reason = " ".join([*causes, f"The data is intact.{outcome}"])
+    return _make_diagnosis_alternative(f"{action} on {_join_labels(rows)}", reason, rows[0])
+
+
+def _is_only_stopped(cause: Cause) -> bool:
+    repair = cause.info.repair
+    return repair is not None and repair.kind in (RepairKind.START_KUBELET, RepairKind.RESTORE_MANIFEST)
 
 
 def _make_diagnosis_alternative(title: str, reason: str, row: MemberHealth) -> Alternative:

@@ -25,6 +25,7 @@ from etcdtui.model.diagnosis.causes import (
     RecommendedAction,
 )
 from etcdtui.model.diagnosis.evidence import Evidence
+from etcdtui.model.diagnosis.host_conditions import describe_disk_contents
 from etcdtui.model.diagnosis.reversible_causes import CheckOutcome, check_configuration, check_mount
 from etcdtui.model.diagnosis.unreachable_rules import describe_connection_errors
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, make_rows
@@ -102,6 +103,9 @@ def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
             "Kubelet", f"it {evidence.kubelet_problem}, so etcd has not been started since"
         )
         diagnosis = replace(diagnosis, reasons=(*diagnosis.reasons, outdated), confidence=Confidence.LIKELY)
+    if cause is Cause.DISK_FULL:
+        contents = describe_disk_contents(evidence.probe.own_host)
+        return replace(diagnosis, reasons=(*contents, *diagnosis.reasons))
     if cause is Cause.DATA_WIPED:
         return _compare_with_data_directory(evidence, diagnosis, subject, log_entry.line)
     return diagnosis

@@ -8,6 +8,7 @@ from datetime import UTC, datetime
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates, find_overdue_certificates
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS, HostFacts, TimeSource
 from etcdtui.model.cluster.probes.probe import HostInspection
+from etcdtui.model.cluster.storage.disk_contents import CONTENTS_LABEL
 from etcdtui.model.cluster.storage.disk_forecast import DiskForecast, forecast_disk_space
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis
@@ -34,13 +35,20 @@ def diagnose_host_conditions(
         step = "Check PTP on the host: chrony does not set this clock"
         clock_problem = replace(clock_problem, step=step, command="", is_manual=True)
     disk_problem = _diagnose_disk(
-        name, forecast_disk_space(view, host, inspection.disk if inspection else None)
+        name, forecast_disk_space(view, host, inspection.disk if inspection else None), inspection
     )
     certificate_problem = _diagnose_certificates(view, name, facts) if facts else None
     return [problem for problem in (disk_problem, clock_problem, certificate_problem) if problem]
 
 
-def _diagnose_disk(name: str, forecast: DiskForecast | None) -> Diagnosis | None:
+def describe_disk_contents(inspection: HostInspection | None) -> tuple[EvidenceRow, ...]:
+    contents = inspection.disk_contents if inspection else None
+    return (EvidenceRow(CONTENTS_LABEL, contents.description),) if contents else ()
+
+
+def _diagnose_disk(
+    name: str, forecast: DiskForecast | None, inspection: HostInspection | None
+) -> Diagnosis | None:
     if forecast is None or not (forecast.disk.is_full or forecast.is_running_out):
         return None
     disk = forecast.disk
@@ -48,7 +56,8 @@ def _diagnose_disk(name: str, forecast: DiskForecast | None) -> Diagnosis | None
     if disk.inodes_free == 0:
         free_space += ", no inodes left"
     space = EvidenceRow("Disk", free_space)
-    reasons = (space, EvidenceRow("Risk", "etcd stops when it cannot write its log"))
+    risk = EvidenceRow("Risk", "etcd stops when it cannot write its log")
+    reasons = (*describe_disk_contents(inspection), space, risk)
     if disk.is_full:
         return Diagnosis(Cause.DISK_FULL, f"{name}'s etcd disk is full", reasons, Confidence.CERTAIN)
     if forecast.seconds_until_full is None:

@@ -120,7 +120,7 @@ def is_only_missing_leader(health: ClusterHealth, row: MemberHealth) -> bool:
 def group_findings_by_cause(findings: Iterable[Finding]) -> list[Finding]:
     """Merge the findings that have the same cause on different nodes into the first of them."""
     groups: dict[object, list[Finding]] = {}
-    for finding in findings:
+    for finding in _merge_repeated_headlines(findings):
         is_known = finding.subject and finding.cause not in (None, "unknown", "crash-loop")
         groups.setdefault((finding.code, finding.cause) if is_known else finding.key, []).append(finding)
     grouped = []
@@ -130,3 +130,14 @@ def group_findings_by_cause(findings: Iterable[Finding]) -> list[Finding]:
             first = replace(first, summary=f"{first.summary} Also on {names}.", evidence=evidence)
         grouped.append(first)
     return grouped
+
+
+def _merge_repeated_headlines(findings: Iterable[Finding]) -> list[Finding]:
+    """A host's condition is reported for the host, and again for the member that it has stopped."""
+    merged: dict[object, Finding] = {}
+    for finding in findings:
+        key = (finding.cause, finding.summary) if finding.cause else finding.key
+        first = merged.setdefault(key, finding)
+        if new_rows := tuple(row for row in finding.evidence if row not in first.evidence):
+            merged[key] = replace(first, evidence=first.evidence + new_rows)
+    return list(merged.values())

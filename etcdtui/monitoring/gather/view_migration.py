@@ -16,6 +16,7 @@ from etcdtui.model.cluster.measurements.log_review import LogReview
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
+from etcdtui.model.cluster.probes.probe import HostInspection
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.origin import Origin
 from etcdtui.monitoring.gather.typed_json import NOT_SAVED
@@ -96,6 +97,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(RunProgress, "earlier_pause_seconds", 0.0),
         Added(RunProgress, "changed_nodes", None),
         Added(RunProgress, "awaits_members", False),
+        Added(HostInspection, "disk_contents", None),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from etcdtui.model.cluster.storage.disk_contents import DiskContents, PathSize
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import load_script
 
@@ -12,23 +13,14 @@ _MAX_DIRECTORIES = 40
 
 
 @dataclass(frozen=True, slots=True)
-class PathSize:
-    """A path with its size in bytes."""
-
-    path: str
-    size: int
-
-
-@dataclass(frozen=True, slots=True)
 class DiskUsage:
     """What takes up space on the disk.
 
-    ``old_member_data`` is the data of replaced members, kept next to etcd's directory. ``directories`` are
-    the largest ones, without overlaps.
+    ``old_member_data`` is the data of replaced members, kept next to etcd's directory.
     """
 
     old_member_data: tuple[PathSize, ...] = ()
-    directories: tuple[PathSize, ...] = ()
+    contents: DiskContents | None = None  # None if nothing was measured
 
 
 def build_usage_script(layout: Layout) -> tuple[str, ...]:
@@ -38,16 +30,18 @@ def build_usage_script(layout: Layout) -> tuple[str, ...]:
 
 
 def parse_usage(lines: tuple[str, ...]) -> DiskUsage:
-    """Parse the output of ``build_usage_script``. Invalid lines are skipped."""
+    """Parse the output of ``build_usage_script`` or of a member's probe. Other lines are skipped."""
     sizes_by_keyword: dict[str, list[PathSize]] = {"old": [], "folder": []}
     for line in lines:
         keyword, _, rest = line.partition(" ")
         kibibytes, _, path = rest.partition("\t")
         if keyword in sizes_by_keyword and kibibytes.isdecimal() and path.startswith("/"):
             sizes_by_keyword[keyword].append(PathSize(path, int(kibibytes) * 1024))
-    return DiskUsage(
-        tuple(sizes_by_keyword["old"]), _drop_overlaps(sizes_by_keyword["folder"][:_MAX_DIRECTORIES])
+    contents = DiskContents(
+        _drop_overlaps(sizes_by_keyword["folder"][:_MAX_DIRECTORIES]), "unmeasured" in lines
     )
+    was_measured = contents.directories or contents.is_partial
+    return DiskUsage(tuple(sizes_by_keyword["old"]), contents if was_measured else None)
 
 
 def _drop_overlaps(directories: list[PathSize]) -> tuple[PathSize, ...]:

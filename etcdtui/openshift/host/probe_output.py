@@ -23,6 +23,7 @@ from etcdtui.model.cluster.probes.probe import (
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.openshift.host import host_clock
 from etcdtui.openshift.host.container_log import add_log, drop_stale_signatures
+from etcdtui.openshift.host.disk_usage import parse_usage
 from etcdtui.openshift.host.host_output import parse_time_source
 from etcdtui.openshift.host.kubelet_kills import explain_exit
 from etcdtui.openshift.host.printed_values import (
@@ -93,6 +94,7 @@ def parse_member_probe(
         kubelet=_parse_kubelet_state(units),
         data=_parse_data_directory(sections, layout),
         disk=_parse_disk(sections),
+        disk_contents=parse_usage(tuple(lines[:first_container])).contents,
         load=_parse_load_average(sections.get("load", ())),
         uptime=_parse_float(get_first_line(sections, "uptime")),
     )

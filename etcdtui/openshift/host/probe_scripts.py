@@ -69,6 +69,7 @@ def build_member_script(layout: Layout, seconds: int) -> tuple[str, ...]:
         layout.resolve(layout.data),
         str(MAX_LOG_LINES),
         str(_SEARCHED_LOG_LINES),
+        layout.resolve("/var"),
     )
 
 

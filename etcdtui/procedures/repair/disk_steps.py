@@ -9,12 +9,12 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
+from etcdtui.model.cluster.storage.disk_contents import CONTENTS_LABEL, DiskContents, PathSize
 from etcdtui.model.cluster.storage.disk_forecast import forecast_disk_space
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift.host.disk_usage import (
     DiskUsage,
-    PathSize,
     build_remove_command,
     build_usage_script,
     parse_usage,
@@ -58,16 +58,37 @@ def decide_disk_cleanup(
     )
     usage = parse_usage(lines) if lines is not None else DiskUsage()
     deletable = find_superseded_data(cluster.view(), decision.host, usage.old_member_data)
+    contents = usage.contents or DiskContents()
     other_directories = [
         entry
-        for entry in usage.directories
+        for entry in contents.directories
         if not any(_contains_path(deletable_entry, entry) for deletable_entry in deletable)
     ]
     deletable_paths = tuple(entry.path for entry in deletable)
     argv = build_remove_command(decision.layout, deletable_paths) if deletable else ()
     return replace(
-        decision, argv=argv, ours=deletable, largest=tuple(other_directories[:MAX_LISTED_DIRECTORIES])
+        decision,
+        argv=argv,
+        ours=deletable,
+        largest=tuple(other_directories[:MAX_LISTED_DIRECTORIES]),
+        is_partly_measured=contents.is_partial,
     )
+
+
+def summarise_disk_repair(decision: RepairDecision) -> LabelledLines:
+    """Say what fills the disk, and then how much of that etcdtui can free."""
+    unlisted = (
+        entry
+        for entry in decision.ours
+        if not any(_contains_path(other, entry) for other in decision.largest)
+    )
+    entries = sorted((*decision.largest, *unlisted), key=lambda entry: -entry.size)
+    contents = DiskContents(tuple(entries), decision.is_partly_measured or not decision.largest)
+    repair = f"You free space on {decision.host}. etcdtui deletes nothing"
+    if decision.ours:
+        total = format_size(sum(entry.size for entry in decision.ours))
+        repair = f"Delete {total} of superseded data if you agree; you free the rest"
+    return (CONTENTS_LABEL, contents.description), ("Repair", repair)
 
 
 def _contains_path(parent: PathSize, entry: PathSize) -> bool:

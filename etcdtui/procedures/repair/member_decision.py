@@ -7,8 +7,8 @@ from dataclasses import dataclass, field
 from typing import Any
 
 from etcdtui.model.advice.risks import AcceptableRisk
+from etcdtui.model.cluster.storage.disk_contents import PathSize
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.openshift.host.disk_usage import PathSize
 from etcdtui.openshift.paths import Layout
 
 
@@ -36,3 +36,4 @@ class RepairDecision:
     guard: bool = False  # the quorum guard has to be turned off
     overrides: Any = None  # the operator's previous ``unsupportedConfigOverrides``
     accept: tuple[AcceptableRisk, ...] = ()
+    is_partly_measured: bool = False  # ``largest`` may lack a directory

@@ -33,6 +33,7 @@ from etcdtui.procedures.obstacle_checks import (
 )
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import member_checks
+from etcdtui.procedures.repair.disk_steps import summarise_disk_repair
 from etcdtui.procedures.repair.member_decision import RepairDecision
 from etcdtui.procedures.repair.member_steps import get_repair_strategy, make_repair_steps
 from etcdtui.procedures.repair.nospace_plan import NospaceRequest
@@ -187,7 +188,7 @@ def build(
         reasons,
         summary=(
             ("Cause", decision.what),
-            ("Repair", _find_repair_title(steps)),
+            *(summarise_disk_repair(decision) if frees_disk else [("Repair", _find_repair_title(steps))]),
             *summarise_risks(decision.accept),
         ),
         conditions=get_repair_strategy(decision.cause).make_conditions(decision, changing_keys),

@@ -7,6 +7,7 @@ from dataclasses import replace
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.advice.full_disks import add_disk_contents
 from etcdtui.model.advice.risks import AcceptableRisk, list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.nodes import ClusterNode, find_member_node
@@ -50,7 +51,8 @@ def make_refusal(view: ClusterView, obstacle: Obstacle) -> NotAllowed:
     hint = f"{cure.message.removesuffix('.')}. Then plan again." if cure else obstacle.hint
     if len(view.hosts) > 1:
         hint += " If it cannot be repaired, power the host off."
-    return NotAllowed(obstacle.sentence, hint, code=obstacle.code, next_step=cure)
+    message = add_disk_contents(obstacle.sentence, view, obstacle.diagnosis)
+    return NotAllowed(message, hint, code=obstacle.code, next_step=cure)
 
 
 def list_host_risks(view: ClusterView, obstacles: Iterable[Obstacle]) -> tuple[AcceptableRisk, ...]:

@@ -1,11 +1,13 @@
 # shellcheck shell=sh
-# Arguments: timeout, manifest, data directory, number of log lines, number of log lines to search. Of a panic
-# only the message and the top of the first stack are kept. A stop signal is kept however many lines follow it.
+# Arguments: timeout, manifest, data directory, number of log lines, number of log lines to search, /var.
+# Of a panic only the message and the top of the first stack are kept.
+# A stop signal is kept however many lines follow it.
 # "logged" shows whether the log is complete: a truncated one would end with old lines. If etcd was
 # restarted repeatedly, the kubelet's journal shows when a failed probe stopped it, and when the kubelet started.
 
 . ./common.sh
 . ./chrony.sh
+. ../common/largest.sh
 
 limit=$1 manifest=$2 data=$3 lines=$4 tail=$5
 # shellcheck disable=SC2016
@@ -38,7 +40,9 @@ if [ -f "$manifest" ]; then printf 'manifest yes\n'; else printf 'manifest no\n'
 { cut -d ' ' -f 1 /proc/loadavg && getconf _NPROCESSORS_ONLN; } 2>/dev/null | told load
 cut -d ' ' -f 1 /proc/uptime 2>/dev/null | told uptime
 folder=$(near "$data")
-timeout -k 1 "$limit" df -Pk "$folder" 2>/dev/null | tail -n 1 | told df
+blocks=$(timeout -k 1 "$limit" df -Pk "$folder" 2>/dev/null | tail -n 1)
+printf 'df %s\n' "$blocks"
+case $blocks in *' 9'[89]'% '*|*' 100% '*) largest 2 "$data" "$6";; esac
 timeout -k 1 "$limit" df -Pi "$folder" 2>/dev/null | tail -n 1 | told di
 if [ -d "$data/member" ]; then
   printf 'data\n'

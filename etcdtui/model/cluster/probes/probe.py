@@ -8,6 +8,7 @@ from enum import StrEnum
 from etcdtui.model.cluster.platform import DiskSpace, TimeSource
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
 from etcdtui.model.cluster.probes.host_evidence import HostEvidence
+from etcdtui.model.cluster.storage.disk_contents import DiskContents
 from etcdtui.model.sources.problems import Problem
 
 FATAL_LOG_WEIGHT = 80  # a log message with at least this weight is fatal for the member
@@ -191,6 +192,7 @@ class HostInspection:
     has_host_access: bool = True
     runtime_error: str = ""  # what crictl printed when it failed
     uptime: float | None = None  # seconds since the host booted
+    disk_contents: DiskContents | None = None  # None if not measured, as on a disk that has space
 
     @property
     def latest_container(self) -> ContainerInfo | None:

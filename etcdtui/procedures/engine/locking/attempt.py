@@ -27,7 +27,9 @@ class LockAttempt:
     newly_locked: bool = False
     is_confirmed: bool = False  # whether any host answered that this run has its lock
     unreachable_hosts: frozenset[str] = frozenset()
-    full_hosts: frozenset[str] = frozenset()  # no other run's lock is in the way there, but none can be written
+    full_hosts: frozenset[str] = (
+        frozenset()
+    )  # no other run's lock is in the way there, but none can be written
 
 
 def judge_attempt(attempt: LockAttempt, procedure: Procedure, step: Step) -> CheckResult:

@@ -65,7 +65,12 @@ def make_move_back_step(
     partial_path = get_partial_copy_path(target)
     argv = (*node.layout.sudo, "sh", "-c", _MOVE_BACK_SCRIPT, "etcdtui-put-back", target, *candidates)
     progress_files = ProgressFiles(f"{partial_path}/snap", "db")
-    job = HostJob(argv, directory=node.layout.resolve(node.layout.jobs), progress_files=progress_files, may_run_attached=True)
+    job = HostJob(
+        argv,
+        directory=node.layout.resolve(node.layout.jobs),
+        progress_files=progress_files,
+        may_run_attached=True,
+    )
     return Step(
         key=key,
         title=title,

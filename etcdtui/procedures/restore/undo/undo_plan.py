@@ -62,6 +62,7 @@ from etcdtui.procedures.restore.undo.data_origin import (
     has_been_idle,
     require_restored_data,
 )
+from etcdtui.procedures.restore.undo.full_disks import name_full_disks
 from etcdtui.procedures.restore.undo.undo_by_restore import (
     decide_second_restore,
     find_old_data,
@@ -275,7 +276,8 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
     restore, second_restore = decision.undone_restore, decision.second_restore
     if second_restore is None:
         files = locate_moved_files(restore, decision.undo)
-        steps = make_move_back_steps(files)
+        *moves, last_wait = make_move_back_steps(files)
+        steps = (*moves, name_full_disks(last_wait, files))
         conditions = list_move_back_conditions(files, steps)
         outlook = files.outlook
         summary = outlook.summary

@@ -3,8 +3,9 @@
 import subprocess
 from pathlib import Path
 
+from etcdtui.model.cluster.storage.disk_contents import PathSize
 from etcdtui.openshift.host.chrony import describe_time_source, parse_tracking
-from etcdtui.openshift.host.disk_usage import PathSize, parse_usage
+from etcdtui.openshift.host.disk_usage import parse_usage
 from etcdtui.openshift.host.repair_scripts import (
     build_restore_manifest_command,
     build_state_script,
@@ -65,4 +66,4 @@ def test_disk_usage_omits_the_parent_of_a_listed_directory() -> None:
     )
     usage = parse_usage(lines)
     assert usage.old_member_data == (PathSize("/var/lib/etcd-replaced-x", 2 << 20),)
-    assert usage.directories == (PathSize("/var/log", 800 * 1024),)
+    assert usage.contents.directories == (PathSize("/var/log", 800 * 1024),)

@@ -1,0 +1,15 @@
+"""Says what fills a member's disk, for advice and refusals that show no evidence rows."""
+
+from __future__ import annotations
+
+from etcdtui.model.cluster.storage.disk_contents import CONTENTS_LABEL
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.report import DiagnosisReport
+
+
+def add_disk_contents(sentence: str, view: ClusterView, diagnosis: DiagnosisReport | None) -> str:
+    """Return the sentence, followed by the largest directories if it is about a full disk."""
+    probe = view.probes.get(diagnosis.member_id) if diagnosis and diagnosis.cause is Cause.DISK_FULL else None
+    contents = probe.own_host.disk_contents if probe and probe.own_host else None
+    return f"{sentence} {CONTENTS_LABEL}: {contents.description}." if contents else sentence

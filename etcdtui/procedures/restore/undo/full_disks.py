@@ -1,0 +1,40 @@
+"""An undo moves files back without free space, but etcd cannot start there. Its last wait says so."""
+
+from __future__ import annotations
+
+from dataclasses import replace
+
+from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import get_seen
+from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, Step, StepContext
+from etcdtui.procedures.restore.undo.undo_files import MovedFiles
+from etcdtui.text import join_with_and
+
+
+def name_full_disks(step: Step, files: MovedFiles) -> Step:
+    """Return the waiting step. It asks at once if the other hosts cannot form a quorum."""
+    goal = step.goal
+    assert goal is not None
+
+    def check(context: StepContext) -> CheckResult:
+        result, view = goal.check(context), context.view()
+        hosts = [node.host for node in files.nodes_with_data if _is_disk_full(view, node.host)]
+        if result.allowed or not hosts:
+            return result
+        reason = (
+            f"{result.reason} etcd's disk is full on {join_with_and(hosts)}. Free space there, "
+            f"or stop this undo and run: {format_cli_command('fix', hosts[0])}"
+        )
+        can_form_quorum = 2 * (len(files.nodes_with_data) - len(hosts)) > 1 + len(files.restore.others)
+        facts = result.facts if can_form_quorum else {**result.facts, OBSTACLES_FACT: ["full disk"]}
+        return replace(result, reason=reason, facts=facts)
+
+    return replace(step, goal=replace(goal, check=check))
+
+
+def _is_disk_full(view: ClusterView, name: str) -> bool:
+    host = view.find_host(name)
+    facts = get_seen(view.observe_host(host), None) if host else None
+    return facts is not None and facts.data_disk is not None and facts.data_disk.is_full
