@@ -11,7 +11,6 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.restore_advice import AlternativeKind
 from etcdtui.model.membership.cluster_version import ClusterVersion
 from etcdtui.model.membership.members import MemberList
-from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3, OPENSHIFT_ID
@@ -202,14 +201,13 @@ def test_wrong_clock_of_the_only_survivor_is_a_risk_and_no_reason_for_older_data
 
 @CI
 @pytest.mark.parametrize("name", [NODE_1, NODE_2])
-@pytest.mark.parametrize("fault", ["kubelet", pytest.param("disk full", marks=ALL)])
-def test_fault_of_a_host_is_offered_as_a_repair_before_the_survivor_continues(simulate, fault, name):
+def test_full_disk_is_offered_as_a_repair_before_the_survivor_continues(simulate, name):
     cluster, etcdtui = simulate(keep_only_first_member, release="4.19")
-    inject(cluster, fault, name)
+    inject(cluster, "disk full", name)
     etcdtui.wait(30)
     advice = advise(etcdtui)
     assert advice.prefers_survivor
-    if (fault, name) == ("disk full", NODE_2):  # the cluster can come back without it
+    if name == NODE_2:  # the cluster can come back without it
         assert [risk.node for risk in etcdtui.plan_quorum_restore().decision.accept if risk.node] == [NODE_2]
         return
     with pytest.raises(NotAllowed) as refusal:
@@ -220,9 +218,6 @@ def test_fault_of_a_host_is_offered_as_a_repair_before_the_survivor_continues(si
         AlternativeKind.START,
         step.member_id,
     )
-    if fault == "kubelet":
-        etcdtui.run(etcdtui.plan(RepairRequest(step.member_id)))
-        assert etcdtui.plan_quorum_restore().decision.recovery.host == NODE_1
 
 
 @pytest.mark.parametrize(

@@ -208,8 +208,8 @@ def clear_other_host_by_hand(situation):
         situation.hosts[NODE_4].files.remove(path)
 
 
-def stop_kubelet_of_other_host(situation):
-    situation.hosts[NODE_4].kubelet = "inactive"
+def mask_kubelet_of_other_host(situation):
+    situation.hosts[NODE_4].kubelet = "masked"
 
 
 def start_ssh_of_off_host(situation):
@@ -264,7 +264,7 @@ OTHER_PODS = (restart_api_server, restart_controller_manager, restart_scheduler)
 COMMON_FAULTS = {
     "check": (disconnect_other_host, fill_disk, change_script),
     "off *": OFF_HOST,
-    "begin": (regain_quorum, add_member_on_new_host, clear_other_host_by_hand, stop_kubelet_of_other_host),
+    "begin": (regain_quorum, add_member_on_new_host, clear_other_host_by_hand, mask_kubelet_of_other_host),
     f"stop etcd {NODE_2}": (fill_disk,),
     "stop etcd *": (swap_machine, regain_quorum, start_installer),
     "aside *": (swap_machine, restart_etcd, silence_crictl, mount_data_directory),
@@ -304,6 +304,7 @@ ALL_PODS = FROM_BACKUP | {
 QUORUM = COMMON_FAULTS | {
     "check": (*COMMON_FAULTS["check"], delete_quorum_script),
     "raise": (delete_data,),
+    "stop restore pod": (swap_machine, delete_manifest),
     "usual pod": (swap_machine, start_installer),
     "restore": (
         *COMMON_FAULTS["restore"],
@@ -325,7 +326,7 @@ SECOND_RESTORE = ETCD_ONLY | {
     "begin": (
         add_member_on_new_host,
         clear_other_host_by_hand,
-        stop_kubelet_of_other_host,
+        mask_kubelet_of_other_host,
         start_other_cluster,
     )
 }
@@ -356,6 +357,10 @@ def restore(cluster, etcdtui):
 def forget_manifest(user, cluster):
     """Some releases of the script do not start the other pods again."""
     user.at("restore", StepState.DONE, lambda: cluster.hosts[NODE_1].files.pop(MANIFESTS["kube-scheduler"]))
+
+
+def delay_restore_pod(user, cluster):
+    cluster.hosts[NODE_1].kubelet_waits_until = cluster.now + 3600
 
 
 def delay_usual_pod(user, cluster):
@@ -408,7 +413,7 @@ SCENARIOS = (
     # These two differ only in how OVN-Kubernetes is restarted: by hand, or on each host.
     Scenario(restore, ALL_PODS, {"release": "4.12", "size": 4}, forget_manifest, "ci"),
     Scenario(restore, ALL_PODS, {"release": "4.16", "size": 4}, forget_manifest),
-    Scenario(restore_etcd_only, ETCD_ONLY, {"release": "4.19", "size": 4}, tier="ci"),
+    Scenario(restore_etcd_only, ETCD_ONLY, {"release": "4.19", "size": 4}, delay_restore_pod, tier="ci"),
     Scenario(restore_quorum, QUORUM, {"release": "4.19", "size": 4}, delay_usual_pod, tier="ci"),
     Scenario(restore_quorum, SURVIVOR, {"release": "4.16", "size": 4}, forget_manifest, "ci"),
     Scenario(move_back, MOVE_BACK, {"size": 4}, tier="ci"),

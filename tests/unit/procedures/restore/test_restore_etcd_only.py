@@ -46,9 +46,9 @@ def test_plan_stops_only_etcd_on_all_hosts_before_it_waits() -> None:
     steps = [key for key in list_step_keys(make_etcd_only_plan()) if not key.startswith("accept")]
     assert steps[:5] == ["check", "prove", "deliver", "fresh", "without"]
     assert steps[5:] == [
-        *("no rollout", "begin", "resources", "start kubelets"),
+        *("no rollout", "begin", "resources"),
         *("stop etcd masternode1", "stop etcd masternode2", "stop etcd masternode3", "label", "caches"),
-        *("stopped", "aside masternode1", "aside masternode2"),
+        *("start kubelets", "stopped", "aside masternode1", "aside masternode2"),
         *("safe", "raise", "restore", "start restore pod", "etcd", "keys", "api"),
         *("api address", "asking", "approve client", "nodes", "approve serving"),
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),

@@ -375,9 +375,9 @@ def test_steps_are_ordered_so_that_no_data_is_lost() -> None:
     order = [k for k in list_step_keys(restore_plan) if not k.startswith("accept")]
     assert order[:5] == ["check", "prove", "deliver", "fresh", "without"]
     assert order[5 : order.index("keys")] == [
-        *("no rollout", "begin", "caches", "resources", "start kubelets"),
+        *("no rollout", "begin", "caches", "resources"),
         *(f"stop {pod} masternode{number}" for pod in STATIC_PODS for number in (1, 2, 3)),
-        *("label", "stopped", "aside masternode1", "aside masternode2"),
+        *("label", "start kubelets", "stopped", "aside masternode1", "aside masternode2"),
         *("safe", "raise", "restore", "start restore pod", "etcd"),
     ]
     assert order.index("redeploy kubescheduler") < order.index("redeployed kubeapiserver")
