@@ -442,6 +442,8 @@ def move_first_source_back(shell, target, *sources):
         return shell.fail(f"nothing to move back to {target}: none of these exists: {' '.join(sources)}")
     if _check_filesystems(shell, source) != _check_filesystems(shell, target):
         return shell.reject(("a move across mounts", source, target))
+    if source.startswith("/etc/") != target.startswith("/etc/") and not shell.host.disk.free:
+        return shell.fail("cp: No space left on device")  # on RHCOS, these are different mounts
     shell.print(f"moving {source} to {target}")
     shell.move(source, target)
     return 0

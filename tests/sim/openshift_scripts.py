@@ -75,7 +75,13 @@ def _announce(shell, line):
             shell.sleep(POLL_SECONDS)
         if text in failure:
             raise ScriptFailed(failure[text])
+    _require_disk_space(shell)
     shell.print(line)
+
+
+def _require_disk_space(shell):
+    if not shell.host.disk.free:
+        raise ScriptFailed("write error: No space left on device")
 
 
 def _download_etcdctl(shell):
@@ -109,6 +115,7 @@ def _take_backup(shell, *args):
     if not content or not host.is_etcd_working:
         shell.files.remove(archive)
         raise ScriptFailed("Error: context deadline exceeded")
+    _require_disk_space(shell)
     shell.files[snapshot] = File(content, cluster.now)
     _announce(shell, f"Snapshot saved at {snapshot}")
     shell.print(f"snapshot db and kube resources are successfully saved to {directory}")

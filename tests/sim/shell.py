@@ -35,7 +35,7 @@ SCRIPTS = (
     | record_scripts.SCRIPTS
 )
 _NEED_DISK_SPACE = (
-    *(jobs.start_job, jobs.take_lock, jobs.break_lock, host_scripts.copy_into_directory),
+    *(host_scripts.start_usual_pod, host_scripts.print_upload_state, host_scripts.copy_into_directory),
     *(host_scripts.make_safety_copy, host_scripts.write_manifest, host_scripts.append_to_upload),
     *(host_scripts.copy_manifest, host_scripts.copy_missing_manifests, host_scripts.set_pod_label),
     *(host_scripts.set_raft_index, host_scripts.raise_snapshot, host_scripts.pack_resources),

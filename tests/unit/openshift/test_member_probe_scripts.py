@@ -333,7 +333,7 @@ def test_connect_script_receives_addresses_and_the_key_path_as_arguments():
     assert target_args[8:12] == ("client", "[fd00::3]:2379", "-verify_ip", "fd00::3")
     assert target_args[12:] == ("client", "etcd.x:2379", "-verify_hostname", "etcd.x")
     assert build_member_script(Layout(root="/lab"), 3)[6:] == (
-        "3", "/lab/etc/kubernetes/manifests/etcd-pod.yaml", "/lab/var/lib/etcd", "50", "20000",
+        "3", "/lab/etc/kubernetes/manifests/etcd-pod.yaml", "/lab/var/lib/etcd", "50", "20000", "/lab/var",
     )  # fmt: skip
 
 

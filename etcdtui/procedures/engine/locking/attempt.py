@@ -42,7 +42,8 @@ def judge_attempt(attempt: LockAttempt, procedure: Procedure, step: Step) -> Che
         reasons = " ".join(attempt.failures.values()) or "No hosts are known."
         hint = attempt.hint
         if attempt.full_hosts:
-            hint += f" If etcd shares that disk, run: {format_cli_command('fix', min(attempt.full_hosts))}"
+            command = format_cli_command("fix", min(attempt.full_hosts))
+            hint += f" If etcd shares that disk, repair it ({command})."
         message = f"No host could be locked against other runs. {reasons} {hint}".strip()
         if attempt.unreachable_hosts:
             return refuse_as_unknown(message, Refusal.LOCKED)

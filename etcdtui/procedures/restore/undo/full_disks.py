@@ -20,12 +20,12 @@ def name_full_disks(step: Step, files: MovedFiles) -> Step:
 
     def check(context: StepContext) -> CheckResult:
         result, view = goal.check(context), context.view()
-        hosts = [node.host for node in files.nodes_with_data if _is_disk_full(view, node.host)]
+        hosts = sorted(node.host for node in files.nodes_with_data if _is_disk_full(view, node.host))
         if result.allowed or not hosts:
             return result
         reason = (
             f"{result.reason} etcd's disk is full on {join_with_and(hosts)}. Free space there, "
-            f"or stop this undo and run: {format_cli_command('fix', hosts[0])}"
+            f"or stop this undo and repair the disk ({format_cli_command('fix', hosts[0])})."
         )
         can_form_quorum = 2 * (len(files.nodes_with_data) - len(hosts)) > 1 + len(files.restore.others)
         facts = result.facts if can_form_quorum else {**result.facts, OBSTACLES_FACT: ["full disk"]}
