@@ -17,6 +17,7 @@ from etcdtui.remote.runner import Runner
 from etcdtui.runtime import Runtime
 
 TEST_WATCH_SECONDS = 3
+CACHE_TIMEOUTS = (3.0, 4.0)  # seconds; a cache answers at once or not at all
 QUERY_TIMEOUT = 30.0  # seconds for all hosts together
 
 T = TypeVar("T")
@@ -25,7 +26,7 @@ T = TypeVar("T")
 class ApiReader(Protocol):
     """Reads from one API server, or from whichever the load balancer chooses."""
 
-    def get(self, path: str) -> dict[str, Any]: ...
+    def get(self, path: str, *, timeout: tuple[float, float] = ...) -> dict[str, Any]: ...
     def watch(self, path: str, since: int, seconds: int) -> list[dict[str, Any]]: ...
 
 
@@ -54,7 +55,7 @@ class ApiServerResult(Generic[T]):
 
 
 def read_cached_revisions(access: ApiServerAccess, hosts: Sequence[str]) -> tuple[ApiServerResult[int], ...]:
-    """Return the highest revision in each server's cache. This works without quorum.
+    """Return the highest revision in each server's cache. This works while etcd is stopped.
 
     It is a lower bound, because the caches of other kinds may be ahead by the most recent writes.
     """
@@ -114,7 +115,9 @@ def sample_api_server(
 def read_cached_revision(api: ApiReader) -> int:
     """Return the highest revision in the caches of ConfigMaps and Leases."""
     configmaps_path, leases_path = api_cache.REVISION_PATHS
-    revision = api_cache.parse_resource_version(api.get(configmaps_path))
+    revision = api_cache.parse_resource_version(api.get(configmaps_path, timeout=CACHE_TIMEOUTS))
     with suppress(EtcdTuiError):  # the Leases only refine the result
-        revision = max(revision, api_cache.parse_resource_version(api.get(leases_path)))
+        revision = max(
+            revision, api_cache.parse_resource_version(api.get(leases_path, timeout=CACHE_TIMEOUTS))
+        )
     return revision

@@ -1,7 +1,8 @@
 """Requests that show what an API server holds in its cache, and their responses. No I/O.
 
-A list with ``resourceVersion=0`` is served from the cache, even while etcd has no quorum. Each kind has its
-own cache, and a list carries the last revision that this cache has seen.
+A list with ``resourceVersion=0`` is served from the cache, even while etcd is stopped. But a member without a
+leader ends the caches' watches, and then they answer nothing. Each kind has its own cache, and a list carries
+the last revision that this cache has seen.
 """
 
 from __future__ import annotations

@@ -123,3 +123,11 @@ def classify_connection_fault(errors: str) -> ConnectionFault:
 def list_failed_checks(readiness_report: str) -> list[str]:
     """Return the names of the failed checks in the API server's answer to /readyz."""
     return re.findall(r"\[-\]([\w/.-]+) failed", readiness_report)
+
+
+def has_etcd_check_failed(errors: str) -> bool:
+    """Judge oc's error for /healthz/etcd on a ready server. The check may wait longer for etcd than oc does.
+
+    Any other error, such as a denied request, says nothing about etcd.
+    """
+    return "(InternalError)" in errors or classify_connection_fault(errors) is ConnectionFault.TIMEOUT

@@ -23,6 +23,7 @@ from etcdtui.errors import (
     Unreachable,
 )
 from etcdtui.guidance.current_hints import format_help_command
+from etcdtui.model.cluster.probes.api_server import ETCD_HEALTH_PATH
 from etcdtui.openshift import host_oc
 from etcdtui.openshift.api_identity import FIELD_MANAGER
 from etcdtui.openshift.host_oc import ConnectionFault, OcAnswer
@@ -68,11 +69,11 @@ class HostApiClient(BaseApiClient):
         return f"on {self.host}"
 
     def require_ready(self) -> None:
-        """Raise an error unless a load balancer would use this server.
+        """Raise an error unless this server is ready and can use etcd.
 
         One that is still starting may deny that an object exists.
         """
-        (answer,) = self._read([READY_PATH], READY_TIMEOUTS[1], SECRETS_PATH)
+        answer, etcd_answer = self._read([READY_PATH, ETCD_HEALTH_PATH], READY_TIMEOUTS[1], SECRETS_PATH)
         self._prefetched[READY_PATH] = answer
         try:
             self.get_text(READY_PATH, (), READY_TIMEOUTS)
@@ -81,6 +82,11 @@ class HostApiClient(BaseApiClient):
                 message = f"The API {self.server} is not ready: {', '.join(failed_checks)} failed."
                 raise Unreachable(message, error.hint) from error
             raise
+        if etcd_answer.status and host_oc.has_etcd_check_failed(etcd_answer.errors):
+            raise Unreachable(
+                f"The API {self.server} is running, but cannot use etcd.",
+                f"See {format_help_command('api-down')}",
+            )
 
     def prefetch(self, requests: Sequence[tuple[str, Query | None]]) -> None:
         """Read objects, and lists with their queries, in one command. Each answer serves one request."""

@@ -45,3 +45,16 @@ def test_address_that_misses_the_ready_api_server_is_reported_with_the_keepalive
     cluster.api.is_balancer_down = False
     etcdtui.resume(plan, leave_before("guard off"))
     assert "answers" in etcdtui.user.messages["api address"]
+
+
+@CI
+def test_wait_for_the_api_names_a_ready_server_that_cannot_use_etcd(simulate):
+    cluster, etcdtui = simulate(back_up, release="4.19", delays=SHORT_DELAYS)
+
+    def block_etcd_port():
+        for host in cluster.hosts.values():
+            host.api_fault = "etcd port"
+
+    user = User().at("etcd", StepState.DONE, block_etcd_port)
+    message = etcdtui.run(etcdtui.plan_restore(host=NODE_1), user).message
+    assert f"{NODE_1} is running, but cannot use etcd" in message

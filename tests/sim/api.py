@@ -39,6 +39,7 @@ CLUSTER_VERSIONS, INFRASTRUCTURES, NETWORKS = "clusterversions", "infrastructure
 TOKENS = "oauthaccesstokens"
 START_SECONDS = 20.0  # until a new API server answers
 REQUEST_SECONDS, REQUEST_TIMEOUT = 0.01, 10.0
+CACHE_RESET_SECONDS = 40.0  # until a member without a leader has ended the caches' watches
 _CACHED_LIST_PATHS = (*api_cache.REVISION_PATHS, api_cache.COMPARED_OBJECTS_PATH)
 _OPERATORS = ("etcds", "kubeapiservers", "kubecontrollermanagers", "kubeschedulers")
 _STORED = [value for name, value in vars(object_store).items() if name.isupper() and " " not in str(value)]
@@ -129,7 +130,9 @@ class ApiServers:
     def __init__(self, scheduler, hosts, etcd, release):
         self._scheduler, self._hosts, self._etcd = scheduler, hosts, etcd
         self._lists_from_cache = "cached-lists" in release.features
+        self.is_ready_without_etcd = release.is_at_least("4.18")  # OpenShift drops those checks from /readyz
         self._caches = {}  # by pod
+        self._leaderless_since, self.are_caches_waiting = None, False
         self.dry_run_deletions = []  # the names of their objects
         self.review_count = 0
         self._token = None  # the name of the user's token in etcd, or None if it is older than any backup
@@ -147,6 +150,19 @@ class ApiServers:
         hosts = (host for host in self._hosts.values() if not (host.is_partitioned or host.api_fault))
         pods = (host.pods.get("kube-apiserver") for host in hosts)
         return [pod for pod in pods if pod and pod.stops_at is None and pod.started_at <= started_before]
+
+    def has_lost_etcd(self, host):
+        """Return whether the host's API server is listening, but cannot use etcd."""
+        pod = host.pods.get("kube-apiserver")
+        if pod is None or pod.stops_at is not None or self.is_down:
+            return False
+        if host.api_fault:
+            return host.api_fault == "etcd port"
+        return host.is_partitioned or (pod in self.list_pods() and not self._can_reach_etcd())
+
+    @property
+    def has_backend_without_etcd(self):
+        return self.is_ready_without_etcd and any(map(self.has_lost_etcd, self._hosts.values()))
 
     @property
     def is_up(self):
@@ -176,7 +192,8 @@ class ApiServers:
     def find_error(self):
         """Return the error of any request with the user's login now, or None."""
         is_balanced = not (self.is_balancer_down or self.is_external_balancer_down)
-        if error := self._find_outage("api.prod:6443", is_listening=is_balanced and bool(self.list_pods())):
+        has_backend = bool(self.list_pods()) or self.has_backend_without_etcd
+        if error := self._find_outage("api.prod:6443", is_listening=is_balanced and has_backend):
             return error
         tokens = self._etcd.quorum.state.objects.get(TOKENS, _NO_OBJECTS)
         if self._is_token_expired or (self._token and self._token not in tokens):
@@ -186,13 +203,15 @@ class ApiServers:
 
     def find_host_error(self, host):
         """Return the error of any request with a host's own kubeconfig now, or None."""
+        if host.api_fault and self.has_lost_etcd(host):
+            return errors.RequestTimedOut(f"The API on {host.name} did not respond.")
         is_listening = host.pods.get("kube-apiserver") in self.list_pods()
         return self._find_outage(f"on {host.name}", is_listening=is_listening)
 
     def _find_outage(self, server, *, is_listening):
         if self.is_unreachable or self.is_down or not is_listening:
             return errors.ConnectionRefused(f"The API {server} refuses the connection.")
-        if self.is_hanging or not self._can_reach_etcd():
+        if self.is_hanging or not self._can_reach_etcd() or not self.list_pods():
             return errors.RequestTimedOut(f"The API {server} did not respond within {REQUEST_TIMEOUT:g} s.")
         return None
 
@@ -200,12 +219,27 @@ class ApiServers:
         """A server that is cut off from etcd keeps its cache. A new one has none until it reaches etcd."""
         running = [host.pods.get("kube-apiserver") for host in self._hosts.values()]
         self._caches = {pod: self._caches[pod] for pod in running if pod in self._caches}
+        self._track_missing_leader()
         if quorum := self._etcd.quorum:
             for pod in self.list_pods():
                 cache = self._caches.get(pod)
                 self._caches[pod] = (
                     cache.follow(quorum.state) if cache else WatchCache.list_from(quorum.state)
                 )
+
+    def _track_missing_leader(self):
+        """Caches whose watches were ended answer nothing until quorum is back.
+
+        They keep their contents, since nothing guarantees that each of them lists again.
+        """
+        now = self._scheduler.now()
+        if self._etcd.quorum:
+            self._leaderless_since, self.are_caches_waiting = None, False
+        elif any(host.is_etcd_answering for host in self._hosts.values()):
+            self._leaderless_since = self._leaderless_since or now
+            self.are_caches_waiting |= now - self._leaderless_since >= CACHE_RESET_SECONDS
+        else:
+            self._leaderless_since = None
 
     def find_cache(self, host):
         """Return the cache of a host's API server, or None if that does not answer on localhost."""
@@ -354,7 +388,7 @@ class ApiClient(ApiReader):
     """etcdtui's client. Requests take time, and documents travel as JSON."""
 
     def get(self, path, query=(), timeout=None):
-        self._send()  # without quorum no server is ready, so the load balancer offers no cache either
+        self._send()
         if path in _CACHED_LIST_PATHS:
             self._resolve("list", TEST_WATCH_PATH)
             return list_from_cache(self._cluster.api.find_balanced_cache(), path)

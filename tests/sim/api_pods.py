@@ -7,6 +7,7 @@ from dataclasses import replace
 from etcdtui.model.cluster.platform import Certificate
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection, CertificateCheck, Readiness
 from etcdtui.model.cluster.probes.host_evidence import PodContainer
+from etcdtui.openshift.host.api_pod import parse_api_pod
 from etcdtui.shell import load_script
 from tests.sim.files import LAYOUT, MANIFESTS
 from tests.sim.operators import DAY
@@ -15,6 +16,7 @@ REVISION = f"{LAYOUT.resources}/kube-apiserver-pod-9"
 SERVING = f"{LAYOUT.resources}/kube-apiserver-certs/secrets/external-loadbalancer-serving-certkey/tls.crt"
 REFUSED = Readiness(False, "The connection to the server localhost:6443 was refused")
 NOT_BALANCED = Readiness(False, "Unable to connect to the server: EOF")
+NO_ETCD = Readiness(False, "Error from server (InternalError)", ("etcd", "etcd-readiness"))
 # A server that cannot open its storage gives up after 20 s, with the same line whatever the reason.
 _STORAGE_ERROR = "F0101 00:00:00.0 18 instance.go:1] Error creating leases: context deadline exceeded"
 _LAST_LINES = {
@@ -31,15 +33,15 @@ def inspect_api_server(cluster, host):
     if fault == "client certificate":
         client = replace(client, not_after=now - DAY, error_code=10)
     has_manifest = MANIFESTS["kube-apiserver"] in host.files
-    balanced = Readiness(True) if cluster.api.is_up else NOT_BALANCED
+    parsed = parse_api_pod("\n".join(_format_readiness(cluster, host)).encode(), host.name)
     return ApiServerInspection(
         host.name,
         now,
         has_manifest,
         _list_containers(host, now) if host.is_runtime_up else None,
-        local_readiness=_check_readiness(cluster, host),
-        balanced_readiness=NOT_BALANCED if cluster.api.is_external_balancer_down else balanced,
-        internal_readiness=balanced,
+        local_readiness=parsed.local_readiness,
+        balanced_readiness=parsed.balanced_readiness,
+        internal_readiness=parsed.internal_readiness,
         client_certificate=client if has_manifest else None,
         etcd_certificate=replace(etcd, error_code=20 * (fault == "CA bundle")) if has_manifest else None,
         serving_certificates=(Certificate(SERVING, now + (-DAY if fault == "serving certificate" else DAY)),),
@@ -58,20 +60,33 @@ def _list_containers(host, now):
 def _check_readiness(cluster, host):
     if host.api_fault == "serving certificate":
         return Readiness(False, "Unable to connect to the server: x509: certificate has expired")
-    if host.api_fault == "etcd port" or host.is_partitioned:
-        return Readiness(False, "Error from server (InternalError)", ("etcd", "etcd-readiness"))
+    if cluster.api.has_lost_etcd(host):
+        return Readiness(True) if cluster.api.is_ready_without_etcd else NO_ETCD
     is_ready = host.pods.get("kube-apiserver") in cluster.api.list_pods() and not cluster.api.is_down
     return Readiness(True) if is_ready else REFUSED
 
 
+def _format_readiness(cluster, host):
+    api, local = cluster.api, _check_readiness(cluster, host)
+    is_balanced = api.is_up or (api.has_backend_without_etcd and not api.is_balancer_down)
+    balanced = Readiness(True) if is_balanced else NOT_BALANCED
+    results = {
+        "localhost": local,
+        "etcd": replace(NO_ETCD, failed_checks=()) if api.has_lost_etcd(host) else local,
+        "lb-ext": NOT_BALANCED if api.is_external_balancer_down else balanced,
+        "lb-int": balanced,
+    }
+    yield from ("etcdtui api", f"date {cluster.now + host.clock_offset:.0f}")
+    for name, readiness in results.items():
+        yield f"ready:{name}-status {int(not readiness.is_ready)}"
+        yield f"ready:{name} {readiness.message}"
+        yield from (f"failed:{name} [-]{check} failed" for check in readiness.failed_checks)
+    yield "end"
+
+
 def print_readiness(shell, *arguments):
     """The part of the script's output that procedures use. Probes get ``inspect_api_server`` directly."""
-    server = inspect_api_server(shell.cluster, shell.host)
-    shell.print("etcdtui api", f"date {server.host_time:.0f}")
-    results = (server.local_readiness, server.balanced_readiness, server.internal_readiness)
-    for name, readiness in zip(("localhost", "lb-ext", "lb-int"), results, strict=True):
-        shell.print(f"ready:{name}-status {int(not readiness.is_ready)}", f"ready:{name} {readiness.message}")
-    shell.print("end")
+    shell.print(*_format_readiness(shell.cluster, shell.host))
 
 
 SCRIPTS = {load_script("probe/api_pod"): print_readiness}

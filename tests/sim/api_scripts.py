@@ -38,14 +38,21 @@ def offers_api(cluster):
 class HostApiServer(HostApiReader, ApiClient):
     """Answers the requests of a host's oc."""
 
-    def read(self, url):
+    def read(self, url, seconds):
         path, query = urlsplit(url).path, dict(parse_qsl(urlsplit(url).query))
+        api = self._cluster.api
         if path == "/readyz":
-            self._send()
+            if not (api.is_ready_without_etcd and api.has_lost_etcd(self.host)):
+                self._send()
+                self.require_ready()
+            return "ok"
+        if path == "/healthz/etcd":
+            if api.is_ready_without_etcd and api.has_lost_etcd(self.host):
+                self._time_out(seconds)
             self.require_ready()
             return "ok"
         if "watch" in query or query.get("resourceVersion") == "0":
-            return self._read_cache(url, query)
+            return self._read_cache(url, query, seconds)
         if path.endswith("/log") or "/proxy/" in path:
             return self.get_text(path, query)
         if not is_collection(path):
@@ -53,11 +60,17 @@ class HostApiServer(HostApiReader, ApiClient):
         query.pop("limit", None)
         return json.dumps({"metadata": {}, "items": self.get_list(path, tuple(query.items()))})
 
-    def _read_cache(self, url, query):
-        """This needs no quorum."""
+    def _time_out(self, seconds):
+        self._cluster.scheduler.wait(seconds)
+        raise errors.RequestTimedOut("")
+
+    def _read_cache(self, url, query, seconds):
+        """This works while etcd is stopped, but not after it has run without a leader."""
         cache = self._cluster.api.find_cache(self.host)
         if cache is None:
             raise errors.ConnectionRefused("")
+        if self._cluster.api.are_caches_waiting:
+            self._time_out(seconds)
         if "watch" not in query:
             document = list_from_cache(cache, url)
             if document is None:
@@ -125,7 +138,7 @@ def read_from_api_server(shell, kubeconfigs, marker, seconds, secrets, *urls):
     if not offers_api(shell.cluster):
         return shell.fail("oc is not installed", NOT_STARTED_EXIT_CODE)
     for url in urls:
-        _run_oc(shell, marker, lambda server, url=url: server.read(url))
+        _run_oc(shell, marker, lambda server, url=url: server.read(url, float(seconds)))
     return 0
 
 

@@ -8,11 +8,17 @@ from dataclasses import replace
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.model.cluster.platform import Certificate
-from etcdtui.model.cluster.probes.api_server import ApiServerInspection, CertificateCheck, Readiness
+from etcdtui.model.cluster.probes.api_server import (
+    ETCD_HEALTH_PATH,
+    ApiServerInspection,
+    CertificateCheck,
+    Readiness,
+)
 from etcdtui.model.cluster.probes.host_evidence import PodContainer
 from etcdtui.openshift.host.failure_output import parse_container
 from etcdtui.openshift.host.printed_values import get_first_line, group_by_keyword, parse_openssl_date
 from etcdtui.openshift.host.probe_output import split_output
+from etcdtui.openshift.host_oc import has_etcd_check_failed
 from etcdtui.openshift.paths import Layout
 from etcdtui.shell import load_script
 from etcdtui.text import sanitize
@@ -59,7 +65,7 @@ def parse_api_pod(stdout: bytes, host: str) -> ApiServerInspection:
         has_manifest={"yes": True, "no": False}.get(get_first_line(sections, "manifest")),
         containers=_parse_runs(sections, "kube-apiserver"),
         setup_container=next(iter(_parse_runs(sections, "setup") or ()), None),
-        local_readiness=_parse_readiness(sections, "localhost"),
+        local_readiness=_parse_local_readiness(sections),
         balanced_readiness=_parse_readiness(sections, "lb-ext"),
         internal_readiness=_parse_readiness(sections, "lb-int"),
         client_certificate=_parse_certificate_check(sections, "client"),
@@ -73,6 +79,13 @@ def _parse_runs(sections: _Sections, name: str) -> tuple[PodContainer, ...] | No
         return None
     keys = (key for key in sections.get("container", ()) if key.startswith(f"{name}:"))
     return tuple(replace(parse_container(sections, key), name=name, is_init=name == "setup") for key in keys)
+
+
+def _parse_local_readiness(sections: _Sections) -> Readiness | None:
+    server, etcd = _parse_readiness(sections, "localhost"), _parse_readiness(sections, "etcd")
+    if server and server.is_ready and etcd and has_etcd_check_failed(etcd.message):
+        return Readiness(False, etcd.message, (ETCD_HEALTH_PATH,))
+    return server
 
 
 def _parse_readiness(sections: _Sections, kubeconfig: str) -> Readiness | None:

@@ -36,12 +36,12 @@ containers() {
     number=$((number + 1))
   done
 }
-# ready NAME: what /readyz says at the address in the host's NAME.kubeconfig.
+# ready NAME [KUBECONFIG PATH]: what PATH, or /readyz, says at the address in that kubeconfig, or in NAME's.
 ready() {
-  kubeconfig=$secrets/node-kubeconfigs/$1.kubeconfig
+  kubeconfig=$secrets/node-kubeconfigs/${2:-$1}.kubeconfig
   have oc && [ -f "$kubeconfig" ] || return
   output=$(timeout -k 1 "$((limit + 1))" oc --kubeconfig="$kubeconfig" --request-timeout="${limit}s" \
-    get --raw=/readyz 2>&1)
+    get --raw="${3:-/readyz}" 2>&1)
   echo "ready:$1-status $?"
   printf '%s\n' "$output" | grep -oE '\[-\][A-Za-z0-9/_.-]+ failed' | head -n 20 | say "failed:$1"
   printf '%s\n' "$output" | tail -n 1 | say "ready:$1"
@@ -77,6 +77,7 @@ if [ -f "$manifest" ]; then echo 'manifest yes'; else echo 'manifest no'; fi
 deadline=$(($(date +%s) + 2 * limit))
 { containers kube-apiserver 2 && containers setup 1; } &
 ready localhost &
+ready etcd localhost /healthz/etcd &
 ready lb-ext &
 ready lb-int &
 certificates &

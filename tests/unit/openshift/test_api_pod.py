@@ -94,3 +94,17 @@ def test_only_one_crictl_runs_at_a_time(tmp_path):
     calls = tmp_path / "calls"
     inspect(tmp_path, crictl=f"echo start >>{calls}; echo abcdef; sleep 0.02; echo end >>{calls}")
     assert calls.read_text().split() == ["start", "end"] * 6
+
+
+@pytest.mark.parametrize(
+    ("error", "is_lost"),
+    [
+        ("Error from server (InternalError): an error on the server", True),
+        ("Unable to connect to the server: context deadline exceeded", True),
+        ("Error from server (NotFound): the server could not find the requested resource", False),
+    ],
+)
+def test_ready_server_has_lost_etcd_only_if_that_check_fails_or_hangs(tmp_path, error, is_lost):
+    write_file(tmp_path / SECRETS / "node-kubeconfigs/localhost.kubeconfig", "")
+    server = inspect(tmp_path, oc=f'case "$*" in */healthz/etcd) echo "{error}"; exit 1; esac')
+    assert (server.local_readiness.has_lost_etcd, server.local_readiness.is_ready) == (is_lost, not is_lost)

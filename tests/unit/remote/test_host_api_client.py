@@ -88,6 +88,12 @@ def test_failed_write_is_unconfirmed_unless_the_message_rules_out_an_effect(host
     assert type(raised.value) is expected
 
 
+def test_ready_server_without_etcd_is_not_used(host):
+    host.install_oc('case "$*" in */readyz) ;; *) echo "Error from server (InternalError)" >&2; exit 1; esac')
+    with pytest.raises(errors.Unreachable, match="cannot use etcd"):
+        host.api.require_ready()
+
+
 def test_server_that_is_not_ready_is_described_by_its_failed_checks(host):
     report = json.dumps("[+]ping ok\n[-]etcd failed: reason withheld\n")
     host.install_oc(f"printf '%s' 'Error from server (InternalError): an error ({report})' >&2; exit 1")

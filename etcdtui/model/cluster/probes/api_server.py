@@ -7,14 +7,26 @@ from dataclasses import dataclass
 from etcdtui.model.cluster.platform import Certificate
 from etcdtui.model.cluster.probes.host_evidence import PodContainer
 
+# From OpenShift 4.18, /readyz leaves out etcd, so this check is asked for separately.
+ETCD_HEALTH_PATH = "/healthz/etcd"
+
 
 @dataclass(frozen=True, slots=True)
 class Readiness:
-    """The result of asking for /readyz. ``message`` is the last line that oc printed."""
+    """The result of an API server's health checks. ``message`` is the last line that oc printed."""
 
     is_ready: bool
     message: str = ""
     failed_checks: tuple[str, ...] = ()
+
+    @property
+    def hides_lost_etcd(self) -> bool:
+        """Whether /readyz passes without etcd, so that load balancers keep using the server."""
+        return ETCD_HEALTH_PATH in self.failed_checks
+
+    @property
+    def has_lost_etcd(self) -> bool:
+        return self.hides_lost_etcd or any(check.startswith("etcd") for check in self.failed_checks)
 
 
 @dataclass(frozen=True, slots=True)

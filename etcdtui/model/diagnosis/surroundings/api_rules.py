@@ -7,7 +7,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.model.cluster.probes.api_outage import is_api_down_beside_etcd
-from etcdtui.model.cluster.probes.api_server import ApiServerInspection, Readiness
+from etcdtui.model.cluster.probes.api_server import ETCD_HEALTH_PATH, ApiServerInspection, Readiness
 from etcdtui.model.cluster.probes.host_evidence import PodContainer
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.unread_sources import find_running_lock
@@ -67,12 +67,16 @@ def _is_arbiter(view: ClusterView, server: ApiServerInspection) -> bool:
 
 
 def _choose_outage(view: ClusterView, servers: Sequence[ApiServerInspection]) -> ApiOutage:
-    """One ready server is enough for the API, so the faults of the others do not explain an outage."""
+    """One ready server is enough for the API, unless the load balancer also uses some that have lost etcd."""
     ready = [server for server in servers if server.local_readiness and server.local_readiness.is_ready]
-    has_tls_error = view.api_problem is not None and view.api_problem.fault is Fault.TLS
+    fault = view.api_problem.fault if view.api_problem else None
     rules = _SERVER_RULES
-    if ready:
-        rules = (_diagnose_serving_certificate,) if has_tls_error else ()
+    if ready and fault is Fault.TLS:
+        rules = (_diagnose_serving_certificate,)
+    elif ready and (fault is Fault.REFUSED or _diagnose_route(ready).cause is Cause.API_LOAD_BALANCER):
+        rules = ()  # the request has reached no server
+    elif ready:
+        servers = list(filter(_hides_lost_etcd, servers))
     for rule in rules:
         found = {server.host: diagnosis for server in servers if (diagnosis := rule(server))}
         if found:
@@ -83,6 +87,10 @@ def _choose_outage(view: ClusterView, servers: Sequence[ApiServerInspection]) ->
         EvidenceRow("API server", f"on {server.host}, {_describe_server(server)}") for server in servers
     )
     return ApiOutage(Diagnosis(Cause.UNKNOWN, "", reasons))
+
+
+def _hides_lost_etcd(server: ApiServerInspection) -> bool:
+    return server.local_readiness is not None and server.local_readiness.hides_lost_etcd
 
 
 def _name_hosts(view: ClusterView, found: Mapping[str, Diagnosis]) -> ApiOutage:
@@ -186,7 +194,7 @@ def _diagnose_start(server: ApiServerInspection) -> Diagnosis | None:
         return None
     age = server.host_time - newest.created
     is_on_its_way = newest.state == "running" or (newest.is_init and not newest.has_failed)
-    if not is_on_its_way or age >= Cause.API_STARTING.info.wait_seconds:
+    if not is_on_its_way or _hides_lost_etcd(server) or age >= Cause.API_STARTING.info.wait_seconds:
         return None
     reason = EvidenceRow("Container", f"{newest.name} was started {format_duration(age)} ago")
     return Diagnosis(Cause.API_STARTING, "the server is starting", (reason,))
@@ -266,11 +274,12 @@ def _diagnose_stopped_server(server: ApiServerInspection) -> Diagnosis | None:
 
 
 def _diagnose_unready_server(server: ApiServerInspection) -> Diagnosis | None:
-    if server.local_readiness is None or not server.containers or server.containers[0].state != "running":
+    is_running = server.containers and server.containers[0].state == "running"
+    if server.local_readiness is None or not (is_running or server.local_readiness.has_lost_etcd):
         return None
     summary = "the server runs, but is not ready"
     step = ""
-    if any(check.startswith("etcd") for check in server.local_readiness.failed_checks):
+    if server.local_readiness.has_lost_etcd:
         summary = "the server cannot use etcd, which has quorum"
         step = "Check that port 2379 of the members can be reached, and read the API server's log"
     command = _format_log_command("kube-apiserver")
@@ -296,6 +305,8 @@ def _describe_server(server: ApiServerInspection) -> str:
 def _describe_readiness(readiness: Readiness | None) -> str:
     if readiness is None:
         return "/readyz could not be checked"
+    if readiness.hides_lost_etcd:
+        return f"/readyz passes, but {ETCD_HEALTH_PATH} fails"
     if readiness.failed_checks:
         return f"/readyz fails for {join_with_and(readiness.failed_checks[:_MAX_SHOWN_CHECKS])}"
     return f"/readyz: {readiness.message}"

@@ -46,27 +46,36 @@ def _check_addresses(context: StepContext, decision: RestoreTargets) -> CheckRes
 
 
 def describe_address_fault(decision: RestoreTargets, context: StepContext) -> str:
-    """Say what to do if the recovery host's API server is ready and the address is not. Else return ""."""
-    server = _inspect_ready_server(decision, context)
-    return _format_external_fault(decision, server) if server else ""
+    """Say why the API's address gives no answer although the recovery host's server runs, or return ""."""
+    server = _inspect_server(decision, context)
+    if server is None or server.local_readiness is None:
+        return ""
+    if server.local_readiness.has_lost_etcd:
+        return f"The API server on {server.host} is running, but cannot use etcd yet."
+    return _format_external_fault(decision, server) if server.local_readiness.is_ready else ""
 
 
 def list_address_tasks(decision: RestoreTargets, context: StepContext) -> list[str]:
     """Return the task of repairing the address, if the run found it broken and it still is."""
-    fault = describe_address_fault(decision, context) if context.get_fact(STEP_KEY, WARNING_FACT) else ""
+    server = _inspect_ready_server(decision, context) if context.get_fact(STEP_KEY, WARNING_FACT) else None
+    fault = _format_external_fault(decision, server) if server else ""
     return [fault] if fault else []
 
 
 def _inspect_ready_server(decision: RestoreTargets, context: StepContext) -> ApiServerInspection | None:
     """Return None unless the recovery host's own API server is seen to be ready."""
+    server = _inspect_server(decision, context)
+    return server if server and server.local_readiness and server.local_readiness.is_ready else None
+
+
+def _inspect_server(decision: RestoreTargets, context: StepContext) -> ApiServerInspection | None:
     node = decision.recovery
     argv = build_api_pod_script(node.layout, QUERY_TIMEOUT, node.node)
     try:
         output = context.runner(node.host).run(argv, timeout=INSPECTION_TIMEOUT).stdout
-        server = parse_api_pod(output, node.host)
+        return parse_api_pod(output, node.host)
     except EtcdTuiError:
         return None
-    return server if server.local_readiness and server.local_readiness.is_ready else None
 
 
 def _format_external_fault(decision: RestoreTargets, server: ApiServerInspection) -> str:

@@ -98,7 +98,15 @@ def make_read_caches_step(decision: RestoreTargets) -> Step:
         if revision := max((server.value or 0 for server in servers), default=0):
             message = f"The API servers have seen revision {format_number(revision)}."
             return CheckResult(True, message, {HIGHEST_FACT: revision})
-        return pass_with_warnings("", "No API server's cache could be read.")
+        # This is usual after a loss of quorum, and the margin covers the writes since.
+        if revision := max(decision.highest_revision, DataInventory(context.view(), ()).highest_revision):
+            message = f"No cache answers, so etcd's last known revision counts: {format_number(revision)}."
+            return CheckResult(True, message, {HIGHEST_FACT: revision})
+        return pass_with_warnings(
+            "",
+            "Neither an API server nor a database shows the last revision. "
+            "If a client shows stale objects afterwards, restart it.",
+        )
 
     return Step(
         key=CACHES_STEP_KEY,

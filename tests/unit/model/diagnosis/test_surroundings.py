@@ -76,6 +76,19 @@ def test_expired_certificate_of_a_ready_server_explains_only_a_tls_error(fault, 
     assert find_api_finding(server, fault=fault).cause is cause
 
 
+@pytest.mark.parametrize(
+    ("certificate", "fault", "cause"),
+    [
+        (EXPIRED, Fault.SILENT, Cause.API_ETCD_TLS),
+        (None, Fault.SILENT, Cause.API_NOT_READY),
+        (None, Fault.REFUSED, Cause.API_UNREACHABLE),
+    ],
+)
+def test_balanced_server_without_etcd_explains_a_timeout_beside_a_ready_one(certificate, fault, cause):
+    server = {"local_readiness": Readiness(False, "", ("/healthz/etcd",)), "client_certificate": certificate}
+    assert find_api_finding(server, {"local_readiness": READY}, fault=fault).cause is cause
+
+
 def test_setup_container_that_does_not_finish_is_shown_with_its_log_and_host():
     setup = PodContainer("setup", "running", is_init=True, created=NOW - 400)
     finding = find_api_finding({"containers": (), "setup_container": setup})
