@@ -18,6 +18,7 @@ from etcdtui.text import format_count, format_duration, format_size, join_with_a
 # How long before a member's failure an error of its kubelet may be, and still be shown.
 MAX_ERROR_LEAD_SECONDS = 300.0
 MAX_ROUTINE_ERROR_LEAD_SECONDS = 60.0
+RECENT_BOOT_SECONDS = 86400.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +59,9 @@ def list_host_observations(evidence: Evidence) -> tuple[HostObservation, ...]:
         "manifest": list(_describe_manifest(evidence)),
         "last boot": [] if host.uptime is None else [f"{format_duration(host.uptime)} ago"],
     }
+    # No rule reads these lines, because the reboot may have cured what they show.
+    if host.log_before_boot and (host.uptime or 0.0) < RECENT_BOOT_SECONDS:
+        lines_by_topic["before boot"] = _describe_messages(host.log_before_boot, "")
     return tuple(HostObservation(topic, tuple(lines)) for topic, lines in lines_by_topic.items())
 
 

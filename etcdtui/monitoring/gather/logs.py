@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from functools import partial
 from typing import TYPE_CHECKING
 
@@ -15,6 +15,7 @@ from etcdtui.model.logs.request import LogRequest, LogSource, NoticeKind
 from etcdtui.monitoring.gather.collection import Collection, Gap, merge_collections, unwrap_collection
 from etcdtui.monitoring.logs.collector import LogCollector
 from etcdtui.monitoring.logs.transports import ApiLogTransport, HostLogTransport, LogExcerpt
+from etcdtui.openshift.logs.api_requests import UNSERVED_LOG_REASON
 from etcdtui.openshift.logs.host_commands import LogWindow
 from etcdtui.openshift.must_gather.written_layout import format_log_path
 from etcdtui.parallel import call_for_each
@@ -81,20 +82,28 @@ def _read_streams(transport: HostLogTransport | ApiLogTransport, source: LogSour
     streams = transport.list_streams(source)
     if not streams:
         raise NotFound("It has no etcd container.")
-    window = LogWindow(MAX_JOURNAL_LINES if source.is_journal else MAX_ETCD_LINES)
-    collections = []
+    max_lines = MAX_JOURNAL_LINES if source.is_journal else MAX_ETCD_LINES
+    gaps: list[Gap] = []
+    excerpts: dict[LogSource, LogExcerpt] = {}
     for stream in reversed(streams):
         part = LogSource.PREVIOUS if stream.is_previous or stream is not streams[-1] else source
-        subject = f"the {part.label}"
+        later = excerpts.get(part, LogExcerpt([], is_cut=False))  # All earlier runs share one file.
+        if later.is_cut:
+            break
         try:
-            excerpt = transport.read(stream, window)
+            excerpt = transport.read(stream, LogWindow(max_lines - len(later.lines)))
         except EtcdTuiError as error:
-            collections.append(Collection(gaps=(Gap(subject, error.message, node),)))
+            gaps.append(Gap(f"{'a part of ' if later.lines else ''}the {part.label}", error.message, node))
             continue
-        if source.is_journal:  # It is always longer, which is not worth a note.
-            excerpt = replace(excerpt, is_cut=False)
-        collections.append(make_log_file(format_log_path(node, part), excerpt, subject, node))
-    return merge_collections(collections)
+        # A journal is always longer, which is not worth a note.
+        excerpts[part] = LogExcerpt(excerpt.lines + later.lines, excerpt.is_cut and not source.is_journal)
+    if streams[0].has_unserved_past and not streams[0].is_previous:
+        gaps.append(Gap(f"the {LogSource.PREVIOUS.label}", UNSERVED_LOG_REASON, node))
+    files = (
+        make_log_file(format_log_path(node, part), excerpt, f"the {part.label}", node)
+        for part, excerpt in excerpts.items()
+    )
+    return merge_collections((*files, Collection(gaps=tuple(gaps))))
 
 
 def make_log_file(path: str, excerpt: LogExcerpt, subject: str, node: str = "") -> Collection:

@@ -16,6 +16,7 @@ from etcdtui.model.cluster.measurements.log_review import LogReview
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
+from etcdtui.model.cluster.probes.host_evidence import HostEvidence
 from etcdtui.model.cluster.probes.probe import HostInspection
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.origin import Origin
@@ -90,6 +91,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
     3: (
         Added(ClusterView, "former_name", ""),
         Added(HostView, "former_name", ""),
+        Added(HostEvidence, "log_before_boot", None),
         Added(Lock, "paused", None),
         Added(RunProgress, "state", "unknown"),
         Added(RunProgress, "state_since", 0),

@@ -16,6 +16,7 @@ from etcdtui.model.logs.request import LogSource, NoticeKind
 from etcdtui.monitoring.logs.collector import LogCollector
 from etcdtui.monitoring.logs.position import CLOCK_TOLERANCE_SECONDS, OverlapFilter, ReadPosition
 from etcdtui.monitoring.logs.transports import ApiLogTransport, HostLogTransport, LogExcerpt
+from etcdtui.openshift.logs.api_requests import UNSERVED_LOG_REASON
 from etcdtui.openshift.logs.host_commands import MAX_SEARCHED_LINES, LogStream, LogWindow
 
 MAX_LOADED_LINES = 30_000  # of each log, when it is opened
@@ -88,6 +89,9 @@ class HostLogReader:
         transport = self._open_transport()
         streams = self._select_streams(transport.list_streams(self._request.source))
         self._carry_position_over(streams)
+        self._limit_removed_logs(streams)
+        if streams and not self._is_loaded and self._request.source is LogSource.ETCD:
+            self._report_unserved_past(streams[0])
         for stream in streams:
             if stream.name in self._finished_streams or self._collector.stopped.is_set():
                 continue
@@ -112,6 +116,24 @@ class HostLogReader:
                 self._positions = {stream.name: replace(latest, is_inherited=True) for stream in streams}
                 self._finished_streams.clear()
 
+    def _limit_removed_logs(self, streams: Sequence[LogStream]) -> None:
+        """Skip files that end before the range, and lines that were read while their container existed."""
+        range_start = self._request.get_start_time(self._get_host_time()) or 0.0
+        for stream in streams:
+            if stream.ended_at is None or stream.name in self._positions:
+                continue
+            if stream.ended_at < range_start:
+                self._finished_streams.add(stream.name)
+            elif self._latest_position.at is not None:
+                self._positions[stream.name] = replace(self._latest_position, is_inherited=True)
+
+    def _report_unserved_past(self, oldest: LogStream) -> None:
+        range_start = self._request.get_start_time(self._get_host_time()) or 0.0
+        if oldest.has_unserved_past and oldest.started_at and oldest.started_at > range_start:
+            start = format_log_time(oldest.started_at, date=True)
+            message = f"The log of {self._host} before {start} was not read. {UNSERVED_LOG_REASON}"
+            self._collector.set_notice(NoticeKind.TRUNCATED, self._host, message)
+
     def _can_stream(self, transport: LogTransport, stream: LogStream) -> bool:
         position = self._positions.get(stream.name, ReadPosition())
         if position.shows_clock_step(self._get_host_time()):
@@ -123,6 +145,8 @@ class HostLogReader:
             previous = [stream for stream in streams if stream.is_previous]
             # While etcd waits for its restart, the newest container is the previous one.
             previous = previous or [stream for stream in streams if not stream.is_growing][-1:]
+            if not previous and streams and streams[0].has_unserved_past:
+                raise NotFound(UNSERVED_LOG_REASON)
             if not previous:
                 self._collector.set_notice(
                     NoticeKind.NOTE, self._host, f"{self._host} has no previous container."

@@ -9,6 +9,7 @@ import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 
+from etcdtui.etcd.logs.parser import parse_prefix_time, remove_runtime_prefix
 from etcdtui.etcd.logs.quotes import quote_log_message, quote_log_text
 from etcdtui.model.cluster.probes.host_evidence import (
     KERNEL_LOG_SECONDS,
@@ -68,6 +69,7 @@ def parse_host_evidence(stdout: bytes, host: str, layout: Layout) -> HostEvidenc
         kubelet_log_seconds=_measure_journal(sections, "kubelet", now, KUBELET_LOG_SECONDS),
         kubelet_errors=_parse_kubelet_errors(sections, now),
         uptime=uptime,
+        log_before_boot=tuple(_parse_log_before_boot(sections, now)) or None,
         memory_available=_parse_memory(sections, "MemAvailable:"),
         memory_total=_parse_memory(sections, "MemTotal:"),
         mounts=_parse_mounts(sections, layout),
@@ -86,6 +88,12 @@ def _get_result(sections: _Sections, keyword: str) -> Sequence[str] | None:
     if get_first_line(sections, f"{keyword}-status") != "0":
         return None
     return [line for line in sections.get(keyword, ()) if line.strip()]
+
+
+def _parse_log_before_boot(sections: _Sections, now: float | None) -> Iterator[HostMessage]:
+    for line in sections.get("before-boot", ()):
+        if now is not None and (logged_at := parse_prefix_time(line, now)) is not None:
+            yield HostMessage(quote_log_message(remove_runtime_prefix(line)), now - logged_at)
 
 
 def _parse_number(text: str) -> float | None:

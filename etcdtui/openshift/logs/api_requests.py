@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Mapping
+from dataclasses import replace
 from typing import Any
 from urllib.parse import quote
 
@@ -12,7 +13,9 @@ from etcdtui.openshift.etcd_pod import NAMESPACE, format_pod_name
 from etcdtui.openshift.logs.host_commands import LogStream, LogWindow, format_whole_second
 
 LOST_LOG_PREFIX = "unable to retrieve container logs for "  # the kubelet sends this with status 200
+UNSERVED_LOG_REASON = "The API does not serve the logs of removed containers, as after a reboot. Use SSH."
 _CONTAINER_NAME = "etcd"
+_REMOVED_CONTAINER_REASON = "ContainerStatusUnknown"
 
 
 def format_pod_path(node: str) -> str:
@@ -25,7 +28,8 @@ def list_pod_streams(pod: Mapping[str, Any], container: str = _CONTAINER_NAME) -
     status: Mapping[str, Any] = next((item for item in statuses if item.get("name") == container), {})
     state = status.get("state") or {}
     streams = []
-    if previous := (status.get("lastState") or {}).get("terminated"):
+    previous = (status.get("lastState") or {}).get("terminated")
+    if previous and previous.get("reason") != _REMOVED_CONTAINER_REASON:
         streams.append(
             LogStream(
                 _get_container_id(previous),
@@ -39,6 +43,8 @@ def list_pod_streams(pod: Mapping[str, Any], container: str = _CONTAINER_NAME) -
         streams.append(
             LogStream(_get_container_id(status), is_growing="running" in state, started_at=started_at)
         )
+    if streams and (status.get("restartCount") or 0) >= len(streams):
+        streams[0] = replace(streams[0], has_unserved_past=True)
     return tuple(streams)
 
 

@@ -26,6 +26,10 @@ class LogStream:
     is_journal: bool = False
     is_previous: bool = False  # whether the API has it as the log of the previous container
     started_at: float | None = None  # of the container
+    ended_at: float | None = None  # the last write to a file whose container was removed
+    has_unserved_past: bool = (
+        False  # whether there were earlier containers, whose logs the API does not serve
+    )
 
     @property
     def is_file(self) -> bool:
@@ -64,6 +68,10 @@ def parse_container_list(output: str) -> tuple[LogStream, ...]:
         state, _, details = line.partition(" ")
         if state == "file":
             streams.append(LogStream(details, is_growing=not streams))  # Only the newest file grows.
+        elif state == "removed":
+            written, _, path = details.partition(" ")
+            if written.isdecimal():  # It is rounded down.
+                streams.append(LogStream(path, is_growing=False, ended_at=float(written) + 1))
         elif state in ("running", "exited"):
             name, _, start = details.partition(" ")
             streams.append(LogStream(name, is_growing=state == "running", started_at=parse_log_time(start)))

@@ -97,6 +97,19 @@ containers() {
     done
   }
 }
+# The last warnings and the last line of etcd's log before the boot, which removed its container.
+before_boot() {
+  uptime=$(cut -d . -f 1 /proc/uptime 2>/dev/null) || return
+  file=$(timeout -k 1 "$limit" stat -c '%Y %n' "$root"/var/log/pods/openshift-etcd_etcd-*/etcd/*.log 2>/dev/null |
+    awk -v boot="$(($(date +%s) - uptime))" '$1 < boot' | sort -n | tail -n 1)
+  [ -n "$file" ] || return
+  # A power cut can leave zeros at the end of a file.
+  timeout -k 1 "$limit" tail -n 2000 "${file#* }" | tr -d '\000' | awk '
+    /ignoring common name|"rejected connection.*"error":"EOF"/ || NF < 4 { next }
+    /"level":"(warn|error|panic|fatal)"| F (panic|fatal error): / { print; last = ""; next }
+    { last = $0 }
+    END { if (last != "") print last }' | tail -n 4 | say before-boot
+}
 mounts() {
   target=$(timeout -k 1 "$limit" readlink -m "$data" 2>/dev/null) || target=$data
   printf '%s\n' "$target" | say data-path
@@ -155,6 +168,7 @@ kernel &
 kubelet &
 services &
 containers &
+before_boot &
 mounts &
 configuration &
 files &

@@ -63,6 +63,17 @@ def test_removed_previous_log_is_a_note_and_not_a_line():
     assert read(FakeLogApi("running", answers)) == (["new"], [NoticeKind.NOTE])
 
 
+@pytest.mark.parametrize("last_state", [{}, {"terminated": {"reason": "ContainerStatusUnknown"}}])
+@pytest.mark.parametrize(("start", "notices"), [("12:26:30", [NoticeKind.TRUNCATED]), ("11:00:00", [])])
+def test_reboot_within_the_range_is_reported_as_a_gap(monkeypatch, last_state, start, notices):
+    api = FakeLogApi("running", [add_runtime_time(NOW - 5, "new")])
+    state = {"running": {"startedAt": f"2020-09-13T{start}Z"}}
+    status = {"name": "etcd", "restartCount": 1, "state": state, "lastState": last_state}
+    monkeypatch.setattr(api, "get", lambda path: {"status": {"containerStatuses": [status]}})
+    assert read(api) == (["new"], notices)
+    assert read(api, LogSource.PREVIOUS) == ([], [NoticeKind.UNREADABLE])
+
+
 def test_journal_is_cut_to_the_range():
     journal = "Sep 13 12:20:00.0 a kubelet[1]: old\nSep 13 12:26:30.0 a kubelet[1]: new\n"
     assert read(FakeLogApi("running", [journal]), LogSource.KUBELET) == (["new"], [])

@@ -15,9 +15,11 @@ from pathlib import Path
 
 import pytest
 
+from etcdtui.etcd.logs.parser import remove_runtime_prefix
 from etcdtui.lab import host_files, paths
 from etcdtui.model.logs.entries import LogEvent, LogLevel
 from etcdtui.model.logs.request import LogRequest, LogSource, NoticeKind
+from etcdtui.monitoring.gather.logs import _read_streams
 from etcdtui.monitoring.logs import host_reader
 from etcdtui.monitoring.logs.collector import LogCollector
 from etcdtui.monitoring.logs.overview import read_log_overview
@@ -38,6 +40,7 @@ class SimulatedHost:
         host_files.write_host_files(lab, self.node, "/usr/bin:/bin")
         self.layout = replace(Layout(), root=str(self.node.root), sudo=())
         self.containers: list[dict[str, object]] = []
+        self.started_count = 0
         self.log_directory = self.node.local_path("/var/log/pods/openshift-etcd_etcd-a_1/etcd")
         self.log_directory.mkdir(parents=True)
 
@@ -46,12 +49,18 @@ class SimulatedHost:
     ) -> None:
         if namespace == "openshift-etcd":
             self.containers = [{**container, "state": "exited"} for container in self.containers]
-        self.log = self.log_directory / f"{len(self.containers)}.log"
+        number, self.started_count = self.started_count, self.started_count + 1
+        self.log = self.log_directory.parent.with_name(f"{namespace}_etcd-a_1") / f"etcd/{number}.log"
+        self.log.parent.mkdir(parents=True, exist_ok=True)
         self.append(lines)
-        container = {"id": f"abcdef{len(self.containers)}", "state": "running", "name": "etcd", "pod": "etcd"}
+        container = {"id": f"abcdef{number}", "state": "running", "name": "etcd", "pod": "etcd"}
         details = {"namespace": namespace, "log": str(self.log), "pid": os.getpid(), "started_at": started_at}
         details |= {"restarts": 0, "image": "etcd", "finished_at": "", "exit_code": 0}
         self.containers.insert(0, container | details)
+        self.save_state()
+
+    def reboot(self) -> None:
+        self.containers = []
         self.save_state()
 
     def save_state(self) -> None:
@@ -203,6 +212,41 @@ def test_log_files_are_read_if_the_runtime_is_down(host, monkeypatch):
     host.start_container([add_runtime_time(time.time(), "stderr F hello")])
     with host.read(LogRequest(span_seconds=3600)) as collector:
         assert (list_lines(collector), collector.list_notices()) == (["hello"], ())
+
+
+@parametrize_by_tier("is_restarted", [True, False], quick=[0])
+def test_logs_from_before_a_reboot_are_read_and_gathered(host, is_restarted):
+    now = time.time()
+    lines = make_lines(now - 60, 2 + is_restarted)
+    for number, line in enumerate(lines[:2]):
+        host.start_container([add_runtime_time(now - 60 + number / 1000, f"stderr F {line}")])
+        os.utime(host.log, (now, now - 50 + number))
+    host.reboot()
+    if is_restarted:
+        host.start_container(lines[2:])
+    with host.read(LogRequest(span_seconds=3600)) as collector:
+        assert (list_lines(collector), collector.list_notices()) == (lines, ())
+    with host.read(LogRequest(LogSource.PREVIOUS)) as collector:
+        assert list_lines(collector) == lines[1:2]
+    gathered = _read_streams(HostLogTransport(LocalRunner("a"), host.layout, bool), LogSource.ETCD, "a")
+    current, previous = gathered.files.values()
+    assert list(map(remove_runtime_prefix, (previous + current).splitlines())) == lines and not gathered.gaps
+
+
+@pytest.mark.tier("ci")
+def test_following_across_a_reboot_gives_each_line_once(host):
+    now = float(int(time.time()))
+    lines = [make_line(now - age, "info", f"line {age}") for age in (30, 20, 10)]
+    host.start_container(lines[:1])
+    host.containers[0]["state"] = "exited"
+    host.save_state()
+    with host.read(LogRequest(follow=True)) as collector:
+        host.log.write_text("")
+        host.append([add_runtime_time(now - 30 + 10 * n, f"stderr F {lines[n]}") for n in (0, 1)])
+        host.containers = []
+        host.start_container(lines[2:])
+        poll_until(lambda: lines[-1] in list_lines(collector))
+        assert list_lines(collector) == lines
 
 
 def test_log_file_that_ends_in_noise_is_continued_without_a_gap(host, monkeypatch):

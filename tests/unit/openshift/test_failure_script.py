@@ -274,3 +274,16 @@ def test_container_that_cannot_be_created_is_taken_from_the_kubelet(tmp_path, ag
     journalctl = stub_journal(tmp_path, [(age, error)])
     containers = collect_evidence(tmp_path, journalctl=journalctl, crictl="true", uname="echo m").containers
     assert containers == ((PodContainer("setup", "waiting", True, reason=reason),) if is_reported else ())
+
+
+@needs_linux
+def test_last_warnings_before_the_boot_are_quoted_from_the_log_file(tmp_path):
+    directory = tmp_path / "var/log/pods/openshift-etcd_etcd-m_1/etcd"
+    lines = [
+        f'2020-09-13T12:26:40.1+00:00 stderr F {{"level":"{level}","msg":"{message}"}}\n'
+        for level, message in (("warn", "slow fdatasync"), ("info", "routine"), ("info", "last"))
+    ]
+    write_file(directory / "0.log", "".join(lines) + "\0" * 50)
+    os.utime(directory / "0.log", (1.6e9, 1.6e9))
+    write_file(directory / "1.log", lines[1])
+    assert [line.text for line in collect_evidence(tmp_path).log_before_boot] == ["slow fdatasync", "last"]

@@ -42,7 +42,7 @@ class DataMounts:
 
 @dataclass(frozen=True, slots=True)
 class HostMessage:
-    """A line from a host's journal, and its age in seconds."""
+    """A line from a host's journal or logs, and its age in seconds."""
 
     text: str
     age: float
@@ -72,6 +72,7 @@ class HostEvidence:
     manifest_age: float | None = None
     # Whether the manifest differs from all revisions that the operator has installed on the host.
     is_manifest_edited: bool | None = None
+    log_before_boot: tuple[HostMessage, ...] | None = None  # etcd's last warnings, and its last line
 
     def find_container(self, name: str) -> PodContainer | None:
         return next((container for container in self.containers or () if container.name == name), None)
