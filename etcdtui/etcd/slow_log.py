@@ -22,6 +22,7 @@ MESSAGE_FILTER = f'"msg":"({_MESSAGE_STARTS})'  # for grep -E
 _MAX_LINE_CHARS, _MAX_DISPLAYED_CHARS = 4000, 300
 _MAX_CLOCK_ERROR_SECONDS = 10.0
 _HEADER_PATTERN = re.compile(r'"ts":"([^"]+)".*?"msg":"([^"]*)')
+_TRACE_FIELDS_PATTERN = re.compile(r'","trace_id":(\d+),"operation":"')  # before etcd 3.7, in the message
 _DURATION_PATTERN = re.compile(r'"(?:took|duration|exceeded-duration|retry-timeout|timeout)":"([^"]+)"')
 _RESPONSE_SIZE_PATTERN = re.compile(r"range_response_count:\d+ size:(\d{1,12})")
 
@@ -51,7 +52,7 @@ def parse_log_events(
 
 
 def _parse_line(line: str, count: int, clock_offset: float) -> LogEvent | None:
-    header = _HEADER_PATTERN.search(line)
+    header = _HEADER_PATTERN.search(_TRACE_FIELDS_PATTERN.sub(r"[\1] ", line))
     if header is None:
         return None
     timestamp, message = header.groups()

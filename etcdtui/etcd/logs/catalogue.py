@@ -104,8 +104,11 @@ KNOWN_MESSAGES = (
     ),
     KnownMessage(r"^request stats", category=categories.SLOW_RESPONSE),
     # The trace of a range is left out, because it repeats the warning about that request.
+    # From etcd 3.7, its number and its operation are fields.
     KnownMessage(
-        r"trace\[[0-9]+\] (put|transaction|delete_range|linearizableReadLoop)", delay=LogEventKind.SLOW_TRACE
+        r'trace(\[[0-9]+\] |","trace_id":[0-9]+,"operation":")'
+        r"(put|transaction|delete_range|linearizableReadLoop)",
+        delay=LogEventKind.SLOW_TRACE,
     ),
     # etcd blames the disk here without measuring it.
     KnownMessage(

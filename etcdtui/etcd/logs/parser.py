@@ -34,7 +34,7 @@ _INNER_TIME_PATTERN = re.compile(r"\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{9}(?:Z|[+-
 _JSON_STRING = r'([^"\\]*(?:\\.[^"\\]*)*)"'
 _ZAP_PATTERN = re.compile(
     r'\{"level":"(\w+)","ts":"?([^",]+)"?,(?:"logger":"[^"]*",)?(?:"caller":"[^"]*",)?'
-    rf'"msg":"(?:trace\[\d+\] )?{_JSON_STRING}'
+    rf'"msg":"(?:trace\[\d+\] |trace","trace_id":\d+,"operation":")?{_JSON_STRING}'
 )
 _SECOND_AND_FRACTION = r"(.{19})(\.\d{1,6})\d*+Z"
 _COMMON_LINE_PATTERN = re.compile(

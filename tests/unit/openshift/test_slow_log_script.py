@@ -11,6 +11,7 @@ from hypothesis import given, strategies
 
 from etcdtui.errors import UnexpectedOutput
 from etcdtui.etcd.logs.parser import LogParser
+from etcdtui.etcd.slow_log import MESSAGE_FILTER, parse_log_events
 from etcdtui.model.cluster.measurements.profile import LogEventKind, ResourceScope, SlowRange
 from etcdtui.openshift.host.slow_log_script import build_slow_log_script, parse_pod_log, parse_slow_log
 from etcdtui.openshift.paths import Layout
@@ -107,3 +108,12 @@ def test_late_heartbeat_has_the_same_duration_as_in_the_log_view(tmp_path):
     (event,) = parse_slow_log(run_script(tmp_path, line), "m1", time.time()).events
     (entry,) = LogParser("m1", time.time()).parse([line])
     assert event.seconds == entry.took == 0.25
+
+
+@pytest.mark.parametrize(("operation", "count"), [("put", 1), ("range", 0)])
+def test_trace_of_etcd_3_7_counts_unless_it_is_of_a_range(operation, count):
+    fields = f'"trace_id":7,"operation":"{operation}","duration":"1s"'
+    line = f'{{"ts":"2020-09-13T12:26:40Z","msg":"trace",{fields}}}'
+    selected = subprocess.run(["grep", "-E", MESSAGE_FILTER], input=line, text=True, capture_output=True)
+    events = parse_log_events([(1, selected.stdout)], 1_600_000_000.0)
+    assert [(event.kind, event.seconds) for event in events] == [(LogEventKind.SLOW_TRACE, 1.0)] * count
