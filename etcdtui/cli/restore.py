@@ -171,7 +171,8 @@ def _print_restore_refusal(
     if as_json:
         print(json.dumps(refusal_to_json(refusal, view) | _advice_to_json(advice), indent=2))
     else:
-        _print_advice(advice)
+        if view.hosts:
+            _print_advice(advice)
         print_lines(format_refusal_lines(refusal))
         print_unread_sources(view)
 

@@ -552,3 +552,14 @@ async def test_unfinished_download_is_shown_in_the_row_of_its_backup(idle_second
     async with drive_app(replace(view, locations=(listing,)), (160, 50)) as driver:
         assert driver.app.dashboard.backups.count_rows() == len(view.known_backups)
         assert "▲ only masternode1 (partial: local)" in driver.text
+
+
+@pytest.mark.tier("ci")
+async def test_empty_backups_pane_invites_no_backup_without_quorum():
+    view = fakes.make_no_quorum_view()
+    hosts = tuple(
+        replace(host, facts=replace(host.facts, value=replace(host.facts.value, backups=())))
+        for host in view.hosts
+    )
+    async with drive_app(replace(view, hosts=hosts, locations=())) as driver:
+        assert driver.app.dashboard.backups.empty_text.endswith("A new one needs quorum.")

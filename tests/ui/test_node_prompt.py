@@ -45,7 +45,9 @@ async def test_enter_asks_for_a_node_until_it_is_valid_and_then_opens_its_cluste
         driver.app.contexts = FakeContexts()
         assert_frame(driver.app, "no-host-80x24")
         assert "etcdtui --ssh core@NODE" in driver.words
-        await driver.press("enter", "escape")
+        await driver.press("R")
+        assert driver.screen_name == "NodePromptScreen"
+        await driver.press("escape", "enter", "escape")
         assert driver.screen_name == "DashboardScreen" and not exits
         await driver.press("enter", "enter")
         assert "Type the name or address" in driver.words

@@ -8,7 +8,7 @@ from etcdtui import text
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.time_taken import compute_backup_age
-from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.storage.backup_inventory import describe_searched_directories
 from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView
@@ -82,8 +82,9 @@ def _check_latest_host_backup(view: ClusterView, health: ClusterHealth) -> Itera
     else:
         code, severity = FindingCode.BACKUP_ON_CLUSTER, Severity.ADVICE
         summary = f"The last backup ({text.format_duration(age)} old) is on the cluster only."
+        delay = " once quorum is back" if health.level is HealthLevel.NO_QUORUM else ""
         step = make_manual_step(
-            view.hints.format_instruction(WriteKey.BACKUP, "take one and copy it off", view.read_only)
+            view.hints.format_instruction(WriteKey.BACKUP, f"take one and copy it off{delay}", view.read_only)
         )
     evidence = (
         EvidenceRow("Backup", f"{latest.stamp} on {latest.host}"),

@@ -260,6 +260,12 @@ def _find_newest_backup_stamp(host: HostView, layout: Layout) -> str:
 def require_restore_possible(view: ClusterView, pacemaker: bool) -> None:
     """Raise NotAllowed if no restore of any kind can be planned."""
     refuse_if_managed_elsewhere(view, pacemaker)
+    if not view.hosts:
+        raise NotAllowed(
+            "No control plane node is known, so their data and backups could not be looked for.",
+            "Name any one of them with --ssh core@NODE.",
+            code=Refusal.NO_HOST,
+        )
     ssh_problem = describe_missing_ssh(view)
     if ssh_problem:  # a host would become unreachable once its API server stops
         raise NotAllowed(

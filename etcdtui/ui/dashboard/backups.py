@@ -15,6 +15,7 @@ from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import Backup, BackupCopy, LocationKind
 from etcdtui.model.backups.origin import RunningCluster
+from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
@@ -128,7 +129,7 @@ class BackupsPane(SortableTable[BackupRow]):
         """Number of backups shown, and in total."""
         return sum(isinstance(row, Backup) for row in self._visible_rows), len(self._backups)
 
-    def show_view(self, view: ClusterView) -> None:
+    def show_view(self, view: ClusterView, health: ClusterHealth) -> None:
         """Update the table. It may have thousands of rows, so reformat only if backups or ages changed."""
         backups = self._backups
         if view.known_backups is not self._known_backups:
@@ -146,7 +147,11 @@ class BackupsPane(SortableTable[BackupRow]):
         self.empty_text = "Not saved." if view.origin else "Looking for backups…"
         if has_listing:
             instruction = get_hint_style().format_instruction(WriteKey.BACKUP, "back up now", view.read_only)
-            self.empty_text = f"{describe_missing_backups(view)} {instruction}"
+            if health.level is HealthLevel.NO_QUORUM:
+                instruction = "A new one needs quorum."
+            elif health.level is HealthLevel.UNKNOWN:
+                instruction = ""
+            self.empty_text = f"{describe_missing_backups(view)} {instruction}".rstrip()
         if self.cursor <= 0:
             self.cursor_key = None  # it stays at the top when newer backups arrive
         self.set_rows((*unavailable, *backups))

@@ -156,7 +156,7 @@ class DashboardScreen(BaseScreen, CachedWidget):
         self.header.show_header(state)
         self.banner.show_banner(state)
         self.members.show_nodes(state.view, state.assessment.nodes, state.marks, needs_node=state.needs_node)
-        self.backups.show_view(state.view)
+        self.backups.show_view(state.view, state.health)
         # While keys act on the selected finding, a worse one must not take the cursor from it.
         self.findings.stick_to_top = self._get_focused_pane_number() != FINDINGS
         self.findings.short_names = state.short_names

@@ -222,9 +222,13 @@ class RestoreAdviceScreen(RestorePage):
         procedures = self.app.procedures
 
         def run_survey() -> RestoreOptions:
-            return procedures.load_restore_options(
+            offer = procedures.load_restore_options(
                 lambda progress: progress_by_host.update({progress.host: progress})
             )
+            view = offer.survey.view
+            if not view.hosts and view.api_gap is not None:  # The page was opened while still connecting.
+                raise EtcdTuiError("No control plane node is known.", "Use :ssh to name one.")
+            return offer
 
         def show_offer(offer: RestoreOptions) -> None:
             if self._progress_by_host is progress_by_host:

@@ -10,7 +10,7 @@ from textual import on
 from etcdtui.errors import EtcdTuiError
 from etcdtui.ui import requests
 from etcdtui.ui.background import run_in_background
-from etcdtui.ui.base import BaseApp
+from etcdtui.ui.context_actions import ContextActions
 from etcdtui.ui.messages import UndoRequested
 from etcdtui.ui.procedure.controller import ProcedureController
 
@@ -18,14 +18,14 @@ if TYPE_CHECKING:
     from etcdtui.procedures.journal.reader import RunRecord
 
 
-class RestoreActions(BaseApp):
+class RestoreActions(ContextActions):
     """Actions that start or undo a restore. None of them blocks."""
 
     controller: ProcedureController
     _finding_undo = False
 
     def action_restore(self) -> None:
-        """Open the first page of a restore. If a procedure is running, show that instead."""
+        """Open the first page of a restore. A running procedure, or the question for a node, comes first."""
         from etcdtui.ui.restore.advice_page import RestoreAdviceScreen
 
         open_page = next((page for page in self.screen_stack if isinstance(page, RestoreAdviceScreen)), None)
@@ -33,6 +33,8 @@ class RestoreActions(BaseApp):
             self.controller.show_screen()
         elif open_page is not None:
             self.return_to_screen(open_page)
+        elif self.state is not None and self.state.needs_node:
+            self.action_connect_to_node()
         else:
             self.push_screen(RestoreAdviceScreen())
 
