@@ -121,6 +121,7 @@ class HostKeyUnknown(EtcdTuiError):
         )
         self.host, self.port, self.key_type, self.fingerprint = host, port, key_type, fingerprint
         self.line = line  # the line to add to known_hosts
+        self.file = "~/.ssh/known_hosts"  # where it is added
 
 
 class HostKeyChanged(EtcdTuiError):

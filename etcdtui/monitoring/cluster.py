@@ -19,6 +19,7 @@ from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.command_log import CommandLog, CommandRecord
 from etcdtui.monitoring.diagnoses import DiagnosisWatcher, ProfileWatcher
 from etcdtui.monitoring.hosts.connections import RunnerFactory, SharedApiClient, create_host_runner
+from etcdtui.monitoring.hosts.host_keys import clear_key_problems
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.hosts.transport_pool import TransportPool
 from etcdtui.monitoring.readiness import (
@@ -458,5 +459,7 @@ class Cluster:
 
     def trust(self, key: HostKeyUnknown) -> None:
         """Add a host key to known_hosts once the user has checked its fingerprint, and reconnect."""
-        self._watchers.unknown_keys.trust(key, self._watchers.registry.get_host, self.config.ssh)
+        self._watchers.unknown_keys.trust(key)
+        for host in self._state.list_hosts():
+            self._state.update_host(host.name, lambda current: clear_key_problems(key, current))
         self.refresh()

@@ -3,11 +3,16 @@
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
+from dataclasses import replace
 from pathlib import Path
+from typing import TypeVar
 
-from etcdtui.config.clusters import ConfiguredHost, SshOptions
 from etcdtui.errors import HostKeyUnknown
+from etcdtui.model.cluster.view import HostView
+from etcdtui.model.sources.readings import Reading
+
+T = TypeVar("T")
 
 
 class UnknownHostKeys:
@@ -31,25 +36,24 @@ class UnknownHostKeys:
             else:
                 self._unknown[host] = key
 
-    def trust(
-        self, key: HostKeyUnknown, find_host: Callable[[str], ConfiguredHost | None], options: SshOptions
-    ) -> None:
-        """Append the key to the first known_hosts file that ssh_config or our configuration sets for its
-        host.
-
-        Raises ConfigError.
-        """
-        from etcdtui.remote.ssh.config import resolve_target
+    def trust(self, key: HostKeyUnknown) -> None:
+        """Append the key to its known_hosts file. Raises ConfigError."""
         from etcdtui.remote.ssh.known_hosts import trust_host_key
 
-        with self._lock:
-            host_names = [name for name, unknown_key in self._unknown.items() if unknown_key.line == key.line]
-        host = find_host(host_names[0]) if host_names else None
-        files = resolve_target(host, options).known_hosts if host else ()
-        trust_host_key(key, Path(files[0] if files else "~/.ssh/known_hosts").expanduser())
+        trust_host_key(key, Path(key.file).expanduser())
         with self._lock:
             self._unknown = {
                 name: unknown_key
                 for name, unknown_key in self._unknown.items()
                 if unknown_key.line != key.line
             }
+
+
+def clear_key_problems(key: HostKeyUnknown, host: HostView) -> HostView:
+    """Return the host without the failures that a now trusted key caused. The next login may take seconds."""
+
+    def clear(reading: Reading[T]) -> Reading[T]:
+        is_about_key = reading.problem is not None and reading.problem.host_key == key.fingerprint
+        return replace(reading, problem=None, failing_since=None) if is_about_key else reading
+
+    return replace(host, link=clear(host.link), facts=clear(host.facts))

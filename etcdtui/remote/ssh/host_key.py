@@ -65,6 +65,7 @@ class HostKeyCheck:
                 blocked_files = {source.name for source in known.unread if not source.can_append}
                 can_trust = blocked_files.isdisjoint(hop.known_hosts[:1])
                 error = known_hosts.KnownHostsUnreadable(unknown, reason, can_trust=can_trust)
+            error.file = str(next(iter(hop.known_hosts), error.file))
             error.hint = " ".join((error.hint, *known.notes[:MAX_NOTES]))
             raise error from None
 

@@ -43,6 +43,7 @@ class HostKeyScreen(DebouncedDialog[bool]):
             (("Host         ", Role.MUTED), (host, Role.STRONG)),
             (("Key type     ", Role.MUTED), (sanitize(key.key_type, 60), Role.PLAIN)),
             (("Fingerprint  ", Role.MUTED), (sanitize(key.fingerprint, 200), Role.STRONG)),
+            (("File         ", Role.MUTED), (sanitize(key.file, 200), Role.PLAIN)),
             (),
             plain_line("On the host's console, this must print the same fingerprint:"),
             (
@@ -52,7 +53,7 @@ class HostKeyScreen(DebouncedDialog[bool]):
             plain_line("If it differs, another machine is responding. Do not trust the key."),
             (),
             (
-                ("To add it to known_hosts, type ", Role.PLAIN),
+                ("To add it to that file, type ", Role.PLAIN),
                 (CONFIRMATION_WORD, Role.KEY),
                 (". To decide later, use :trust.", Role.PLAIN),
             ),
