@@ -10,7 +10,7 @@ from enum import StrEnum
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.step_text import format_manual_command, list_step_details
 from etcdtui.procedures.engine.phases import group_into_phases
-from etcdtui.procedures.engine.procedure import Procedure, Step
+from etcdtui.procedures.engine.procedure import LocalWork, Procedure, Step
 from etcdtui.procedures.kinds import RESTORE_KINDS
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_count, format_duration, sanitize
@@ -110,6 +110,11 @@ def list_steps_with_phrase(steps: Sequence[Step]) -> Sequence[Step]:
     return [step for step in steps if step.gate.kind is GateKind.PHRASE]
 
 
+def format_fallback_note(step: Step) -> str:
+    """Return a comment for a command that may never run, or ""."""
+    return "  # only if needed" if isinstance(step.action, LocalWork) and step.action.is_fallback else ""
+
+
 def format_step_command(step: Step) -> str:
     """Return the command as a user would type it.
 
@@ -122,4 +127,4 @@ def format_step_command(step: Step) -> str:
         if is_own_script:
             name, *arguments = argv[script_index + 1 :]
             return f"script {name.removeprefix('etcdtui-')}: {shlex.join(arguments)}"
-    return f"$ {shlex.join(argv)}"
+    return f"$ {shlex.join(argv)}{format_fallback_note(step)}"

@@ -317,3 +317,15 @@ def test_restart_of_a_hung_restore_pod_is_refused_and_its_data_can_be_restored(s
     assert refusal.value.next_step.fallback.kind is NextStepKind.RESTORE
     etcdtui.operations.abandon(etcdtui.operations.list_interrupted_runs()[0], "It hangs.")
     etcdtui.complete(etcdtui.plan_quorum_restore())
+
+
+@ci
+def test_members_that_a_restore_has_stopped_are_described_as_its_work(simulate):
+    cluster, first = simulate(take_backup, **OPTIONS)
+    colleague = arrive(simulate, cluster)
+    first.run(first.plan_restore(), User().kill_at("raise", StepState.DONE))
+    colleague.wait(30)
+    findings = assess_cluster(diagnose_members(colleague.monitor)).findings
+    assert [finding.summary for finding in findings if finding.code == "member-failed"] == [
+        f"etcd on {name} is out of service during the restore." for name in (NODE_1, NODE_2, NODE_3)
+    ]

@@ -27,7 +27,12 @@ from etcdtui.openshift.operators import (
 )
 from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT, NEXT_STEPS_FACT, TEMPORARY_REFUSAL_FACT
 from etcdtui.procedures.operator.goals import check_control_plane_settled
-from etcdtui.procedures.operator.wait import AWAITING_LEASE_MESSAGE, STEADY_SECONDS, OperatorWait
+from etcdtui.procedures.operator.wait import (
+    AWAITING_LEASE_MESSAGE,
+    LATE_LEASE_NOTE,
+    STEADY_SECONDS,
+    OperatorWait,
+)
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.decision import HAS_QUORUM_RISK
 from etcdtui.procedures.restore.steps import etcd_only, rollout, running_rollout
@@ -255,7 +260,8 @@ def test_operator_status_from_before_the_outage_is_ignored(restored):
     results = poll(
         etcdtui, etcd_only.make_etcd_rollout_steps(decision)[-1].goal.check, REAL_DELAYS.takeover - 50
     )
-    assert {result.reason for result in results} == {AWAITING_LEASE_MESSAGE}
+    reasons = list(dict.fromkeys(result.reason for result in results))
+    assert reasons == [AWAITING_LEASE_MESSAGE, f"{AWAITING_LEASE_MESSAGE} {LATE_LEASE_NOTE}"]
 
 
 @pytest.mark.tier("ci")

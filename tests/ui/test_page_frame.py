@@ -144,6 +144,13 @@ async def test_enter_on_a_result_opens_the_next_plan_and_escape_returns_to_the_r
         assert "Replace" not in driver.text
 
 
+async def test_result_offers_the_backup_that_its_run_advises() -> None:
+    async with drive_app() as driver:
+        await driver.start_plan()
+        await driver.emit([Finished(Ending.DONE, "Replaced.", is_backup_next=True)])
+        assert "⏎ Take a backup" in driver.text
+
+
 async def test_failed_run_offers_no_next_plan() -> None:
     async with drive_app(make_view_without_member()) as driver:
         await driver.start_plan()

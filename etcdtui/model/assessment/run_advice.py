@@ -14,10 +14,11 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.findings.codes import FindingCode, StepOrder
-from etcdtui.model.findings.finding import Finding, Severity
+from etcdtui.model.findings.finding import OPEN_RESTORE_KEY, Finding, Severity
 from etcdtui.model.findings.locks import make_run_step
 from etcdtui.model.obstacles.shared_run import SharedRun
 from etcdtui.model.problems.problem import NodeProblem
+from etcdtui.model.sources.evidence_rows import make_rows
 
 # These need the lock, and cannot borrow it.
 _LOCKING_KINDS = (NextStepKind.REPLACE, NextStepKind.EXCHANGE, NextStepKind.GUARD, NextStepKind.LEFTOVERS)
@@ -70,7 +71,7 @@ class RunAdvice:
             if step in cures or not self._holds_back_finding(finding):
                 adapted.append(replace(finding, step=step))
             else:
-                adapted.append(self._defer_finding(finding, is_first=not adapted))
+                adapted.append(self._defer_finding(self._attribute_to_restore(finding), is_first=not adapted))
         return sorted(adapted, key=lambda finding: list(Severity).index(finding.severity))
 
     def place_step(self, steps: Sequence[NextStep], problems: Sequence[NodeProblem]) -> tuple[NextStep, ...]:
@@ -146,6 +147,20 @@ class RunAdvice:
         return step is not None and self._holds_back(
             replace(step, problem=step.problem or finding.cause or code),
             row.member.name if row else finding.subject,
+        )
+
+    def _attribute_to_restore(self, finding: Finding) -> Finding:
+        """Moved data and manifests look like faults. A host that does not answer is not the run's work."""
+        row = None if finding.member_id is None else self.health.find_member(finding.member_id)
+        if finding.code is not FindingCode.MEMBER_FAILED or row is None or row.host is None:
+            return finding
+        if row.host.link.problem or not (self.run.lock.is_restore and self.run.has_changed(row.member.id)):
+            return finding
+        return replace(
+            finding,
+            summary=f"etcd on {row.member.label} is out of service during the restore.",
+            evidence=(*make_rows("Looks like", finding.summary), *finding.evidence),
+            effect_of=(*finding.effect_of, OPEN_RESTORE_KEY),
         )
 
     def _defer_finding(self, finding: Finding, *, is_first: bool) -> Finding:

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 NO_LOGIN_FINDING_KEY = "no-host"  # key of the finding that no host lets us in
 NO_NETWORK_FINDING_KEY = "no-network"  # key of the finding that no host can be reached at all
 NO_HOSTS_FINDING_KEY = "api-no-hosts"  # key of the finding that only the API could have named a host
+OPEN_RESTORE_KEY = "open-restore"  # in ``effect_of``, for a member that a restore has taken out of service
 SPLIT_CLUSTER_FINDING_KEY = "cluster-ids"  # key of the finding that a second cluster is running
 
 

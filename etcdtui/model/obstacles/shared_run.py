@@ -64,6 +64,11 @@ class SharedRun:
         """The nodes whose state is the run's work, or may be."""
         return () if self.holds_nothing else tuple(filter(self._holds_node, join_nodes(self.view)))
 
+    def has_changed(self, member_id: int) -> bool:
+        """Return whether the run says that it has changed this member's node, and still holds it."""
+        nodes = (node for node in self.held_nodes if node.member_id == member_id)
+        return any(_share_a_host(_list_names(node), self.lock.progress.changed_nodes or ()) for node in nodes)
+
     def holds_back_cure(self, name: str, problem: str) -> bool:
         """Return whether curing this problem of a node or its host could undo the run's changes."""
         if self.holds_nothing or problem == Cause.QUOTA:  # the alarm is about no single node

@@ -32,7 +32,7 @@ def add_log(container: ContainerInfo, log: Iterable[str], now: float | None) -> 
             exit_code=container.exit_code,
             run_seconds=run_seconds,
         ),
-        startup=parse_startup_phase(lines),
+        startup=parse_startup_phase(lines, run_seconds),
         peer_url=container.peer_url or sanitize(parse_own_peer_url(lines), 200),
     )
 

@@ -13,7 +13,9 @@ from collections.abc import Sequence
 from etcdtui.etcd.logs.catalogue import SYMPTOMS, WAITING_FOR_DATABASE
 from etcdtui.model.cluster.probes.probe import StartupPhase
 
-# This line is left unterminated during the wait, and may follow another one without a line break.
+_MAX_DIAL_SECONDS = 20.0  # The discovery gives up connecting after 2 to 15 s.
+# This line is left unterminated during the wait, so the runtime may not have logged it yet. It may follow
+# another one without a line break.
 _WAITING_FOR_PORTS = "Waiting for ports"
 _ETCD_LINE_PATTERN = re.compile(r"\{|[\d-]{10} [\d:.]+ [A-Z] \| ")  # JSON, or the text of etcd 3.4
 _DISCOVERY_PREFIXES = ("#### ", "dataDir is present on ", "failed to create etcd client")
@@ -22,8 +24,13 @@ _NO_PROGRESS_PATTERN = re.compile(r'"logger":"(etcd-)?client"|retry_interceptor|
 _OWN_URL_PATTERN = re.compile(r'member \\?"(https?://[^"\\ ]+)\\?" ')
 
 
-def parse_startup_phase(lines: Sequence[str]) -> StartupPhase:
-    """Return the current start-up phase, from the log of a running container."""
+def parse_startup_phase(lines: Sequence[str], uptime: float = 0.0) -> StartupPhase:
+    """Return the current start-up phase, from the log of a container that has run for ``uptime`` seconds."""
+    last_line = lines[-1].lstrip() if lines else ""
+    # The discovery ends by printing its member. If no member answers, its last line is unterminated too.
+    has_given_up = last_line.startswith("dataDir is present on ") and uptime > _MAX_DIAL_SECONDS
+    if has_given_up or last_line.startswith(("target={", "failed to create etcd client, but")):
+        return StartupPhase.WAITING_FOR_PORTS
     for line in reversed(lines):
         if _WAITING_FOR_PORTS in line:
             return StartupPhase.WAITING_FOR_PORTS

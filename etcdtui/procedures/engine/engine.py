@@ -33,6 +33,7 @@ from etcdtui.procedures.engine.late_gate import find_pause_to_confirm, make_late
 from etcdtui.procedures.engine.locking.locks import RunLocks
 from etcdtui.procedures.engine.procedure import (
     ALREADY_DONE_FACT,
+    BACKUP_IS_NEXT_FACT,
     NEXT_STEPS_FACT,
     ApiWrites,
     ClusterAccess,
@@ -263,7 +264,14 @@ class _StepSequence:
         if skipped:
             message = f"Not done: {join_with_and(skipped)}. {message}".strip()
         message = message or f"{procedure.title}: done."
-        return Finished(Ending.DONE, message, incomplete, next_steps, item_groups=read_item_groups(facts))
+        return Finished(
+            Ending.DONE,
+            message,
+            incomplete,
+            next_steps,
+            item_groups=read_item_groups(facts),
+            is_backup_next=bool(facts.get(BACKUP_IS_NEXT_FACT)),
+        )
 
     def _run_step(self, step: Step) -> None:
         """Attempt a step until it is done or skipped, and record its final state."""

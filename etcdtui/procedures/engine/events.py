@@ -87,6 +87,7 @@ class Finished:
     next_steps: tuple[str, ...] = ()
     code: Refusal | None = None  # set for a refusal
     item_groups: tuple[ItemGroup, ...] = ()
+    is_backup_next: bool = False
 
     @property
     def status_text(self) -> str:

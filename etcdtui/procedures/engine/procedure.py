@@ -50,7 +50,7 @@ class KubernetesApi(Protocol):
     the API client.
     """
 
-    def get(self, path: str) -> dict[str, Any]: ...
+    def get(self, path: str, *, timeout: tuple[float, float] = ...) -> dict[str, Any]: ...
     def get_list(self, path: str, query: Sequence[tuple[str, str]] = ()) -> list[dict[str, Any]]: ...
     def watch(self, path: str, since: int, seconds: int) -> list[dict[str, Any]]: ...
     def create(
@@ -318,6 +318,7 @@ class LocalWork:
     repeat_if: Check | None = None
     transient: bool = False  # Its effect ends with the process, so a resumed run repeats it.
     outline: str = ""  # what it acts on, in a few words; shown where there is no command
+    is_fallback: bool = False  # ``argv`` is needed only if waiting does not help
 
 
 @dataclass(frozen=True, slots=True)
@@ -632,6 +633,8 @@ class Procedure:
 
 NEXT_STEPS_FACT: Final = "next"
 """A fact of a procedure's last step: the ``next_steps`` to show when the run ends."""
+BACKUP_IS_NEXT_FACT: Final = "backup_is_next"
+"""A fact of the same step: the first of those is to take a backup."""
 
 INCOMPLETE_FACT: Final = "left"
 """A fact of a procedure's last step: a clause about what turned out to be incomplete."""

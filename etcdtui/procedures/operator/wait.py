@@ -19,7 +19,7 @@ from etcdtui.model.cluster.operators.open_items import (
     describe_blocked_rollout,
     is_guard_blocking,
 )
-from etcdtui.model.cluster.operators.operator_progress import quote_conditions
+from etcdtui.model.cluster.operators.operator_progress import quote_conditions, reports_only_missing_pods
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.api_objects import ETCD_PATH, parse_conditions
 from etcdtui.openshift.operator_activity import LEASE_PATH, LOG_COMMAND, parse_lease_renewal_time
@@ -36,10 +36,12 @@ STEADY_RENEWALS = 5
 # This many seconds suffice instead if the lease is unreadable, or on a single node, where renewals are rare.
 STEADY_SECONDS = 120.0
 
+USUAL_RENEWAL_SECONDS = 70.0  # also on a single node
+
 AWAITING_LEASE_MESSAGE = (
-    "Waiting for the etcd operator to renew its lease, because its status may predate the last "
-    "change. After an API outage, that takes about 3 minutes."
+    "Waiting for the etcd operator to renew its lease, because its status may predate the last change."
 )
+LATE_LEASE_NOTE = "After an API outage, that takes about 3 minutes."
 
 
 class OperatorWait:
@@ -59,6 +61,7 @@ class OperatorWait:
         path: str = ETCD_PATH,
     ) -> None:
         self._goal, self._check_members, self._steady, self._path = goal, members, steady, path
+        self._started_at: float | None = None
         self._last_renewal: float | None = None
         self._has_lease = path == ETCD_PATH  # until the API says otherwise
         self._renewals = 0  # since the wait started or the API last failed
@@ -101,14 +104,19 @@ class OperatorWait:
         if self._path == ETCD_PATH:
             self._count_renewal(api)  # first, so that the status is not older than the renewal
         resource = api.get(self._path)
+        self._started_at = self._started_at or context.now()
         if not self.is_operator_working:
-            return CheckResult(False, _join_messages(members_result.reason, AWAITING_LEASE_MESSAGE))
+            note = LATE_LEASE_NOTE if context.now() - self._started_at > USUAL_RENEWAL_SECONDS else ""
+            return CheckResult(False, _join_messages(members_result.reason, AWAITING_LEASE_MESSAGE, note))
         status = self._goal(context, resource) if self._goal else CheckResult(True, "")
         message = _join_messages(members_result.reason, status.reason)
         if not (members_result.allowed and status.allowed):
             self._holds_since = None
             advice = _suggest_next_step(context.view()) if self._path == ETCD_PATH else ""
-            quotes = quote_conditions(parse_conditions(dict(resource)))
+            conditions = parse_conditions(dict(resource))
+            if not advice and reports_only_missing_pods(conditions):
+                advice = "That is usual until the rollout has reached every node."
+            quotes = quote_conditions(conditions)
             return CheckResult(False, _join_messages(message, quotes, advice))
         if self._steady and not self._has_held_long_enough(context.now()):
             hold_message = (

@@ -11,7 +11,14 @@ from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import (
+    BACKUP_IS_NEXT_FACT,
+    NEXT_STEPS_FACT,
+    LocalWork,
+    Reporter,
+    Step,
+    StepContext,
+)
 from etcdtui.procedures.move_aside import describe_mounted_data
 from etcdtui.procedures.operator.goals import build_open_item_facts
 from etcdtui.procedures.replace.decision import ReplaceDecision
@@ -46,7 +53,7 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
         new_members = [row.member for row in list_new_members(decisions[0], context.view())]
         new_labels = [f"{member.label} ({member.hex_id})" for member in new_members]
         verb = "was" if len(old_labels) == 1 else "were"
-        return CheckResult(
+        result = CheckResult(
             True,
             f"{join_with_and(old_labels)} {verb} replaced by "
             f"{join_with_and(new_labels) or 'no member yet'}. {_describe_cluster_health(context)}",
@@ -68,6 +75,8 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
                 + get_hint_style().format_instruction(WriteKey.BACKUP, "take a new one", read_only=False),
             ),
         )
+        is_backup_next = len(result.facts[NEXT_STEPS_FACT]) == 1
+        return CheckResult(True, result.reason, {**result.facts, BACKUP_IS_NEXT_FACT: is_backup_next})
 
     return Step(
         key="report",

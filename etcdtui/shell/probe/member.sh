@@ -78,7 +78,7 @@ if have crictl; then
     fi
     { timeout -k 1 "$limit" crictl logs --tail "$tail" "$id" 2>&1; printf '\nlogged %s\n' $?; } |
       grep -av -e 'ignoring common name' -e '"rejected connection.*"error":"EOF"' -e "^$(printf '\t')" \
-        -e '^ *member={' -e '^ *target={' -e '^ *$' | awk -v lines="$lines" "$keep_last"
+        -e '^ *member={' -e '^ *$' | awk -v lines="$lines" "$keep_last"
   done
   if [ -n "$is_restarted" ] && have journalctl; then
     timeout -k 1 "$limit" journalctl -q --no-pager -o short-unix -n 5000 -u kubelet.service 2>/dev/null |

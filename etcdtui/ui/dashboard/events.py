@@ -11,7 +11,7 @@ from etcdtui.model.cluster.measurements.metric_display import describe_event
 from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
-from etcdtui.model.findings.finding import URGENT_SEVERITIES, Finding, Severity
+from etcdtui.model.findings.finding import OPEN_RESTORE_KEY, URGENT_SEVERITIES, Finding, Severity
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.text import sanitize
 from etcdtui.ui.rendering.long_names import replace_names
@@ -143,7 +143,9 @@ def _name_cause(finding: Finding) -> str:
     from etcdtui.model.diagnosis.causes import Cause  # not for the first frame
 
     name = finding.code.replace("-", " ")
-    if finding.cause and finding.cause is not Cause.UNKNOWN:
+    if OPEN_RESTORE_KEY in finding.effect_of:
+        name = "being restored"
+    elif finding.cause and finding.cause is not Cause.UNKNOWN:
         name = finding.cause.label
     elif finding.code is FindingCode.MEMBER_FAILED and finding.severity is not Severity.CRITICAL:
         name = "needs a diagnosis"  # no vote is known to be lost

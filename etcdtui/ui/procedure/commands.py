@@ -6,6 +6,7 @@ import shlex
 
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.procedure import Gate, LocalWork, ManualCommand, ManualTask, Procedure, Step
+from etcdtui.procedures.plan_lines import format_fallback_note
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.typed_command import format_typed_command, is_abridged
 from etcdtui.text import format_count, sanitize
@@ -87,7 +88,7 @@ def _render_command(step: Step, width: int, details_key: str) -> list[Line]:
             return []
         note = sanitize(step.action.outline, 400) or "etcdtui does this itself"
         return truncate_lines(wrap_line((_format_title(step), (f"  {note}", Role.MUTED)), width, 4), 2, width)
-    command = format_typed_command(step.argv)
+    command = format_typed_command(step.argv) + format_fallback_note(step)
     lines = render_own_command(command, step.host, width)
     # One more line than the command's, because the note may be on a line of its own.
     if len(lines) <= MAX_COMMAND_LINES + 1 and not is_abridged(step.argv):

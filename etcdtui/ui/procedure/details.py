@@ -11,6 +11,7 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.phases import PlanPhase
 from etcdtui.procedures.engine.procedure import HostJob, ManualCommand, Step
+from etcdtui.procedures.plan_lines import format_fallback_note
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.text import format_duration, sanitize
@@ -116,7 +117,7 @@ def _render_step_preview(run: DisplayedRun, step: Step) -> list[Paragraph]:
     if user_commands := list_user_commands(step):
         paragraphs += _render_user_commands(user_commands, Role.ADVICE)
     elif step.argv:
-        command = sanitize(format_typed_command(step.argv), 2000)
+        command = sanitize(format_typed_command(step.argv), 2000) + format_fallback_note(step)
         paragraphs.append(Paragraph((("  $ ", Role.KEY), (command, Role.ADVICE)), 4))
     if record.state in FINISHED_STATES and record.message and not record.is_prechecking:
         paragraphs.append(_make_labelled_row("result", run.format_prose(record.message)))

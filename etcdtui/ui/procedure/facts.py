@@ -14,6 +14,7 @@ from etcdtui.procedures.engine.procedure import (
     Procedure,
     Step,
 )
+from etcdtui.procedures.plan_lines import format_fallback_note
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.procedures.typed_command import format_typed_command, is_abridged
 from etcdtui.text import format_shell_command, join_with_and, sanitize
@@ -270,7 +271,8 @@ def _render_progress(run: DisplayedRun, step: Step, width: int) -> list[Line]:
     if progress := render_step_progress(run, step):
         lines += wrap_line((("  ", Role.PLAIN), *progress), width, 2)
     lines += _render_wait_status(record, width)
-    if step.argv and record.state is StepState.RUNNING and not record.is_prechecking:
+    is_acting = record.state is StepState.RUNNING and not record.is_prechecking
+    if step.argv and is_acting and not format_fallback_note(step):
         command = (("  $ ", Role.KEY), (sanitize(format_typed_command(step.argv), 2000), Role.PLAIN))
         host = muted_line(f"  on {sanitize(step.host, 100)}") if step.host not in step.title else ()
         lines += truncate_lines(wrap_line((*command, *host), width, 4), MAX_COMMAND_LINES, width)

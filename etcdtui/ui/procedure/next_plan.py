@@ -43,6 +43,8 @@ def _find_next_step(run: DisplayedRun, state: ScreenState | None) -> NextStep | 
     if state is None or state.read_only or run.finished is None or run.finished.ending is not Ending.DONE:
         return None
     step = next(iter(state.assessment.next_steps), None)
+    if step is None and run.finished.is_backup_next:
+        return NextStep(NextStepKind.BACKUP, "Take a backup.")
     return None if step is None or step.problem == FindingCode.LOCK_HELD else step
 
 

@@ -472,3 +472,16 @@ def test_member_probe_counts_only_the_kills_of_etcd_that_follow_a_failed_probe(t
     argv = build_member_script(Layout(root=str(tmp_path), sudo=()), 30)
     container = parse_member_probe(_run_with_stubs(argv, tmp_path), "m", Layout()).latest_container
     assert (container.failed_probe, container.probe_kills) == ("liveness", 2)
+
+
+@pytest.mark.parametrize(
+    ("lines", "uptime", "phase"),
+    [
+        (("#### attempt 0", '      target={name="m"'), 3, StartupPhase.WAITING_FOR_PORTS),
+        (("#### attempt 0", "      target={", 'member "m" dataDir has'), 3, StartupPhase.FETCHING_MEMBERS),
+        ((), 3, StartupPhase.FETCHING_MEMBERS),
+        ((), 30, StartupPhase.WAITING_FOR_PORTS),
+    ],
+)
+def test_wait_for_ports_is_recognized_before_its_line_is_logged(lines, uptime, phase):
+    assert parse_startup_phase(("dataDir is present on m", *lines), uptime) is phase

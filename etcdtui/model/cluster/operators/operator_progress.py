@@ -23,6 +23,12 @@ def quote_conditions(conditions: Sequence[OperatorCondition]) -> str:
     return " ".join(f"The operator reports {quote_condition(c)}" for c in _select_conditions(conditions))
 
 
+def reports_only_missing_pods(conditions: Sequence[OperatorCondition]) -> bool:
+    """Return whether the quoted conditions are those that a moved manifest causes."""
+    quoted = _select_conditions(conditions)
+    return bool(quoted) and all(c.type.startswith(("MissingStaticPod", "GuardController")) for c in quoted)
+
+
 def list_condition_rows(conditions: Sequence[OperatorCondition], operator: str = "etcd") -> EvidenceRows:
     return tuple(make_condition_row(condition, operator) for condition in _select_conditions(conditions))
 

@@ -55,6 +55,7 @@ SCALE_UP_TIMEOUT = 900.0
 CLUSTER_HEALTH_TIMEOUT = 900.0
 CATCH_UP_TIMEOUT = 300.0  # seconds for a member that the user starts to catch up
 PROMOTION_TIMEOUT = 120.0  # seconds for a promoted learner to show as a healthy voter
+USUAL_LEARNER_SILENCE_SECONDS = 60.0  # etcd's first attempt to publish itself may time out
 MAX_HASH_ATTEMPTS = 3
 RETRY_INTERVAL = 1.0  # seconds between two attempts
 
@@ -218,10 +219,13 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
         message = f"{name} was added but has not started. {_describe_api_progress(decision, view)}"
         return CheckResult(False, message.strip())
     if row.member.learner and row.state in {MemberState.DOWN, MemberState.UNRESPONSIVE}:
-        message = (
-            f"{name} is a learner that {describe_member_state(row.state)}. If that lasts, abandon this run "
-            f"({format_key(WriteKey.ABANDON)}) and diagnose it ({format_diagnosis_hint('its row')})."
-        )
+        advice = "That is usual for up to a minute after its start."
+        if row.since is None or view.now - row.since > USUAL_LEARNER_SILENCE_SECONDS:
+            advice = (
+                f"If that lasts, abandon this run ({format_key(WriteKey.ABANDON)}) "
+                f"and diagnose it ({format_diagnosis_hint('its row')})."
+            )
+        message = f"{name} is a learner that {describe_member_state(row.state)}. {advice}"
         return CheckResult(False, f"{message} {_describe_api_progress(decision, view)}".strip())
     if row.member.learner or row.state is MemberState.LEARNER:
         return CheckResult(

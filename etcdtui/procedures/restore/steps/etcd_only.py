@@ -88,6 +88,7 @@ def make_etcd_rollout_steps(decision: RestoreTargets) -> tuple[Step, ...]:
                 ETCD_PATH,
                 operators.build_redeployment_patch(f"recovery-{decision.stamp}-from-REVISION"),
             ),
+            is_fallback=True,
         ),
         goal=watch_joining_pods(
             decision.is_joining,
