@@ -36,6 +36,7 @@ KUBELET_STATE_FILE = "/run/kubelet.json"
 KUBELET_JOURNAL_FILE = "/var/log/kubelet.journal"
 KUBELET_RESTART_MARKER = "/run/kubelet-restart"  # written by systemctl
 CONTAINERS_FILE = "/run/containers"  # one line per container, with its names
+STOP_REQUESTS_DIR = "/run/stop-requests"  # crictl names the containers without a process there
 MARKERS_DIR = "/etc/lab"
 CONTAINER_TOOLS_DIR = "/usr/libexec/lab-container"  # on the PATH of containers, before the image
 KUBELET_STOPPED_MARKER = f"{MARKERS_DIR}/kubelet-stopped"

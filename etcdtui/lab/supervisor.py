@@ -142,6 +142,9 @@ class LabSupervisor:
                 raise CommandFailed(f"Could not write the sample keys to etcd: {exc}.") from exc
         self.report_progress("starting the API server and the etcd operator")
         self.api.start()
+        self.fleet.has_api_served = lambda seconds: (
+            self.api.is_running and self.monitor.wait_for_quorum(0, seconds)
+        )
         self._controllers = [self._start_thread(self.machines.run), self._start_thread(self.operator.run)]
         self._start_thread(self._sync_api_loop)
         self._start_thread(
@@ -273,7 +276,9 @@ class LabSupervisor:
         """Return the IDs of the running kube-apiserver containers. A restarted one has a new ID."""
         ready = [host for host in self.fleet.hosts if host.is_ready]
         containers = (state for host in ready for state in host.kubelet.list_containers("kube-apiserver"))
-        return {state.id for state in containers if state.name == "kube-apiserver"}
+        return {
+            state.id for state in containers if state.name == "kube-apiserver" and state.state == "running"
+        }
 
     def _write_client_config(self) -> None:
         """Write known_hosts and clusters.toml, so that new clients know the current hosts."""

@@ -214,13 +214,8 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
 
     def _handle_read(self, path: str, query: dict[str, str], body: Any) -> None:
         """Respond to a GET request, according to its path."""
-        if path in ("/healthz", "/livez"):
-            self._send_body(HTTPStatus.OK, b"ok", "text/plain; charset=utf-8")
-        elif path == "/readyz":
-            ready = self.server.owner.objects.monitor.wait_for_quorum(1.0)
-            text = b"ok" if ready else b"[+]ping ok\n[-]etcd failed: reason withheld\nreadyz check failed\n"
-            code = HTTPStatus.OK if ready else HTTPStatus.INTERNAL_SERVER_ERROR
-            self._send_body(code, text, "text/plain; charset=utf-8")
+        if path in ("/healthz", "/livez", "/readyz", "/healthz/etcd"):
+            self._serve_health(path)
         elif path == "/version":
             version = self.server.owner.objects.layout.release.kubernetes_version
             major, minor, _ = version.lstrip("v").split(".")
@@ -241,6 +236,16 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
             self._serve_configmaps(configmap_query, query)
         else:
             self._serve_resource(path, query)
+
+    def _serve_health(self, path: str) -> None:
+        objects = self.server.owner.objects
+        failures = {"/healthz/etcd": b"internal server error: context deadline exceeded\n"}
+        if not objects.layout.release.is_at_least("4.18"):  # later, a server without etcd stays ready
+            failures["/readyz"] = b"[+]ping ok\n[-]etcd failed: reason withheld\nreadyz check failed\n"
+        if path in failures and not objects.monitor.wait_for_quorum(1.0):
+            self._send_body(HTTPStatus.INTERNAL_SERVER_ERROR, failures[path], "text/plain; charset=utf-8")
+        else:
+            self._send_body(HTTPStatus.OK, b"ok", "text/plain; charset=utf-8")
 
     def _serve_samples(self, target: SampleTarget, query: dict[str, str]) -> None:
         """Respond to a get or list request for samples. Of these, only ConfigMaps can be watched."""

@@ -48,6 +48,17 @@ def power_on(lab: LabSupervisor, host: LabHost) -> str:
     return f"{host.node.name} is powered on."
 
 
+@register_action("power-cut", ActionTarget.LAB)
+def cut_power(lab: LabSupervisor) -> str:
+    """Power all running nodes off and on again; their containers are gone, and the log files stay."""
+    names = [host.node.name for host in lab.fleet.hosts if host.power is PowerState.ON]
+    for name in names:
+        lab.fleet.power_off(name)
+    for name in names:
+        lab.fleet.power_on(name)
+    return f"Rebooted: {', '.join(names) or 'none'}."
+
+
 @register_action("quorum-loss", ActionTarget.LAB)
 def break_quorum(lab: LabSupervisor) -> str:
     """Power off the last nodes, just enough of them to lose quorum."""

@@ -17,6 +17,8 @@ if TYPE_CHECKING:
 
     ContainerRecord = dict[str, Any]
 
+EXIT_TIMEOUT = 60.0  # seconds until a killed container is listed as exited
+
 
 def report_fatal(text: str) -> int:
     """Print an error as logrus does, whose format depends on whether it writes to a terminal."""
@@ -36,11 +38,7 @@ def main(root: str, system_path: str, image: str, args: list[str]) -> int:
             "validate service connection: validate CRI v1 runtime API for endpoint "
             '"unix:///var/run/crio/crio.sock": connect: permission denied'
         )
-    try:
-        with open(f"{root}/run/kubelet.json", encoding="utf-8") as file:
-            containers = json.load(file)["containers"]
-    except OSError:
-        containers = []
+    containers = read_containers(root)
     if not args:
         return report_fatal("no command given")
     subcommand, *rest = args
@@ -49,11 +47,19 @@ def main(root: str, system_path: str, image: str, args: list[str]) -> int:
     if subcommand in ("exec", "logs", "inspect"):
         return run_container_command(subcommand, containers, rest, system_path, image)
     if subcommand == "stop":
-        return run_stop(containers, rest)
+        return run_stop(containers, rest, lambda container, timeout: stop_container(root, container, timeout))
     if subcommand == "version":
         print("RuntimeName:  lab\nRuntimeApiVersion:  v1")
         return 0
     return report_fatal(f"this lab's crictl does not support {subcommand!r}")
+
+
+def read_containers(root: str) -> list[ContainerRecord]:
+    try:
+        with open(f"{root}/run/kubelet.json", encoding="utf-8") as file:
+            return list(json.load(file)["containers"])
+    except OSError:
+        return []
 
 
 def run_ps(containers: list[ContainerRecord], rest: list[str]) -> int:
@@ -95,7 +101,7 @@ def run_ps(containers: list[ContainerRecord], rest: list[str]) -> int:
         for container in selected:
             print(container["id"])
     elif output_format == "json":
-        print(json.dumps({"containers": [build_container_json(entry) for entry in selected]}, indent=2))
+        print(json.dumps({"containers": [build_listed_json(entry) for entry in selected]}, indent=2))
     else:
         print(f"{'CONTAINER':<20}{'IMAGE':<40}{'CREATED':<24}{'STATE':<12}{'NAME':<36}{'ATTEMPT':<10}POD")
         for entry in selected:
@@ -134,21 +140,33 @@ def build_container_json(container: ContainerRecord) -> ContainerRecord:
     }
 
 
+def build_listed_json(container: ContainerRecord) -> ContainerRecord:
+    """Unlike inspect, ps prints the time in nanoseconds."""
+    grace_seconds = container.get("grace_seconds", 30)
+    return {
+        **build_container_json(container),
+        "createdAt": str(int(container.get("created", 0) * 1e9)),
+        "annotations": {"io.kubernetes.pod.terminationGracePeriod": f"{grace_seconds:.0f}"},
+    }
+
+
 def get_exit_reason(container: ContainerRecord) -> str:
     if container["state"] == "running":
         return ""
     return "Error" if container["exit_code"] else "Completed"
 
 
-def run_stop(containers: list[ContainerRecord], rest: list[str]) -> int:
-    """Terminate containers, and kill them after the timeout."""
-    timeout = 0.0
+def run_stop(
+    containers: list[ContainerRecord], rest: list[str], stop: Callable[[ContainerRecord, int], bool]
+) -> int:
+    """Stop containers, one after the other."""
+    timeout = 0
     ids: list[str] = []
     args = iter(rest)
     for arg in args:
         name, _, value = arg.partition("=")
         if name in ("-t", "--timeout"):
-            timeout = float(value or next(args, "0"))
+            timeout = int(value or next(args, "0"))
         else:
             ids.append(arg)
     if not ids:
@@ -157,15 +175,33 @@ def run_stop(containers: list[ContainerRecord], rest: list[str]) -> int:
         matching = [entry for entry in containers if entry["id"].startswith(container_id)]
         if len(matching) != 1:
             return report_fatal(f'stopping the container "{container_id}": rpc error: code = NotFound')
-        container = matching[0]
-        pid = container["pid"] if container["state"] == "running" else None
-        if pid and try_signal_group(pid, signal.SIGTERM):
-            deadline = time.monotonic() + timeout
-            while time.monotonic() < deadline and try_signal_group(pid, 0):  # 0 only tests for existence
-                time.sleep(0.05)
-            try_signal_group(pid, signal.SIGKILL)
+        if not stop(matching[0], timeout):
+            return report_fatal(f'stopping the container "{container_id}": rpc error: code = Unknown')
         print(container_id)
     return 0
+
+
+def stop_container(root: str, container: ContainerRecord, timeout: int) -> bool:
+    """Terminate a container, kill it after the timeout, and return whether it is then listed as exited."""
+    if container["state"] != "running":
+        return True
+    pid = container["pid"]
+    if not pid:  # it exists only in the kubelet's state
+        open(f"{root}/run/stop-requests/{container['id']}", "wb").close()
+    elif try_signal_group(pid, signal.SIGTERM):
+        wait_while(lambda: try_signal_group(pid, 0), timeout)  # 0 only tests for existence
+        try_signal_group(pid, signal.SIGKILL)
+    return wait_while(lambda: container in read_containers(root), EXIT_TIMEOUT)
+
+
+def wait_while(condition: Callable[[], bool], timeout: float) -> bool:
+    """Return whether the condition ended in time."""
+    deadline = time.monotonic() + timeout
+    while condition():
+        if time.monotonic() >= deadline:
+            return False
+        time.sleep(0.1)
+    return True
 
 
 def try_signal_group(pid: int, signum: int) -> bool:

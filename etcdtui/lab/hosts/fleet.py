@@ -83,7 +83,7 @@ class LabHost:
 class Fleet:
     """All hosts by name. A destroyed host is kept until its name is reused.
 
-    ``on_change`` is called whenever the hosts or their host keys change.
+    ``on_change`` is called whenever the hosts or their host keys change. The kubelets ask ``has_api_served``.
     """
 
     def __init__(
@@ -106,6 +106,7 @@ class Fleet:
         self._lock = threading.RLock()
         self._hosts: dict[str, LabHost] = {}
         self.on_change: Callable[[], None] = lambda: None
+        self.has_api_served: Callable[[float], bool] = lambda seconds: True  # the bootstrap node's
         for node in layout.nodes:
             host_files.write_host_files(layout, node, system_path)
             self._hosts[node.name] = self._create_host(node)
@@ -248,7 +249,14 @@ class Fleet:
             "HOME": "/root",
             processes.MARKER_VARIABLE: self._layout.identity,
         }
-        return Kubelet(node, environment, self._reaper, self._port_release_seconds, self._stop_seconds)
+        return Kubelet(
+            node,
+            environment,
+            self._reaper,
+            self._port_release_seconds,
+            self._stop_seconds,
+            lambda seconds: self.has_api_served(seconds),
+        )
 
     def _boot_host(self, host: LabHost) -> None:
         host.power = PowerState.ON

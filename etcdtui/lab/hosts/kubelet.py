@@ -1,6 +1,9 @@
 """A simulated kubelet that watches the host's manifests directory and runs a real etcd from its manifest.
 
-Only the member's ``etcd`` container has a process. The others count as running while their pod exists.
+Only the member's ``etcd`` container has a process. The others count as running until they are stopped.
+
+Like the real kubelet, it stops no pod until it has reached the API once since its start. Nor does it start
+another pod under a name that it has used since then.
 """
 
 from __future__ import annotations
@@ -12,7 +15,7 @@ import signal
 import subprocess
 import threading
 import time
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
@@ -44,7 +47,8 @@ class ContainerState:
     namespace: str
     image: str
     state: str  # "running" or "exited"
-    created: float = field(default_factory=time.monotonic)
+    created: float = field(default_factory=time.time)
+    grace_seconds: float = 30.0
     pid: int | None = None
     started_at: str = ""
     finished_at: str = ""
@@ -74,7 +78,8 @@ class Kubelet:
 
     ``port_release_seconds`` is how long etcd's ports stay in use after it exits (TIME-WAIT). On a real host
     that is 60 s, and etcd's container waits for them. ``stop_seconds`` is how long that container keeps
-    running with its ports closed after its manifest was removed or replaced.
+    running with its ports closed after its manifest was removed or replaced. ``has_api_served`` tells
+    whether the API has worked within that many seconds.
     """
 
     def __init__(
@@ -84,6 +89,7 @@ class Kubelet:
         reaper: Reaper,
         port_release_seconds: float = 0.0,
         stop_seconds: float = 0.0,
+        has_api_served: Callable[[float], bool] = lambda seconds: True,
     ) -> None:
         self.node = node
         self.port_release_seconds = port_release_seconds
@@ -95,7 +101,12 @@ class Kubelet:
         self._reaper = reaper
         self._lock = threading.RLock()
         self._manifest_signatures: dict[Path, tuple[int, int, int]] = {}
-        self._pods: dict[str, ParsedStaticPod] = {}
+        self._wanted_pods: dict[str, ParsedStaticPod] = {}  # those in the manifests
+        self._pods: dict[str, ParsedStaticPod] = {}  # those that have containers
+        self._has_api_served = has_api_served
+        self._unit_started_at = 0.0
+        self._has_reached_api = False
+        self._used_names: set[str] = set()
         self._states: dict[tuple[str, str], ContainerState] = {}
         self._removed_containers: list[ContainerState] = []
         # The last exited instance of each running container
@@ -111,7 +122,9 @@ class Kubelet:
         self._thread = threading.Thread(target=self._sync_loop, name=f"kubelet-{node.name}", daemon=True)
 
     def start(self) -> None:
-        """Start watching the manifests."""
+        """Start watching the manifests. As with CRI-O, no container is left from before the boot."""
+        self.node.local_path(paths.STOP_REQUESTS_DIR).mkdir(parents=True, exist_ok=True)
+        self._publish_state()
         self._start_unit()
         self._thread.start()
 
@@ -228,9 +241,15 @@ class Kubelet:
                 self._sync()
 
     def _sync(self) -> None:
-        """Start, stop or restart etcd to match the manifests, and publish the state of all containers."""
-        self._log_unit_changes()
+        """Start, stop or restart containers to match the manifests, and publish their state."""
+        self._follow_unit()
+        self._stop_requested_containers()
         self._read_manifests()
+        if self._journal.is_unit_running:
+            if not self._has_reached_api:
+                self._has_reached_api = self._has_api_served(time.monotonic() - self._unit_started_at)
+            self._remove_outdated_pods()
+            self._start_wanted_pods()
         etcd = self._etcd
         pod = self._find_etcd_pod()
         if etcd is not None and (pod is None or pod.manifest != etcd.pod.manifest):
@@ -243,8 +262,8 @@ class Kubelet:
             self._keep_running(etcd)
         self._publish_state()
 
-    def _log_unit_changes(self) -> None:
-        """Write to the journal if the unit has been stopped, started or restarted."""
+    def _follow_unit(self) -> None:
+        """Notice and log that the unit has been stopped, started or restarted."""
         restart_marker = self.node.local_path(paths.KUBELET_RESTART_MARKER)
         is_restarted, is_stopped = restart_marker.exists(), self.is_stopped
         if is_restarted:
@@ -252,6 +271,8 @@ class Kubelet:
         if self._journal.is_unit_running and (is_stopped or is_restarted):
             self._journal.record_unit_stop()
         if not self._journal.is_unit_running and not is_stopped:
+            self._unit_started_at, self._has_reached_api = time.monotonic(), False
+            self._used_names.clear()
             self._journal.record_unit_start()
             self._journal.log("I", "Watching for static pod manifests", path=paths.MANIFESTS_DIR)
 
@@ -269,7 +290,7 @@ class Kubelet:
         return None
 
     def _read_manifests(self) -> None:
-        """Parse the manifests if any has changed, and add, replace or remove pods to match them."""
+        """Parse the manifests if any has changed."""
         signatures: dict[Path, tuple[int, int, int]] = {}
         for path in sorted(self.node.local_path(paths.MANIFESTS_DIR).glob("*.yaml")):
             with contextlib.suppress(OSError):
@@ -283,24 +304,64 @@ class Kubelet:
             with contextlib.suppress(OSError, ValueError):
                 pod = parse_manifest(path.read_text(encoding="utf-8"), self.node.root)
                 pods[pod.name] = pod
-        for name in self._pods.keys() - pods.keys():
-            self._log_pod_event("Stopping a static pod whose manifest is gone", self._pods[name])
+        self._wanted_pods = pods
+
+    def _is_wanted(self, pod: ParsedStaticPod) -> bool:
+        wanted = self._wanted_pods.get(pod.name)
+        return wanted is not None and wanted.manifest == pod.manifest
+
+    def _remove_outdated_pods(self) -> None:
+        for name, pod in list(self._pods.items()):
+            if self._is_wanted(pod):
+                continue
+            # A real pod would start beside the containers of its predecessor, and wait for their ports.
+            is_running = any(
+                state.pod == name and state.state == "running" for state in self._states.values()
+            )
+            if not self._has_reached_api and (is_running or name in self._used_names):
+                continue
+            if name in self._wanted_pods:
+                self._log_pod_event("Replacing a static pod whose manifest has changed", pod)
+            else:
+                self._log_pod_event("Stopping a static pod whose manifest is gone", pod)
             self._remove_pod(name)
-        for name, pod in pods.items():
-            existing = self._pods.get(name)
-            if existing is None or existing.manifest != pod.manifest:
-                if existing is None:
-                    self._log_pod_event("Starting a static pod", pod)
-                else:
-                    self._log_pod_event("Replacing a static pod whose manifest has changed", pod)
-                self._remove_pod(name)
-                for container in pod.containers:
-                    self._states[name, container.name] = self._make_initial_state(pod, container)
-        self._pods = pods
+
+    def _start_wanted_pods(self) -> None:
+        """Create the new pods, and restart the stopped containers that have no process."""
+        for name, pod in self._wanted_pods.items():
+            if name not in self._pods:
+                self._log_pod_event("Starting a static pod", pod)
+                self._pods[name] = pod
+            if not self._is_wanted(self._pods[name]):
+                continue
+            self._used_names.add(name)
+            for container in pod.containers:
+                key = (name, container.name)
+                state = self._states.get(key)
+                if state is None:
+                    self._states[key] = self._make_initial_state(pod, container)
+                elif state.state == "exited" and not _is_etcd_container(pod, container):
+                    self._previous_containers[key] = state
+                    self._states[key] = replace(
+                        self._make_initial_state(pod, container), restarts=state.restarts + 1
+                    )
+
+    def _stop_requested_containers(self) -> None:
+        """This is the runtime's work, so it goes on while the unit is stopped."""
+        for request in self.node.local_path(paths.STOP_REQUESTS_DIR).glob("*"):
+            request.unlink(missing_ok=True)
+            for key, state in self._states.items():
+                if state.id == request.name:
+                    self._states[key] = _mark_stopped(state)
 
     def _make_initial_state(self, pod: ParsedStaticPod, container: StaticPodContainer) -> ContainerState:
         """Return the state of a new container. All but etcd's count as running from the start."""
         pod_dir = f"{pod.namespace}_{pod.name}-{self.node.name}_{pod.uid}"
+        log_dir = self.node.local_path(f"/var/log/pods/{pod_dir}/{container.name}")
+        # The numbers continue after the log files that a reboot has left.
+        restarts = max(
+            (int(log.stem) + 1 for log in log_dir.glob("*.log") if log.stem.isdecimal()), default=0
+        )
         is_etcd = _is_etcd_container(pod, container)
         return ContainerState(
             id=secrets.token_hex(32),
@@ -310,27 +371,29 @@ class Kubelet:
             image=container.image,
             state="exited" if is_etcd else "running",
             started_at="" if is_etcd else _format_time_ago(),
-            log=str(self.node.local_path(f"/var/log/pods/{pod_dir}/{container.name}/0.log")),
+            grace_seconds=pod.grace_seconds,
+            restarts=restarts,
+            log=str(log_dir / f"{restarts}.log"),
             env=container.env,
             mounts=container.mounts,
         )
 
     def _remove_pod(self, pod: str) -> None:
         """Mark the containers of a pod as exited, and move them to the list of removed containers."""
+        del self._pods[pod]
         pod_keys = [(pod_name, container) for pod_name, container in self._states if pod_name == pod]
         for key in pod_keys:
             state = self._states.pop(key)
             self._previous_containers.pop(key, None)
-            removed = replace(
-                state, state="exited", pid=None, finished_at=_format_time_ago(), exit_code=0, waiting=""
-            )
+            removed = _mark_stopped(state)
             self._removed_containers = [*self._removed_containers, removed][-_MAX_REMOVED_CONTAINERS:]
 
     def _keep_running(self, etcd: _EtcdContainer) -> None:
         now = time.monotonic()
         if etcd.process is not None and etcd.process.poll() is not None:
             self._handle_crash(etcd, etcd.process, now)
-        if etcd.process is None and now >= etcd.next_start and not self.is_stopped:
+        may_start = self._journal.is_unit_running and self._is_wanted(etcd.pod)
+        if etcd.process is None and now >= etcd.next_start and may_start:
             self._start_process(etcd, now)
 
     def _start_process(self, etcd: _EtcdContainer, now: float) -> None:
@@ -343,15 +406,16 @@ class Kubelet:
         if is_restart:
             # Like the real kubelet, keep the last exited container and its log, and delete the log before
             # that.
+            if previous := self._previous_containers.get(key):
+                Path(previous.log).unlink(missing_ok=True)
             self._previous_containers[key] = state
-            log.with_name(f"{restarts - 2}.log").unlink(missing_ok=True)
         self.node.local_path(paths.DATA_DIR).mkdir(mode=0o700, parents=True, exist_ok=True)
         hang_seconds, self._next_hang_seconds = self._next_hang_seconds, 0.0
         if hang_seconds:
             self.database_lock.acquire()
         etcd.process = processes.start_process(
             list(etcd.spec.command),
-            env={**self.environment, **etcd.spec.env, **self._get_start_variables(restarts, now)},
+            env={**self.environment, **etcd.spec.env, **self._get_start_variables(is_restart, now)},
             log=log,
             cwd=self.node.root,
         )
@@ -361,7 +425,7 @@ class Kubelet:
             state,
             id=secrets.token_hex(32),
             state="running",
-            created=time.monotonic(),
+            created=time.time(),
             pid=etcd.process.pid,
             started_at=_format_time_ago(hang_seconds),
             finished_at="",
@@ -373,12 +437,12 @@ class Kubelet:
         )
         self._log_pod_event("Container started", etcd.pod, container=etcd.spec.name, restartCount=restarts)
 
-    def _get_start_variables(self, restarts: int, now: float) -> dict[str, str]:
+    def _get_start_variables(self, is_restart: bool, now: float) -> dict[str, str]:
         """Return the environment variables for the script in ``etcd_start``."""
         seconds_left = 0  # until etcd's ports are released
         if self._etcd_exited_at is not None:
             seconds_left = max(0, round(self._etcd_exited_at + self.port_release_seconds - now))
-        return {"LAB_RESTARTS": str(restarts), "LAB_PORTS_TAKEN": str(seconds_left)}
+        return {"LAB_RESTARTS": str(int(is_restart)), "LAB_PORTS_TAKEN": str(seconds_left)}
 
     def _handle_crash(self, etcd: _EtcdContainer, process: subprocess.Popen[bytes], now: float) -> None:
         """Record that etcd has exited by itself, and schedule its restart with a growing backoff."""
@@ -445,14 +509,19 @@ class Kubelet:
         )
         if all_states != self._last_written:
             self._last_written = all_states
-            text = json.dumps({"containers": [asdict(state) for state in all_states]})
+            listed = [replace(state, pod=f"{state.pod}-{self.node.name}") for state in all_states]
+            text = json.dumps({"containers": [asdict(state) for state in listed]})
             lines = (
                 f"{container.id} {container.state} {container.name} {container.pod} {container.namespace}\n"
-                for container in all_states
+                for container in listed
             )
             with contextlib.suppress(OSError):
                 write_private_file(self.node.local_path(paths.CONTAINERS_FILE), "".join(lines).encode())
                 write_private_file(self.node.local_path(paths.KUBELET_STATE_FILE), text.encode())
+
+
+def _mark_stopped(state: ContainerState) -> ContainerState:
+    return replace(state, state="exited", pid=None, finished_at=_format_time_ago(), exit_code=0, waiting="")
 
 
 def _is_etcd_container(pod: ParsedStaticPod, container: StaticPodContainer) -> bool:

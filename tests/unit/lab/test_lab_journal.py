@@ -101,7 +101,8 @@ def test_stopped_kubelet_logs_nothing_until_it_is_started(node, kubelet):
     wait_for_entry(node, "Started")
     kubelet.set_stopped(True)
     write_etcd_manifest(node, "sleep", "600")
-    poll_until(kubelet.get_pods)
+    kubelet.set_stopped(True)  # reads the manifests
+    assert not kubelet.get_pods()
     assert read_entries(node)[-1].text.startswith("Stopped")
     run_tool(node, "systemctl", "start", "kubelet")
     wait_for_entry(node, "Container started")
