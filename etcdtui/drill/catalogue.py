@@ -334,6 +334,29 @@ DRILLS: tuple[Drill, ...] = (
         actions_after_backup=(DrillAction("stop", M1), DrillAction("more-keys")),
     ),
     Drill(
+        name="power-cut",
+        title="The hosts are back since 04:26, but the API is not",
+        story="04:40. The whole site lost power, and the UPS did not take over. All three hosts have booted "
+        "again, but the API has not returned. There is a backup from last night, and the shop took orders "
+        "until the lights went out.",
+        goal=THREE_MEMBER_GOAL,
+        faults=(DrillAction("damage-data", M2), DrillAction("damage-data", M3), DrillAction("power-cut")),
+        causes={M1: (Cause.NO_QUORUM,), **dict.fromkeys((M2, M3), (Cause.DATA_DAMAGED,))},
+        solution="The databases of masternode2 and masternode3 were corrupt. masternode1 still had the "
+        "orders, which the backup lacks. Press R, then Enter, to continue from its data. The other two "
+        "hosts then join as new members.",
+        mistakes={
+            Mistake.DATA_LOST: "the backup lacks the orders that came in overnight, and masternode1 has them",
+            Mistake.CHECK_SKIPPED: _SKIPPED_CHECK_REASON,
+            Mistake.QUORUM_GUARD_LEFT_OFF: _QUORUM_GUARD_REASON,
+        },
+        down_members=frozenset({M2, M3}),
+        lost_members=frozenset({M2, M3}),
+        expected_procedures=frozenset({"restore", "quorum-restore"}),
+        has_backup=True,
+        actions_after_backup=(DrillAction("more-keys"),),
+    ),
+    Drill(
         name="namespace-deleted",
         title="A production namespace was deleted at 23:41",
         story="23:50. Somebody ran “oc delete namespace shop-production”, thinking it was the test "

@@ -30,6 +30,7 @@ from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.procedures.states import Ending, UserChoice
 from tests.live.labs import Lab
@@ -184,6 +185,12 @@ def solve_by_repairing_newest_member_first(player: DrillPlayer) -> None:
     solve_by_hand(f"power-on {M2}")(player)
 
 
+def solve_from_survivor(player: DrillPlayer) -> None:
+    operations = player.operations
+    finished = player.run_procedure(operations.plan(QuorumRequest(operations.survey_for_restore())))
+    assert finished.ending is Ending.DONE, finished.message
+
+
 @pytest.mark.parametrize(
     ("name", "solve"),
     [
@@ -193,6 +200,7 @@ def solve_by_repairing_newest_member_first(player: DrillPlayer) -> None:
             "timeouts": solve_by_hand(f"fast {M3}"),
             "ssh-is-back": solve_by_replacement,
             "no-writes": solve_by_repairing_newest_member_first,
+            "power-cut": solve_from_survivor,
         }.items()
     ],
 )
