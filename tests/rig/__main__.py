@@ -10,7 +10,7 @@ from etcdtui.lab.hosts.certificates import CertificateAuthority, generate_ssh_ke
 from tests.live.labs import acquire_lab_slot
 from tests.rig import etcd_operator, nodes, openshift
 from tests.rig.control_plane import Kubectl, write_kubeconfig, write_pki
-from tests.rig.layout import API, BALANCER, FILES, NODES, PLAN, UP
+from tests.rig.layout import API, BALANCER, NODES, PLAN, UP
 from tests.support.waiting import poll_until
 
 STAGE_TIMEOUT = 600  # seconds for each stage
@@ -49,7 +49,7 @@ def start_rig():
         nodes.install_system(node, host_key, authorized)
         nodes.install_etcd(node, authority)
         nodes.install_kubernetes(node, authority)
-        nodes.start_daemon(node.name, FILES / "boot.sh", node.name, node.root)
+        nodes.power_on(node)
     wait_for(
         "the nodes", lambda: len(openshift.try_request(f"{API}/api/v1/nodes").get("items", ())) == len(NODES)
     )

@@ -9,6 +9,7 @@ FILES = Path(__file__).parent / "files"
 BUILD = Path(__file__).parents[2] / "build"
 ETCD = BUILD / "etcd"
 KUBERNETES = BUILD / "rig/kubernetes"
+OPENSHIFT = BUILD / "rig/openshift"  # its oc
 HELM = BUILD / "rig/helm/bin/helm"
 DEBIAN = BUILD / "rig/node"
 MONITORING = BUILD / "rig/monitoring"  # Debian's Prometheus and curl

@@ -2,7 +2,9 @@
 
 import hashlib
 import json
+import os
 import shutil
+import signal
 import subprocess
 import tarfile
 from pathlib import Path
@@ -24,10 +26,12 @@ from tests.rig.layout import (
     KUBERNETES,
     MONITORING,
     NODES,
+    OPENSHIFT,
     PLAN,
     QUOTA,
     UP,
 )
+from tests.support.waiting import poll_until
 
 PKI = "/etc/kubernetes/pki"
 REVISION = manifests.INITIAL_REVISIONS["etcd-pod"]
@@ -37,6 +41,8 @@ MASKED = "sysctl", "binfmt", "modules-load", "random-seed", "remount-fs", "pstor
 TIMING = {"ETCD_HEARTBEAT_INTERVAL": "500", "ETCD_ELECTION_TIMEOUT": "2500"}
 # The lab's kubelet tells the pod's script whether it ran before.
 RESTARTS = "[ ! -e /var/log/etcd/started ] || LAB_RESTARTS=1\ntouch /var/log/etcd/started\n"
+# From 4.18, OpenShift's /readyz has no check of etcd. The load balancer and the nodes' oc ask like this.
+READYZ = "/readyz?exclude=etcd&exclude=etcd-readiness"
 IDLE = ["/bin/sh", "-c", "trap exit TERM; sleep infinity & wait"]
 
 
@@ -52,7 +58,7 @@ def make_network():
         )
         lines = ["link set lo up", "link set eth0 up", f"address add {node.address}/24 dev eth0"]
         run_command("ip", "-n", node.name, "-batch", "-", stdin="\n".join(lines))
-    lines = ["global", "maxconn 500", "listen api", f"bind {BALANCER}:6443", "option httpchk GET /readyz"]
+    lines = ["global", "maxconn 500", "listen api", f"bind {BALANCER}:6443", f"option httpchk GET {READYZ}"]
     lines += ["timeout connect 10s", "timeout client 60s", "timeout server 60s"]
     lines += [
         f"server {node.name} {node.address}:6443 check check-ssl verify none inter 5s" for node in NODES
@@ -63,7 +69,25 @@ def make_network():
 
 def start_daemon(name, *args):
     with (UP / f"{name}.log").open("w") as log:
-        subprocess.Popen(args, stdin=subprocess.DEVNULL, stdout=log, stderr=log, start_new_session=True)
+        # It outlives a test that starts it. The shell's background jobs would ignore some signals.
+        script = 'env --default-signal "$@" >&2 & echo $!'
+        pid = subprocess.check_output(("sh", "-c", script, name, *args), stderr=log, start_new_session=True)
+    (UP / f"{name}.pid").write_bytes(pid.strip())
+
+
+def power_on(node):
+    start_daemon(node.name, FILES / "boot.sh", node.name, node.root)
+
+
+def cut_power():
+    """Kill all nodes at once. As with CRI-O, their containers are gone afterwards, and the log files stay."""
+    parents = ",".join((UP / f"{node.name}.pid").read_text() for node in NODES)
+    init_pids = run_command("pgrep", "-P", parents).split()
+    for pid in init_pids:
+        os.kill(int(pid), signal.SIGKILL)
+    poll_until(lambda: not any(Path(f"/proc/{pid}").exists() for pid in init_pids))
+    for node in NODES:
+        shutil.rmtree(node.local_path("/var/lib/containerd"))
 
 
 def make_image():
@@ -101,7 +125,7 @@ def mount_root(node):
     # The overlays of containers cannot lie on another one.
     run_command("cp", "-a", DEBIAN / "var", var)
     run_command("mount", "--bind", var, node.local_path("/var"))
-    for directory in (KUBERNETES, ETCD, MONITORING, UP / "image"):
+    for directory in (KUBERNETES, OPENSHIFT, ETCD, MONITORING, UP / "image"):
         run_command(
             "mount", "--bind", "--mkdir", "-o", "ro", directory, node.local_path(f"/opt/{directory.name}")
         )
@@ -109,7 +133,7 @@ def mount_root(node):
 
 def write_node_file(node, path, text):
     values = {"ROOT": "", "IMAGE": "/opt/etcd", "ETCD_IMAGE": IMAGE, "CLIENT_PORT": str(node.client_port)}
-    values |= {"NODE": node.name, "SHELL_NAME": node.shell_name, "ADDRESS": node.address}
+    values |= {"NODE": node.name, "SHELL_NAME": node.shell_name, "ADDRESS": node.address, "READYZ": READYZ}
     for key, value in values.items():
         text = text.replace(f"@{key}@", value)
     # Written outside the target directory, because the kubelet would run a partial file among its manifests.

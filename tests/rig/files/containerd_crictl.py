@@ -3,6 +3,7 @@
 import json
 import os
 import socket
+import struct
 import sys
 import time
 
@@ -11,6 +12,8 @@ import crictl
 LOGS = "/var/log/containers"
 SOCKET = "/run/containerd/containerd.sock"
 STATES = "/var/lib/containerd/io.containerd.grpc.v1.cri/containers"
+DATA, HEADERS, RESET, SETTINGS = 0, 1, 3, 4  # frame types of HTTP/2
+END_STREAM, END_HEADERS = 1, 4
 
 
 def format_time(nanoseconds):
@@ -31,7 +34,8 @@ def read_containers():
             **{"id": identity, "name": name, "pod": pod, "namespace": namespace, "image": "etcd", "log": log},
             "restarts": int(os.path.basename(log).removesuffix(".log")),
             "state": "exited" if status["FinishedAt"] else "running",
-            "created": status["CreatedAt"],
+            "created": status["CreatedAt"] / 1e9,
+            "grace_seconds": 10 if namespace == "openshift-etcd" else 30,  # as in the manifests
             "started_at": format_time(status["StartedAt"]),
             "finished_at": format_time(status["FinishedAt"]),
             "exit_code": status["ExitCode"],
@@ -66,6 +70,42 @@ def require_runtime():
         sys.exit(crictl.report_fatal(f"validate service connection: dial unix {SOCKET}: {error}"))
 
 
+def encode_frame(kind, flags, stream, payload=b""):
+    return len(payload).to_bytes(3) + struct.pack(">BBI", kind, flags, stream) + payload
+
+
+def encode_text(text):
+    return bytes([len(text)]) + text.encode()
+
+
+def stop_container(container, timeout):
+    """Send crictl's gRPC request, so that containerd itself handles a stop beside the kubelet's."""
+    headers = {
+        ":method": "POST",
+        ":scheme": "http",
+        ":path": "/runtime.v1.RuntimeService/StopContainer",
+        ":authority": "localhost",
+        "content-type": "application/grpc",
+    }
+    block = b"".join(b"\0" + encode_text(name) + encode_text(value) for name, value in headers.items())
+    seconds = bytes([timeout % 128 + 128, timeout // 128])  # a varint
+    message = b"\x0a" + encode_text(container["id"]) + b"\x10" + seconds
+    with socket.socket(socket.AF_UNIX) as connection, connection.makefile("rb") as replies:
+        connection.connect(SOCKET)
+        connection.sendall(
+            b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+            + encode_frame(SETTINGS, 0, 0)
+            + encode_frame(HEADERS, END_HEADERS, 1, block)
+            + encode_frame(DATA, END_STREAM, 1, struct.pack(">BI", 0, len(message)) + message)
+        )
+        while header := replies.read(9):
+            length, kind, flags, _stream = struct.unpack(">3sBBI", header)
+            replies.read(int.from_bytes(length))
+            if kind in (DATA, RESET) or (kind == HEADERS and flags & END_STREAM):
+                return kind == DATA  # an error has only headers
+    return False
+
+
 def main(verb, *args):
     require_runtime()
     crictl.get_exit_reason = lambda container: container["reason"]
@@ -73,7 +113,7 @@ def main(verb, *args):
     if verb == "ps":
         return crictl.run_ps(containers, args)
     if verb == "stop":
-        return crictl.run_stop(containers, args)
+        return crictl.run_stop(containers, args, stop_container)
     for container in containers:
         if verb == "exec" and container["id"].startswith(args[0]):
             runc = ["runc", "--root", "/run/containerd/runc/k8s.io"]

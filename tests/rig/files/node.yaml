@@ -63,7 +63,15 @@
   AuthorizedKeysFile /etc/ssh/authorized_keys
 /usr/bin/oc: |
   #!/bin/sh
-  exec /opt/kubernetes/bin/kubectl "$@"
+  for word; do
+    shift
+    case ${word#--raw=} in
+      /readyz) word="${word%/readyz}@READYZ@" ;;
+      /readyz[?]*) word="${word%%/readyz*}@READYZ@&${word#*[?]}" ;;
+    esac
+    set -- "$@" "$word"
+  done
+  exec /opt/openshift/bin/oc "$@"
 /usr/bin/crictl: |
   #!/bin/sh
   exec python3 -ES /opt/crictl "$@"
