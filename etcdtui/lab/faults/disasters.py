@@ -198,14 +198,13 @@ def damage_data(lab: LabSupervisor, host: LabHost) -> str:
     saved_copy = get_marker_path(host.node, "sound-db")
     if not database.is_file():
         raise NotAllowed(f"{host.node.name} has no etcd data to damage.")
-    host.kubelet.set_stopped(True)
-    # Overwrite any earlier copy: if the member has been replaced since, that copy is the old member's.
-    if not is_damaged(host):
-        shutil.copy2(database, saved_copy)
-    with database.open("r+b") as file:
-        # Overwrite both meta pages, because one would be enough to open the database.
-        file.write(_DAMAGE_MARKER * (2 * _PAGE_BYTES // len(_DAMAGE_MARKER)))
-    host.kubelet.set_stopped(False)
+    with host.kubelet.suspend_etcd():
+        # Overwrite any earlier copy: if the member has been replaced since, that copy is the old member's.
+        if not is_damaged(host):
+            shutil.copy2(database, saved_copy)
+        with database.open("r+b") as file:
+            # Overwrite both meta pages, because one would be enough to open the database.
+            file.write(_DAMAGE_MARKER * (2 * _PAGE_BYTES // len(_DAMAGE_MARKER)))
     return f"The etcd data on {host.node.name} is damaged."
 
 
@@ -223,9 +222,8 @@ def repair_data(lab: LabSupervisor, host: LabHost) -> str:
     saved_copy = get_marker_path(host.node, "sound-db")
     if not saved_copy.exists() or not database.exists():
         raise NotAllowed(f"The etcd data on {host.node.name} was not damaged, or has been removed.")
-    host.kubelet.set_stopped(True)
-    saved_copy.replace(database)
-    host.kubelet.set_stopped(False)
+    with host.kubelet.suspend_etcd():
+        saved_copy.replace(database)
     return f"The etcd data on {host.node.name} is repaired."
 
 
@@ -236,10 +234,9 @@ def wipe_data(lab: LabSupervisor, host: LabHost) -> str:
     saved_copy = get_marker_path(host.node, "wiped-member")
     if not member_dir.is_dir():
         raise NotAllowed(f"{host.node.name} has no etcd data to wipe.")
-    host.kubelet.set_stopped(True)
-    shutil.rmtree(saved_copy, ignore_errors=True)
-    member_dir.rename(saved_copy)
-    host.kubelet.set_stopped(False)
+    with host.kubelet.suspend_etcd():
+        shutil.rmtree(saved_copy, ignore_errors=True)
+        member_dir.rename(saved_copy)
     return f"The etcd data on {host.node.name} is gone."
 
 
@@ -250,11 +247,10 @@ def unwipe_data(lab: LabSupervisor, host: LabHost) -> str:
     saved_copy = get_marker_path(host.node, "wiped-member")
     if not saved_copy.is_dir():
         raise NotAllowed(f"The etcd data on {host.node.name} was not wiped.")
-    host.kubelet.set_stopped(True)
-    # Remove the files that etcd created before it refused to start.
-    shutil.rmtree(member_dir, ignore_errors=True)
-    saved_copy.rename(member_dir)
-    host.kubelet.set_stopped(False)
+    with host.kubelet.suspend_etcd():
+        # Remove the files that etcd created before it refused to start.
+        shutil.rmtree(member_dir, ignore_errors=True)
+        saved_copy.rename(member_dir)
     return f"The etcd data on {host.node.name} is back."
 
 

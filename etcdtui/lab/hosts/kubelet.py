@@ -15,7 +15,7 @@ import signal
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import asdict, dataclass, field, replace
 from pathlib import Path
 
@@ -162,6 +162,14 @@ class Kubelet:
                 self._etcd.next_start = 0.0
                 self._etcd.failures = 0
             self._sync()
+
+    @contextlib.contextmanager
+    def suspend_etcd(self) -> Iterator[None]:
+        """Stop etcd while its files are changed. A restart of the unit would be a second fault."""
+        with self._lock:
+            self._stop_process(self._etcd.pod.grace_seconds if self._etcd else 0)
+            yield
+            self.set_stopped(False)
 
     def restart(self, hang_seconds: float = 0.0) -> None:
         """Restart etcd's process.
