@@ -13,6 +13,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api, shows_etcd_operator
 from etcdtui.model.cluster.platform import NodeFacts
+from etcdtui.model.cluster.storage.disk_contents import CONTENTS_LABEL
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, RepairKind, Trait, has_trait
 from etcdtui.model.diagnosis.report import DiagnosisReport
@@ -123,7 +124,9 @@ class RepairRequest:
             raise NotAllowed(
                 f"{diagnosis.name} cannot be repaired now: {exc.message}", exc.hint, code=Refusal.NO_REPAIR
             ) from exc
-        procedure = build(context.make_run_id(KIND), view.name, decision, tuple(map(str, diagnosis.reasons)))
+        # The summary has the plan's own, longer measurement of the disk.
+        reasons = tuple(str(row) for row in diagnosis.reasons if row.label != CONTENTS_LABEL)
+        procedure = build(context.make_run_id(KIND), view.name, decision, reasons)
         procedure = _announce_restart(view, procedure, decision)
         summary = (
             *procedure.summary,
