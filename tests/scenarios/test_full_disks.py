@@ -75,6 +75,18 @@ def test_repair_with_all_disks_full_respects_the_lock_of_another_run(simulate):
     assert etcdtui.run(plan).code is Refusal.LOCKED and not cluster.list_changes("rm")
 
 
+@pytest.mark.tier("ci")
+def test_node_that_cannot_join_after_a_restore_is_advised_to_free_space(simulate):
+    cluster, etcdtui = simulate(release="4.19")
+    etcdtui.take_backup()
+    inject(cluster, "disk full", NODE_3)
+    etcdtui.run(etcdtui.plan_restore(), User().leave_at("api", StepState.DONE))
+    etcdtui.wait(60)
+    step = assess_cluster(diagnose_members(etcdtui.monitor)).next_steps[0]
+    assert (step.problem, step.host) == ("disk-full", NODE_3)
+    assert step.command == "sudo du -xhd2 /var | sort -h | tail"
+
+
 def test_undo_with_one_full_disk_brings_the_other_members_back(simulate):
     cluster, etcdtui = simulate(release="4.19")
     restore = interrupt_restore(cluster, etcdtui)

@@ -212,7 +212,7 @@ class Host:
                 if not self.has_reached_api:
                     is_name_taken = self._pod_workers.get(name, manifest) != manifest
                     is_waiting |= is_name_taken or now < self.kubelet_started_at + KUBELET_START_SECONDS
-                if manifest is not None and can_start_pods and not is_waiting:
+                if manifest is not None and can_start_pods and not is_waiting and self.disk.free:
                     self.start_pod(name, now)
             elif name == "etcd" and self.has_stray_etcd:
                 # Stopping the pod does not end it. The next one waits for the ports too.
@@ -259,7 +259,7 @@ class Host:
     def _restart_etcd_after_backoff(self, now):
         etcd = self.etcd
         backoff = min(FIRST_BACKOFF_SECONDS * 2**etcd.attempt, MAX_BACKOFF_SECONDS)
-        if not etcd.is_running and now >= etcd.finished_at + backoff:
+        if not etcd.is_running and now >= etcd.finished_at + backoff and self.disk.free:
             self._start_etcd(now, etcd.attempt + 1)
 
     def _start_etcd(self, now, attempt):

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from dataclasses import replace
 
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -69,6 +70,7 @@ def diagnose_membership(view: ClusterView, health: ClusterHealth, node: ClusterN
         obstacle.step or format_default_step(obstacle.cause, view.hints),
         obstacle.command or "",
         reasons=obstacle.reasons,
+        is_manual=obstacle.is_manual,
         host=node.name if (obstacle.command or "").startswith("sudo ") else "",
     )
     return [report]
@@ -98,6 +100,8 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
         return Diagnosis(Cause.NO_MEMBER, "its Machine is waiting for a static address", step=step)
     if count_extra_voters(view, health) >= 0 and (diagnosis := _diagnose_extra_node(view, node)):
         return diagnosis
+    if node.is_usable and (diagnosis := _diagnose_full_disk(view, node, name)):
+        return diagnosis
     if node.api_node is None or not node.api_node.ready or not node.is_usable:
         return _diagnose_absent_node(view, node, name)
     if needs_machine(view, node):
@@ -115,6 +119,20 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
     if error := describe_etcd_error(view, node):
         diagnosis = replace(diagnosis, summary=f"{diagnosis.summary}, and {error}")
     return replace(diagnosis, reasons=conditions)
+
+
+def _diagnose_full_disk(view: ClusterView, node: ClusterNode, name: str) -> Diagnosis | None:
+    """No pod starts there, so the operator adds no member. The repair needs one, so the step is manual."""
+    facts = get_seen(view.observe_host(node.host), None) if node.host else None
+    if facts is None or facts.data_disk is None or not facts.data_disk.is_full:
+        return None
+    return Diagnosis(
+        Cause.DISK_FULL,
+        "its etcd disk is full",
+        step=f"Free up disk space on {name}. To see what fills it, run there",
+        command=Cause.DISK_FULL.info.command.format(disk=shlex.quote(sanitize(facts.data_disk.path))),
+        is_manual=True,
+    )
 
 
 def describe_etcd_error(view: ClusterView, node: ClusterNode) -> str:

@@ -219,6 +219,8 @@ def _choose_action(health: ClusterHealth, problem: NodeProblem) -> Action | None
     row, kind, diagnosis = problem.node.row, problem.step.kind, problem.diagnosis
     if kind is NextStepKind.EXCHANGE:
         return Action.EXCHANGE
+    if row is None and problem.cause is Cause.DISK_FULL:
+        return None
     if row is None:
         return Action.ADD_NODE if kind is NextStepKind.REPLACE else Action.AWAIT_OPERATOR
     if kind is NextStepKind.REPAIR and diagnosis:
@@ -265,6 +267,8 @@ def _rate_urgency(problem: NodeProblem) -> _Urgency:
     if has_trait(problem.cause, Trait.EARLY_WARNING):
         return _Urgency.IMPROVE  # it brings no member back
     if row is None or row.member.learner:
+        if problem.cause is Cause.DISK_FULL:
+            return _Urgency.ATTEND_FAILED_MEMBER  # any rollout would stop at this node
         if problem.cause is Cause.CSR_PENDING and problem.node.api_node:
             return _Urgency.REPLACE  # another node's rollout would wait for this one
         if problem.cause is Cause.NODE_LOST:
