@@ -71,6 +71,9 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         _run_fix_command,
     )
     fix_parser.add_argument("node", metavar="NODE", help="the node whose member needs repair")
+    fix_parser.add_argument(
+        "--no-backup", action="store_true", help="clear a NOSPACE alarm without a backup first"
+    )
 
 
 def _run_defrag_command(options: argparse.Namespace) -> int:
@@ -83,7 +86,7 @@ def _run_fix_command(options: argparse.Namespace) -> int:
     from etcdtui.procedures.repair.member_plan import RepairRequest
 
     def make_request(cluster: Cluster) -> PlanRequest:
-        return RepairRequest(find_member(cluster.view(), options.node).id)
+        return RepairRequest(find_member(cluster.view(), options.node).id, takes_backup=not options.no_backup)
 
     return _run_with_options(options, make_request, needs_metrics=True)
 

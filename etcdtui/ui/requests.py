@@ -18,7 +18,7 @@ if TYPE_CHECKING:
 def make_backup_request() -> PlanRequest:
     from etcdtui.procedures.backup.backup_plan import BackupRequest
 
-    return BackupRequest()
+    return BackupRequest(force=None)
 
 
 def make_download_request(stamp: str, host: str) -> PlanRequest:

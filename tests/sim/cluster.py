@@ -141,6 +141,8 @@ class SimulatedCluster:
         if self.etcd.quorum:
             self.last_agreed_state = self.etcd.quorum.state
         self.api.update_caches()
+        if self.api.is_up:
+            self.enforce_quota(self.etcd.quorum)
         can_write = self.api.is_up and not self.etcd.quorum.state.alarms
         if can_write:
             renewal = (self.etcd.quorum.state.revision + WRITES_PER_STEP, self.now)
@@ -275,6 +277,12 @@ class SimulatedCluster:
     def raise_alarm(self, kind, name=NODE_1):
         quorum = self.etcd.quorum
         quorum.commit(alarms=(*quorum.state.alarms, (self.get_member_id(name), kind)))
+
+    def enforce_quota(self, quorum):
+        """Any member that applies a write with a full database raises the alarm."""
+        for data in (host.etcd.data for host in quorum.hosts):
+            if data.file_bytes >= self.etcd.quota and not quorum.state.alarms:
+                quorum.commit(alarms=((data.member_id, "NOSPACE"),))
 
     def set_database_size(self, *, live, history=0, free=0):
         """Set the bytes of current data, of old revisions, and of free pages on every member."""

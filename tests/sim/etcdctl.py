@@ -121,6 +121,7 @@ def _change(shell, host, quorum, words, flags):
             quorum.commit(compacted=int(revision), history_bytes=0)
             return f"compacted revision {revision}"
         case ["put", key, value]:
+            shell.cluster.enforce_quota(quorum)
             quorum.put(key, value)
             return {"header": {"revision": quorum.state.revision}}
         case ["del", key]:

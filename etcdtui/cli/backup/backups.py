@@ -54,6 +54,9 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     backup_parser.add_argument(
         "--second-node", action="store_true", help="also copy the backup to a second control plane node"
     )
+    backup_parser.add_argument(
+        "--force", action="store_true", help="back up even without the API or during a rollout"
+    )
     backup_parser.set_defaults(run=_run_backup_command)
 
     list_parser = commands.add_parser(
@@ -97,6 +100,7 @@ def _run_backup_command(options: argparse.Namespace) -> int:
             host=options.host,
             stores=options.store,
             second_node=options.second_node,
+            force=options.force,
             yes=options.yes,
             as_json=options.json,
             verbose=options.verbose,
@@ -132,6 +136,7 @@ def take_backup(
     host: str | None,
     stores: list[str] | None,
     second_node: bool = False,
+    force: bool = False,
     yes: bool,
     as_json: bool,
     verbose: bool = False,
@@ -158,7 +163,7 @@ def take_backup(
                 check_names("host", [host], hosts)
             for problem in find_store_problems(cluster.view(), stores or configured_stores):
                 print_warning(f"a store is failing: {problem}")
-            procedure = operations.plan(BackupRequest(host, stores, second_node))
+            procedure = operations.plan(BackupRequest(host, stores, second_node, force))
             exit_code = run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
             if second_node and not procedure.get_decision(BackupDecision).second:
                 exit_code = max(exit_code, EXIT_PARTIAL)  # no other node could take the copy

@@ -2,7 +2,8 @@
 
 ``--yes`` confirms every step except those that need a typed name or are reserved for the dashboard. Otherwise
 the answer is no, if the procedure can continue without the step. A failed step is skipped if possible, and
-ends the run if not. The run does not depend on anyone reading its output.
+ends the run if not. A backup that later steps rely on is never declined or skipped. The run does not depend
+on anyone reading its output.
 
 Procedures that need a user's decisions, such as a restore or a member replacement, are only watched: running
 jobs and checks continue, but the first question or failure ends the run, even with ``--yes``.
@@ -64,6 +65,7 @@ class Console:
     declined: list[str] = field(default_factory=list)  # those that were declined
     unnecessary: list[str] = field(default_factory=list)  # those that had nothing to do
     _needs_user: bool = False  # set when only a user can answer a question
+    _lacks_backup: bool = False
 
     def __post_init__(self) -> None:
         self._printer = RunPrinter(self.procedure, self.out, verbose=self.verbose)
@@ -72,7 +74,10 @@ class Console:
 
     def __call__(self, event: Event) -> None:
         """Print an event and act on it. This is called from the engine's thread."""
-        if isinstance(event, Finished) and self._needs_user:
+        if isinstance(event, Finished) and self._lacks_backup:
+            advice = "Nothing was repaired. To repair without a backup, run fix with --no-backup."
+            event = replace(event, message=f"{event.message} {advice}")
+        elif isinstance(event, Finished) and self._needs_user:
             # A run that was cancelled cannot be continued.
             must_restart = self.procedure.kind == "defragment" and event.ending is Ending.CANCELLED
             action = "type :defrag in the dashboard" if must_restart else "continue there"
@@ -156,6 +161,9 @@ class Console:
                 return UserAnswer(UserChoice.PROCEED, step=question.step)
             elif not self.as_json:
                 self._printer.suggest_yes_flag()
+        if step.is_promised_backup:
+            self._lacks_backup = True
+            return UserAnswer(UserChoice.STOP, step=question.step, is_automatic=True)
         if UserChoice.NO in choices:
             return UserAnswer(UserChoice.NO, step=question.step)
         if question.state is StepState.FAILED and UserChoice.SKIP in choices:

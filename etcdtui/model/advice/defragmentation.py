@@ -51,14 +51,16 @@ def get_database_size(row: MemberHealth) -> DatabaseSize | None:
 
 
 def order_for_defragmentation(health: ClusterHealth) -> tuple[MemberHealth, ...]:
-    """Return the voters in the order of defragmentation: largest gain first, and the leader last."""
+    """Return the attached voters in the order of defragmentation: largest gain first, the leader last."""
 
     def sort_key(row: MemberHealth) -> tuple[bool, int, str]:
         database = get_database_size(row)
         gain = database.gain if database else 0
         return row.role == "leader", -gain, row.member.label
 
-    return tuple(sorted((row for row in health.members if not row.member.learner), key=sort_key))
+    return tuple(
+        sorted((row for row in health.members if not (row.member.learner or row.is_detached)), key=sort_key)
+    )
 
 
 def check_defragmentation(
@@ -76,15 +78,10 @@ def check_defragmentation(
     action = Action.CLEAR_NOSPACE if out_of_space else Action.DEFRAGMENT
     blocker = find_blocker(list_obstacles(view, action, node))
     if blocker is None:
-        return CheckResult(True, "All members are healthy and caught up with the leader.")
+        return CheckResult(True, "The running members are healthy and caught up with the leader.")
     message = f"Cannot defragment {node.name or 'the members'} now: {blocker.reason}. {blocker.hint}"
     if blocker.code in (Refusal.STALE_DATA, Refusal.DISK_FULL):
         return CheckResult(False, message, code=blocker.code)
-    if out_of_space and blocker.member_ids:
-        # Replacing the member is no alternative, because that writes to the API, which the alarm blocks.
-        message += (
-            f" If it is gone for good, free space manually: {view.hints.format_help_command('maintenance')}"
-        )
     return CheckResult(False, message, code=Refusal.QUORUM_AT_RISK)
 
 

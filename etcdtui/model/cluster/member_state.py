@@ -43,6 +43,13 @@ HEALTHY_STATES = frozenset({MemberState.HEALTHY, MemberState.SLOW})
 # An alarm blocks writes, but not votes.
 VOTING_STATES = HEALTHY_STATES | {MemberState.ALARM, MemberState.DIVERGED}
 NO_QUORUM_STATES = frozenset({MemberState.NO_LEADER, MemberState.ISOLATED})
+# Seen to take no part in the cluster. One whose certificate clients reject may still apply every write.
+_DETACHED_STATES = NO_QUORUM_STATES | {
+    MemberState.DOWN,
+    MemberState.UNRESPONSIVE,
+    MemberState.FOREIGN,
+    MemberState.UNSTARTED,
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -84,6 +91,10 @@ class MemberHealth:
     def is_voting(self) -> bool:
         """Whether the member recently confirmed a read with the quorum."""
         return self.state in VOTING_STATES
+
+    @property
+    def is_detached(self) -> bool:
+        return self.state in _DETACHED_STATES
 
     @property
     def is_running(self) -> bool:

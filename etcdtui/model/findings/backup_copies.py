@@ -188,7 +188,7 @@ def check_missing_uploads(view: ClusterView, health: ClusterHealth) -> Iterator[
 
 
 def check_damaged_backups(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
-    """Report incomplete copies, mismatched manifests, and backups that were taken during a rollout."""
+    """Report incomplete copies, mismatched manifests, and backups that were taken with --force."""
     if not _list_non_host_locations(view):
         return
     for listing in view.locations:

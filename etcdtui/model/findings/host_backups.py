@@ -9,6 +9,7 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.time_taken import compute_backup_age
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
+from etcdtui.model.cluster.probes.api_outage import is_api_down_beside_etcd
 from etcdtui.model.cluster.storage.backup_inventory import describe_searched_directories
 from etcdtui.model.cluster.unread_sources import SourceKind, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView
@@ -113,7 +114,11 @@ def advise_taking_backup(view: ClusterView, health: ClusterHealth) -> NextStep:
     can_back_up = any(row.is_voting for row in health.members)
     goal = "back up now" if can_back_up else "back up as soon as a member is healthy"
     message = view.hints.format_instruction(WriteKey.BACKUP, goal, view.read_only)
-    return NextStep(NextStepKind.BACKUP, message, command=view.hints.format_command(WriteKey.BACKUP))
+    command = view.hints.format_command(WriteKey.BACKUP)
+    if is_api_down_beside_etcd(view) and not view.read_only:
+        command = view.hints.format_cli_command("backup", "--force")
+        message = view.hints.choose_wording(message, f"To back up without the API, run: {command}")
+    return NextStep(NextStepKind.BACKUP, message, command=command)
 
 
 def check_truncated_listings(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:

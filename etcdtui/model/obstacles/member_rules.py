@@ -9,7 +9,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, MemberHealth, MemberState
 from etcdtui.model.cluster.unread_sources import find_unread_containers
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.diagnosis.causes import Trait, has_trait
+from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.slowness.next_leader import list_unreachable_followers
 from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Acceptance, Obstacle, ObstacleKind
@@ -84,8 +84,25 @@ def warn_of_learners(situation: Situation) -> Iterator[Obstacle]:
 
 
 def require_health_apart_from_nospace(situation: Situation) -> Iterator[Obstacle]:
-    unhealthy = (row for row in situation.voters if not (_is_healthy_now(row) or row.has_only_nospace_alarm))
+    """A detached member is left out, because its own cure may need writes."""
+    attached = (row for row in situation.voters if not row.is_detached)
+    unhealthy = (row for row in attached if not (_is_healthy_now(row) or row.has_only_nospace_alarm))
     return _report_states(situation, unhealthy)
+
+
+def require_no_defragmentation(situation: Situation) -> Iterator[Obstacle]:
+    """Such a member looks detached, but is about to return."""
+    for row in situation.voters:
+        reports = diagnose_all_members(situation.view).get(row.member.id, ()) if row.is_detached else ()
+        if any(report and report.cause is Cause.DEFRAGMENTING for report in reports):
+            reason = f"{row.member.label} is being defragmented"
+            yield Obstacle(Refusal.BUSY, reason, "Wait until it responds.", (row.member.id,))
+        elif row.state is MemberState.UNRESPONSIVE and (
+            reports[0] is None or reports[0].cause is Cause.UNKNOWN
+        ):
+            reason = f"it is unknown why {row.member.label} is not responding"
+            hint = f"Diagnose it ({situation.diagnosis_hint})."
+            yield Obstacle(Refusal.STALE_DATA, reason, hint, (row.member.id,), ObstacleKind.WARNING)
 
 
 def warn_of_unhealthy_voters(situation: Situation) -> Iterator[Obstacle]:
@@ -122,6 +139,14 @@ def require_no_learner(situation: Situation) -> Iterator[Obstacle]:
         yield Obstacle(
             Refusal.BUSY, f"{row.member.label} is still joining as a learner", hint, (row.member.id,)
         )
+
+
+def require_no_attached_learner(situation: Situation) -> Iterator[Obstacle]:
+    """A learner cannot be defragmented, so its database would raise the NOSPACE alarm again."""
+    detached_ids = {row.member.id for row in situation.other_learners if row.is_detached}
+    return (
+        obstacle for obstacle in require_no_learner(situation) if detached_ids.isdisjoint(obstacle.member_ids)
+    )
 
 
 def require_started_learners(situation: Situation) -> Iterator[Obstacle]:

@@ -19,12 +19,14 @@ from etcdtui.model.advice.node_maintenance import check_take_down_any
 from etcdtui.model.advice.rehearsals import RehearsalState, assess_rehearsals
 from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.backups.locations import LocationKind
+from etcdtui.model.cluster.probes.api_outage import is_api_down_beside_etcd
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import checks, host_selection, verified_copies
 from etcdtui.procedures.backup.decision import BackupDecision, Retention
 from etcdtui.procedures.backup.downloads import download
 from etcdtui.procedures.backup.downloads.local_copy import make_local_copy_condition
+from etcdtui.procedures.backup.forced_backup import FORCED_BACKUP_NOTE, build_forced_backup_script
 from etcdtui.procedures.backup.prune_steps import BACKUPS_REMOVED, LISTING_TIMEOUT, Pruner
 from etcdtui.procedures.backup.script_errors import ETCDCTL_BUSY_ERROR, make_error_explainer
 from etcdtui.procedures.backup.second_node import (
@@ -72,11 +74,13 @@ class BackupRequest:
 
     It is taken on ``host`` (default: the best one) and uploaded to ``stores`` (default: all). With
     ``second_node``, it is also copied to a second control plane node (default: only if there is no store).
+    If ``force`` is None, it is forced only while the API is down.
     """
 
     host: str | None = None
     stores: Sequence[str] | None = None
     second_node: bool | None = None
+    force: bool | None = False
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
@@ -106,6 +110,7 @@ class BackupRequest:
             host=self.host,
             stores=self.stores,
             second_node=second_node,
+            force=is_api_down_beside_etcd(context.view) if self.force is None else self.force,
         )
         return add_debug_pod_steps(procedure, context.view, (procedure.get_decision(BackupDecision).host,))
 
@@ -120,13 +125,14 @@ def plan_backup(
     host: str | None = None,
     stores: Sequence[str] | None = None,
     second_node: bool = False,
+    force: bool = False,
 ) -> Procedure:
     """Plan a backup of the cluster in ``view``. Raises NotAllowed.
 
     It is taken on ``host`` (default: the best one) and uploaded to ``stores`` (default: all). With
     ``second_node``, another node gets a copy if one is suitable.
     """
-    host_selection.require_backup_possible(view)
+    host_selection.require_backup_possible(view, forced=force)
     store_names = (
         [store.name for store in locations.stores] if stores is None else list(dict.fromkeys(stores))
     )
@@ -150,15 +156,17 @@ def plan_backup(
         in_use=status.db_in_use if status else 0,
         newest=max(existing_stamps, default=""),
         stores=tuple(store_names),
-        thin=any(not rule.is_empty for rule in locations.rules),
+        thin=not force and any(not rule.is_empty for rule in locations.rules),
         rules=Retention.from_locations(locations),
+        forced=force,
+        client_url=best.health.endpoint.url if force and best.health.endpoint else "",
     )
     if second_node:
         decision, reason = _add_second_node(decision, view, get_layout)
         reasons.append(reason)
     notes = (
         host_selection.describe_skipped_checks(view, best.host),
-        host_selection.describe_rollout_check(view),
+        "" if force else host_selection.describe_rollout_check(view),
         host_selection.describe_unhealthy_members(view),
         *host_selection.list_data_warnings(view),
     )
@@ -198,6 +206,8 @@ def _build_summary(
         ("To", destination_text),
         ("Rollout", host_selection.summarise_rollout_state(view)),
     ]
+    if decision.forced:
+        rows.append(("Warning", FORCED_BACKUP_NOTE))
     if unhealthy_members := host_selection.list_unhealthy_members(view):
         rows.append(("Failed", join_with_and(unhealthy_members)))
     rows.extend(("Warning", warning) for warning in host_selection.list_data_warnings(view))
@@ -309,7 +319,7 @@ def build(
         steps=steps,
         reasons=reasons,
         conditions=tuple(conditions),
-        action="Back up",
+        action="Force backup" if decision.forced else "Back up",
         noun="backup",
     )
 
@@ -317,6 +327,9 @@ def build(
 def _make_host_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...]:
     """Make the steps that check the host, take the backup there, and check its two files."""
     host, directory, script = decision.host, decision.directory, decision.script
+    command: tuple[str, ...] = (script, directory)
+    if decision.forced:
+        command = build_forced_backup_script(decision.layout, directory, decision.client_url)
     return (
         Step(
             key="check",
@@ -332,7 +345,7 @@ def _make_host_steps(cluster: str, decision: BackupDecision) -> tuple[Step, ...]
             explanation="OpenShift's own script writes the snapshot and the static pod resources "
             f"to {directory}.",
             action=HostJob(
-                (*decision.layout.sudo, script, directory),
+                (*decision.layout.sudo, *command),
                 directory=decision.layout.resolve(decision.layout.jobs),
                 progress_files=ProgressFiles(directory, "snapshot_"),
                 expected_bytes=decision.expected or None,
@@ -461,8 +474,9 @@ def _report_verdict(context: StepContext, report: Reporter, decision: BackupDeci
         view, context.backup_locations, manifest, decision.stores, second_node
     )
     missing_copy_note = explain_missing_copy(decision, context)
-    message = f"The backup is verified and {locations_text} {missing_copy_note}".rstrip()
-    is_rehearsal_due = assess_rehearsals(view) is not RehearsalState.CURRENT
+    noun = "forced backup" if decision.forced else "backup"
+    message = f"The {noun} is verified and {locations_text} {missing_copy_note}".rstrip()
+    is_rehearsal_due = not decision.forced and assess_rehearsals(view) is not RehearsalState.CURRENT
     facts = {NEXT_STEPS_FACT: [_advise_rehearsal()]} if is_rehearsal_due else {}
     return CheckResult(True, f"{message} {safety.message}", facts)
 

@@ -26,7 +26,7 @@ FIRST_CERT_RENEWAL_SECONDS = 24 * 3600.0
 def check_host_still_suitable(context: StepContext, decision: BackupDecision) -> CheckResult:
     """Check that the planned host can still take the backup. Checks that cannot be made become warnings."""
     view = context.view()
-    host_selection.require_backup_possible(view)
+    host_selection.require_backup_possible(view, forced=decision.forced)
     host = next((known_host for known_host in view.hosts if known_host.name == decision.host), None)
     if host is None:
         return CheckResult(
@@ -46,6 +46,8 @@ def check_host_still_suitable(context: StepContext, decision: BackupDecision) ->
         host_selection.describe_unhealthy_members(view),
         *host_selection.list_data_warnings(view),
     )
+    if decision.forced:
+        return pass_with_warnings(message, *warnings)
     if host_selection.is_rollout_known(view):
         return pass_with_warnings(f"{message} {rollout}", *warnings)
     return pass_with_warnings(message, rollout, *warnings)

@@ -63,6 +63,8 @@ class BackupDecision:
     # name of the second node, if it can only be reached through a debug pod
     second_pod: str = ""
     no_second: str = ""  # why no second node gets the requested copy, without a full stop
+    forced: bool = False  # it is taken without the check for rollouts
+    client_url: str = ""  # of the host's member, if it is forced
 
     @property
     def directory(self) -> str:

@@ -29,6 +29,7 @@ from etcdtui.model.sources.problems import ACCESS_FAULTS, Fault
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 from etcdtui.openshift.host.job_directory import JOB_DIRECTORY_REMEDY
 from etcdtui.openshift.paths import Layout
+from etcdtui.procedures.backup.forced_backup import format_force_command
 from etcdtui.text import format_duration, format_milliseconds, format_size, join_with_and, sanitize
 
 RESERVE_BYTES = 100 * 1024 * 1024  # must stay free, in addition to twice the database size
@@ -87,7 +88,7 @@ def is_member_silent(view: ClusterView, host: str) -> bool:
     return any(row.problem and row.problem.fault is Fault.SILENT for row in rows)
 
 
-def require_backup_possible(view: ClusterView) -> None:
+def require_backup_possible(view: ClusterView, *, forced: bool = False) -> None:
     """Raise NotAllowed if no host can take a backup now."""
     external_manager = find_external_manager(view)
     if external_manager is not None and external_manager.is_hosted:
@@ -109,7 +110,8 @@ def require_backup_possible(view: ClusterView) -> None:
             "Wait until its members are shown, then try again.",
             code=Refusal.STALE_DATA,
         )
-    if progressing := get_seen(view.platform.progressing_operators, ()):  # otherwise the plan says so
+    progressing = get_seen(view.platform.progressing_operators, ())  # if unknown, the plan says so
+    if progressing and not forced:
         subject = (
             f"operator {progressing[0]} is"
             if len(progressing) == 1
@@ -117,8 +119,7 @@ def require_backup_possible(view: ClusterView) -> None:
         )
         raise NotAllowed(
             f"The {subject} rolling out a change (Progressing), so a backup taken now may be inconsistent.",
-            "Wait for the rollout to finish. If it is stuck, force a backup on a control plane node: "
-            f"sudo cluster-backup.sh --force {Layout().backups}",
+            f"Wait for the rollout to finish. If it is stuck, force a backup: {format_force_command()}",
             code=Refusal.ROLLOUT_RUNNING,
         )
     if busy_hosts := _list_hosts_taking_backup(view):
@@ -158,6 +159,8 @@ def summarise_rollout_state(view: ClusterView) -> str:
         if view.api_configured:
             return "not checked: the API does not answer"
         return "not checked: no API configured"
+    if progressing := get_seen(view.platform.progressing_operators, ()):
+        return f"running for {join_with_and(progressing)}"
     missing = _list_unreported_operators(view)
     return f"not checked for {join_with_and(missing)}" if missing else "none running"
 

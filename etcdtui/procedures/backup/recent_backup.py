@@ -34,11 +34,11 @@ def check_fresh_backup(cluster: ClusterAccess) -> CheckResult:
     return _check_available(cluster.refresh_backup_listings(LISTING_TIMEOUT), MAX_BACKUP_AGE_SECONDS)
 
 
-def _check_available(view: ClusterView, max_age: float) -> CheckResult:
-    result = _check_age(drop_unavailable_locations(view), max_age)
+def _check_available(view: ClusterView, max_age: float, allow_forced: bool = False) -> CheckResult:
+    result = _check_age(drop_unavailable_locations(view), max_age, allow_forced)
     if result.allowed:
         return result
-    if not (known_result := _check_age(view, max_age)).allowed:
+    if not (known_result := _check_age(view, max_age, allow_forced)).allowed:
         return known_result  # it names the locations that were not listed
     return CheckResult(
         False,
@@ -48,8 +48,8 @@ def _check_available(view: ClusterView, max_age: float) -> CheckResult:
     )
 
 
-def _check_age(view: ClusterView, max_age: float) -> CheckResult:
-    backup = find_latest_verified_backup(view, off_cluster=True)
+def _check_age(view: ClusterView, max_age: float, allow_forced: bool = False) -> CheckResult:
+    backup = find_latest_verified_backup(view, off_cluster=True, allow_forced=allow_forced)
     hint = f"To take one, {choose_wording('press b or ', '')}run {format_cli_command('backup')}"
     if backup is None:
         missing = qualify_missing_backup(
@@ -71,28 +71,32 @@ def _check_age(view: ClusterView, max_age: float) -> CheckResult:
     )
 
 
-def _check_still_recent(context: StepContext) -> CheckResult:
-    return _check_age(context.refresh_backup_listings(LISTING_TIMEOUT), MAX_AGE_DURING_RUN_SECONDS)
+@deferred
+def _check_still_recent(context: StepContext, allow_forced: bool) -> CheckResult:
+    return _check_age(
+        context.refresh_backup_listings(LISTING_TIMEOUT), MAX_AGE_DURING_RUN_SECONDS, allow_forced
+    )
 
 
-def _check_still_available(context: StepContext) -> CheckResult:
+@deferred
+def _check_still_available(context: StepContext, allow_forced: bool) -> CheckResult:
     """Check the location of the backup that ``_check_still_recent`` has just listed, if it found one."""
     view = context.view()
-    if not _check_age(view, MAX_AGE_DURING_RUN_SECONDS).allowed:
+    if not _check_age(view, MAX_AGE_DURING_RUN_SECONDS, allow_forced).allowed:
         return CheckResult(True, "There is no recent backup to wait for.")
-    return _check_available(view, MAX_AGE_DURING_RUN_SECONDS)
+    return _check_available(view, MAX_AGE_DURING_RUN_SECONDS, allow_forced)
 
 
-def make_backup_conditions(steps: frozenset[str]) -> tuple[Condition, ...]:
+def make_backup_conditions(steps: frozenset[str], *, allow_forced: bool = False) -> tuple[Condition, ...]:
     """Return the conditions that there is still a recent backup. Only an outage is worth waiting for."""
     return (
-        Condition("recent backup", _check_still_recent, steps),
-        Condition("backup is available", _check_still_available, steps, may_recover=True),
+        Condition("recent backup", _check_still_recent(allow_forced), steps),
+        Condition("backup is available", _check_still_available(allow_forced), steps, may_recover=True),
     )
 
 
 def make_optional_backup_conditions(
-    steps: frozenset[str], had_backup: Callable[[StepContext], bool]
+    steps: frozenset[str], had_backup: Callable[[StepContext], bool], *, allow_forced: bool = False
 ) -> tuple[Condition, ...]:
     """Return the conditions that a run that started with a recent backup still has one.
 
@@ -106,16 +110,21 @@ def make_optional_backup_conditions(
         return check(context)
 
     return tuple(
-        replace(condition, check=check_if_relied_on(condition.check), reconfirm=_make_no_backup_gate)
-        for condition in make_backup_conditions(steps)
+        replace(
+            condition, check=check_if_relied_on(condition.check), reconfirm=_make_no_backup_gate(allow_forced)
+        )
+        for condition in make_backup_conditions(steps, allow_forced=allow_forced)
     )
 
 
-def _make_no_backup_gate(context: StepContext) -> Gate:
+@deferred
+def _make_no_backup_gate(context: StepContext, allow_forced: bool) -> Gate:
     return Gate(
         GateKind.CONFIRM,
         prompt="The backup that this run relied on is unavailable or outdated. Continue without it?",
-        facts=(("Backup", _check_available(context.view(), MAX_AGE_DURING_RUN_SECONDS).reason),),
+        facts=(
+            ("Backup", _check_available(context.view(), MAX_AGE_DURING_RUN_SECONDS, allow_forced).reason),
+        ),
         action="Continue without",
         accepts={_NO_BACKUP_ACCEPTED: True},
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 from etcdtui.etcd import stderr_causes
+from etcdtui.procedures.backup.forced_backup import format_force_command
 from etcdtui.procedures.engine.procedure import FailureExplainer
 from etcdtui.text import sanitize
 
@@ -34,7 +35,7 @@ _KNOWN_ERRORS = (
     (
         r"Could not find the status of the (?P<what>[\w-]+)",
         "The script could not get the status of the {what} operator, so it refused to run and wrote nothing. "
-        "Check why the API does not answer on {host}.",
+        "The API is not answering on {host}. To back up without it, run: {force}",
     ),
     (
         r"[Bb]ackup integrity verification failed",
@@ -92,6 +93,7 @@ def make_error_explainer(host: str, directory: str, script: str) -> FailureExpla
                 return template.format(
                     host=host,
                     folder=directory,
+                    force=format_force_command(),
                     script=script,
                     line=_extract_line_at(output, match.start()),
                     what=match.groupdict().get("what", ""),

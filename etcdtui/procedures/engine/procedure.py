@@ -413,6 +413,8 @@ class Step:
     skippable: bool = True  # if False, the user can only retry the step or stop
     # Only a person can answer its question, so without the dashboard the answer is no.
     needs_screen: bool = False
+    # It is part of a backup that later steps rely on, so only a person can decline or skip it.
+    is_promised_backup: bool = False
     # If it is the first step and the plan shows its whole command, starting the plan answers its question.
     confirmed_with_plan: bool = False
     phase: str = ""  # steps of one phase share a line of the plan

@@ -5,11 +5,14 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.procedures.backup.decision import BackupDecision
+from etcdtui.procedures.backup.forced_backup import FORCED_BACKUP_NOTE
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup
 from etcdtui.procedures.engine.procedure import Step
 from etcdtui.procedures.replace.steps.backup_steps import make_optional_backup_steps
 
 PHASE = "Take a backup first"
+# After these, a verified copy is on this machine, so a failed upload need not stop the repair.
+_ESSENTIAL_STEP_KEYS = ("take", "verify", "bring", "prove")
 
 
 def make_pre_repair_backup_steps(
@@ -19,5 +22,10 @@ def make_pre_repair_backup_steps(
     if not decision:
         return ()
     prompt = "Take a backup first? The repair rewrites every member's database."
+    if decision.forced:
+        prompt += f" {FORCED_BACKUP_NOTE}"
     steps = make_optional_backup_steps(procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup)
-    return tuple(replace(step, needs_screen=False, phase=PHASE) for step in steps)
+    return tuple(
+        replace(step, needs_screen=False, phase=PHASE, is_promised_backup=step.key in _ESSENTIAL_STEP_KEYS)
+        for step in steps
+    )

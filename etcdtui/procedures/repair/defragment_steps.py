@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.etcd import stderr_causes
@@ -16,10 +16,11 @@ from etcdtui.model.advice.defragmentation import (
     order_for_defragmentation,
 )
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.health import MemberHealth, describe_member_state
+from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, describe_member_state
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
+from etcdtui.model.obstacles.situation import describe_states
 from etcdtui.model.obstacles.votes import find_imminent_failure
 from etcdtui.openshift.etcd_pod import has_exec_prefix
 from etcdtui.procedures.cluster_checks import (
@@ -48,7 +49,6 @@ from etcdtui.procedures.states import StepState
 from etcdtui.text import format_size, join_with_and, sanitize
 
 ETCDCTL_TIMEOUT = 1800  # seconds; the member carries on after etcdctl gives up
-MIN_VOTERS_FOR_PAUSE = 3  # with fewer, quorum needs the member that is being defragmented
 REJOIN_TIMEOUT = 120.0  # seconds for a member to respond and catch up
 ETCDCTL_EXIT_MARGIN = 30.0  # extra seconds, so that etcdctl's own timeout expires first
 
@@ -92,6 +92,15 @@ def summarise_downtime(targets: Sequence[DefragmentTarget]) -> LabelledLines:
     return ()
 
 
+def _has_spare_vote(health: ClusterHealth) -> bool:
+    return 2 * (len(order_for_defragmentation(health)) - 1) > health.quorum.voters
+
+
+def list_expected_members(health: ClusterHealth, left_out: Collection[int]) -> list[MemberHealth]:
+    """Return all members, except those that the plan has left out and that do not vote."""
+    return [row for row in health.members if row.is_voting or row.member.id not in left_out]
+
+
 def list_defragment_targets(
     view: ClusterView, cluster: ClusterAccess, member_ids: Sequence[int]
 ) -> tuple[DefragmentTarget, ...]:
@@ -125,7 +134,7 @@ def list_defragment_targets(
                 name=member_health.member.label,
                 file=database.file,
                 used=database.used,
-                has_spare_vote=len(ordered_members) >= MIN_VOTERS_FOR_PAUSE,
+                has_spare_vote=_has_spare_vote(health),
                 host=host,
                 argv=make_defrag_command(access, url, f"{ETCDCTL_TIMEOUT}s"),
                 directory=layout.resolve(layout.jobs),
@@ -215,7 +224,12 @@ def _make_defragment_step(target: DefragmentTarget, out_of_space: bool) -> Step:
 
 
 def make_member_conditions(
-    targets: Sequence[DefragmentTarget], steps: Sequence[Step], gate_key: str, *, out_of_space: bool = False
+    targets: Sequence[DefragmentTarget],
+    steps: Sequence[Step],
+    gate_key: str,
+    *,
+    out_of_space: bool = False,
+    left_out: Collection[int] = (),
 ) -> tuple[Condition, ...]:
     """Return the conditions on the members. ``gate_key`` is the step at which the user confirms the run."""
     changing_keys = {step.key for step in steps if step.changes or step.argv}
@@ -225,7 +239,12 @@ def make_member_conditions(
         **{frozenset({target.leadership_key, target.key}): [target] for target in targets},
     }
     pause_conditions = (
-        Condition("member can pause", _check_all_can_pause(due_targets, out_of_space), keys, may_recover=True)
+        Condition(
+            "member can pause",
+            _check_all_can_pause(due_targets, out_of_space, left_out),
+            keys,
+            may_recover=True,
+        )
         for keys, due_targets in targets_by_keys.items()
     )
     return Condition("same members", check_members, frozenset({gate_key, *changing_keys})), *pause_conditions
@@ -233,11 +252,15 @@ def make_member_conditions(
 
 @precheck(Refusal.STATE_CHANGED)
 def _check_all_can_pause(
-    context: StepContext, targets: Sequence[DefragmentTarget], out_of_space: bool
+    context: StepContext, targets: Sequence[DefragmentTarget], out_of_space: bool, left_out: Collection[int]
 ) -> CheckResult:
     view = observe_for(
         context, Action.CLEAR_NOSPACE if out_of_space else Action.DEFRAGMENT, ObstacleKind.FAULT
     )
+    expected = list_expected_members(assess_cluster(view).health, left_out)
+    if out_of_space and (lost := [row for row in expected if row.is_detached]):
+        message = f"{describe_states(lost)}. Wait for it, or leave it out of the repair. {advise_new_plan()}"
+        return CheckResult(False, message, code=Refusal.QUORUM_AT_RISK)
     results = [_check_can_pause(view, target, out_of_space) for target in targets]
     return next((result for result in results if not result.allowed), results[0])
 
@@ -245,7 +268,7 @@ def _check_all_can_pause(
 def _check_can_pause(view: ClusterView, target: DefragmentTarget, out_of_space: bool) -> CheckResult:
     """Check that the cluster can do without the member, and that its disk has space for a new database."""
     result = check_defragmentation(view, target.member, out_of_space=out_of_space)
-    has_spare_vote = assess_cluster(view).health.quorum.voters >= MIN_VOTERS_FOR_PAUSE
+    has_spare_vote = _has_spare_vote(assess_cluster(view).health)
     # Earlier releases did not record it, and announced no outage for a cluster of several members.
     had_spare_vote = target.has_spare_vote is not False and target.hand_over is not None
     if result.allowed and had_spare_vote and not has_spare_vote:
@@ -257,7 +280,7 @@ def _check_can_pause(view: ClusterView, target: DefragmentTarget, out_of_space: 
 @precheck(Refusal.MEMBER_LEADS)
 def _check_not_leader(context: StepContext, target: DefragmentTarget) -> CheckResult:
     health = assess_cluster(context.view()).health
-    if health.leader is not None and health.leader.member.id == target.member and len(health.members) > 1:
+    if health.leader is not None and health.leader.member.id == target.member and health.quorum.voters > 1:
         return CheckResult(
             False,
             f"Cannot defragment {target.name} now: it is the leader, so every write would wait for it. "
@@ -313,14 +336,15 @@ def _make_failure_explainer(target: DefragmentTarget) -> Callable[[int, str], st
     return explain_failure
 
 
-def make_final_check_step(targets: Sequence[DefragmentTarget]) -> Step:
+def make_final_check_step(targets: Sequence[DefragmentTarget], left_out: Collection[int] = ()) -> Step:
     """Return the step that checks all members at the end and reports the space freed."""
 
     def check_all_members_vote(context: StepContext) -> CheckResult:
         health = assess_cluster(context.view()).health
+        expected = list_expected_members(health, left_out)
         lagging_names = [
             member_health.member.label
-            for member_health in health.members
+            for member_health in expected
             if not is_following_leader(member_health, out_of_space=False)
         ]
         if not health.members:
@@ -339,13 +363,18 @@ def make_final_check_step(targets: Sequence[DefragmentTarget]) -> Step:
             for target in targets
             if target.member in current_sizes
         ]
+        if absent := [row for row in health.members if row not in expected]:
+            return CheckResult(
+                True,
+                f"Database: {', '.join(size_changes)}. {describe_states(absent)}, so deal with that next.",
+            )
         return CheckResult(
             True, f"All members are healthy and have caught up. Database: {', '.join(size_changes)}."
         )
 
     return Step(
         key="votes",
-        title="Check that all members vote",
+        title="Check the repaired members" if left_out else "Check that all members vote",
         explanation="The defragmentation is complete when every member is healthy and has caught up "
         "with the leader.",
         goal=Goal(check_all_members_vote, REJOIN_TIMEOUT),

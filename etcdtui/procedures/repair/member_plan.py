@@ -50,6 +50,7 @@ class RepairRequest:
     """A request to repair whatever makes this member unhealthy."""
 
     member_id: int
+    takes_backup: bool = True  # before a repair that rewrites data
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
@@ -98,7 +99,7 @@ class RepairRequest:
         diagnosis = problem.diagnosis or diagnosis
         should_repair = problem.can_be_repaired_now
         if should_repair and diagnosis.cause is Cause.QUOTA:
-            return NospaceRequest().plan(context)
+            return NospaceRequest(self.takes_backup).plan(context)
         if should_repair and diagnosis.next_leader_id is not None:
             procedure = LeadershipRequest(diagnosis.next_leader_id).plan(context)
             return replace(procedure, summary=(("Cause", diagnosis.headline), *procedure.summary))

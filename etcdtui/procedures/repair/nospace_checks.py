@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 
 from etcdtui.etcd import stderr_causes
@@ -20,21 +20,23 @@ from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE
 from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import Gate, Reporter, StepContext
+from etcdtui.procedures.repair.defragment_steps import list_expected_members
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_number, format_size, join_with_and, sanitize
 
+TEST_KEY, TEST_VALUE = "etcdtui/test-write", "written after the alarm NOSPACE"
 # A compaction counts as finished once no member has freed a page for this long.
 COMPACTION_SETTLE_SECONDS = 3.0
 
 
 def _read_alarms_by_member(context: StepContext) -> dict[str, tuple[str, ...]]:
-    """Return each member's alarms. Members that do not respond are left out."""
+    """Return each member's alarms. Members that are silent or cut off, and so outdated, are left out."""
     members = assess_cluster(context.view()).health.members
     return {
         member_health.member.label: member_health.status.alarms
         for member_health in members
-        if member_health.is_current and member_health.status
+        if member_health.is_current and member_health.status and not member_health.is_detached
     }
 
 
@@ -71,9 +73,10 @@ def check_no_alarms(context: StepContext) -> CheckResult:
     return CheckResult(True, "No alarm is raised.")
 
 
-def check_below_quota(context: StepContext) -> CheckResult:
+@deferred
+def check_below_quota(context: StepContext, left_out: Collection[int]) -> CheckResult:
     """Check that every database file is below its quota, which is when etcd accepts writes."""
-    members = assess_cluster(context.view()).health.members
+    members = list_expected_members(assess_cluster(context.view()).health, left_out)
     for member_health in members:
         if get_database_size(member_health) is None:
             message = (
@@ -84,6 +87,11 @@ def check_below_quota(context: StepContext) -> CheckResult:
     full_members = _describe_members_over_quota_share(members, share=1.0)
     if not full_members:
         return CheckResult(True, "Every member is below its quota.")
+    returned = [row for row in members if row.member.id in left_out]
+    if sizes := _describe_members_over_quota_share(returned, share=1.0):
+        message = f"A member has returned with a full database: {sizes}."
+        advice = f"Repair again to include it ({format_key_hint('F', 'fix NODE')})."
+        return CheckResult(False, f"{message} {advice}", code=Refusal.DATABASE_FULL)
     if all(
         can_delete_over_quota(member_health.status.version)
         for member_health in members
@@ -130,7 +138,7 @@ def _describe_members_over_quota_share(members: Sequence[MemberHealth], share: f
     for member_health in members:
         database = get_database_size(member_health)
         quota = member_health.quota
-        if database and quota and database.file >= share * quota:
+        if database and quota and not member_health.is_detached and database.file >= share * quota:
             name = member_health.member.label
             descriptions.append(f"{name} {format_size(database.file)} of {format_size(quota)}")
     return ", ".join(descriptions)
@@ -150,12 +158,13 @@ class CompactionSettledCheck:
     """Passes once no member is freeing pages any more. Each member compacts at its own pace."""
 
     revision: int
+    left_out: Collection[int] = ()
     used_bytes: dict[int, int] = field(default_factory=dict)
     unchanged_since: float = 0.0
 
     def __call__(self, context: StepContext) -> CheckResult:
         view = context.view()
-        members = assess_cluster(view).health.members
+        members = list_expected_members(assess_cluster(view).health, self.left_out)
         used_bytes = {
             member_health.member.id: database.used
             for member_health in members

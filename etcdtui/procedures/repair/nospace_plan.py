@@ -1,7 +1,8 @@
 """Plans the repair of the NOSPACE alarm: back up, compact, defragment, then disarm the alarm and test a
 write.
 
-If the alarm were disarmed first, it would return with the next write.
+If the alarm were disarmed first, it would return with the next write. Members that are down are left out,
+because their replacement needs writes.
 
 Debug pods cannot be created while this alarm is raised. A host that is reachable only through the API runs
 etcdctl in the etcd pod, and can neither take the backup nor be locked.
@@ -32,12 +33,16 @@ from etcdtui.model.advice.risks import (
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import MemberHealth
+from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup
 from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.procedures.accept_steps import make_accept_risk_step, summarise_risks
 from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
+from etcdtui.procedures.backup.host_selection import is_rollout_known
 from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
@@ -55,13 +60,14 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.obstacle_checks import (
     Intent,
-    add_probes,
     make_renewable_risk_condition,
     name_missing_probes,
+    probe_members,
 )
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.repair import defragment_steps, nospace_checks
 from etcdtui.procedures.repair.backup_first import make_pre_repair_backup_steps
+from etcdtui.procedures.repair.nospace_checks import TEST_KEY, TEST_VALUE
 from etcdtui.procedures.repair.nospace_gain import (
     add_gain_to_gate,
     is_gain_too_small,
@@ -82,9 +88,9 @@ if TYPE_CHECKING:
 
 KIND = "nospace"
 _INTENT = Intent(Action.CLEAR_NOSPACE)
-TEST_KEY = "etcdtui/test-write"
 INSUFFICIENT_GAIN_WARNING = "This will not free enough space. Delete what you do not need, then plan again."
 NEEDS_SSH_REASON = "it needs SSH, because this alarm prevents creating a debug pod"
+FORCED_OFFER_SUMMARY = f"{BACKUP_OFFER_SUMMARY}; forced, so it is marked as possibly dirty"
 COMPACTION_TIMEOUT = 600.0  # seconds for the members to finish freeing pages
 
 
@@ -108,22 +114,36 @@ class NospaceDecision:
     measures: bool = False  # a step measures the gain, because planning ran out of time
     reused_backup: str = ""  # describes a recent backup that makes ``backup`` unnecessary
     accept: tuple[AcceptableRisk, ...] = ()
+    left_out: tuple[tuple[int, str], ...] = ()  # the ID and name of each detached member
+    is_backup_waived: bool = False
+
+    @property
+    def left_out_ids(self) -> frozenset[int]:
+        return frozenset(member_id for member_id, _ in self.left_out)
 
 
 @dataclass(frozen=True, slots=True)
 class NospaceRequest:
     """A request to clear the NOSPACE alarm."""
 
+    takes_backup: bool = True
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
+        member_ids = [row.member.id for row in assess_cluster(context.view).health.members]
         return plan_nospace_repair(
-            add_probes(context).view, context.cluster, procedure_id=context.make_run_id(KIND), now=context.now
+            probe_members(context.cluster, member_ids, context.view),
+            context.cluster,
+            procedure_id=context.make_run_id(KIND),
+            now=context.now,
+            takes_backup=self.takes_backup,
         )
 
 
-def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: str, now: float) -> Procedure:
-    """Plan to clear the NOSPACE alarm. Raises NotAllowed if it is not raised, or if a member is unhealthy."""
+def plan_nospace_repair(
+    view: ClusterView, cluster: Cluster, *, procedure_id: str, now: float, takes_backup: bool = True
+) -> Procedure:
+    """Plan to clear the NOSPACE alarm. Raises NotAllowed if it is not raised, or cannot be cleared now."""
     refuse_if_externally_managed(view, f"the {NOSPACE} alarm cannot be cleared")
     health = assess_cluster(view).health
     responding_members = [
@@ -147,9 +167,11 @@ def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: st
     voters = [member_health for member_health in health.members if not member_health.member.learner]
     verdict = check_defragmentation(view, None, out_of_space=True)
     if not verdict.allowed:
-        raise NotAllowed(verdict.reason, code=verdict.code)
+        problems = assess_cluster(view).problems
+        earlier_step = next((p.step for p in problems if p.cause is Cause.QUOTA and p.must_wait), None)
+        raise NotAllowed(verdict.reason, code=verdict.code, next_step=earlier_step)
     try:
-        decision = _decide_commands(view, cluster, responding_members)
+        decision = _decide_commands(view, cluster, [row for row in responding_members if row.is_voting])
         targets = defragment_steps.list_defragment_targets(
             view, cluster, [member_health.member.id for member_health in voters]
         )
@@ -157,16 +179,22 @@ def plan_nospace_repair(view: ClusterView, cluster: Cluster, *, procedure_id: st
         raise NotAllowed(f"No host can run etcdctl: {exc.message}", exc.hint, code=Refusal.NO_HOST) from exc
     obstacles = _INTENT.list_obstacles(view)
     decision = replace(
-        decision, turns=targets, reused_backup=describe_reused_backup(view), accept=list_risks(obstacles)
+        decision,
+        turns=targets,
+        reused_backup=describe_reused_backup(view),
+        accept=list_risks(obstacles),
+        left_out=tuple((row.member.id, row.member.label) for row in health.members if row.is_detached),
+        is_backup_waived=not takes_backup,
     )
     reasons = [
         f"Revisions below {format_number(decision.revision)} are discarded. "
         "Every key keeps its current value."
     ]
     try:
-        decision = replace(
-            decision, backup=_plan_backup(view, cluster, procedure_id, now).get_decision(BackupDecision)
-        )
+        if takes_backup:
+            decision = replace(
+                decision, backup=_plan_backup(view, cluster, procedure_id, now).get_decision(BackupDecision)
+            )
     except NotAllowed as exc:
         reasons += [f"No backup can be taken first: {exc.message}", _describe_last_backup(view)]
     prediction = predict_gain(cluster, view, cluster.runtime.monotonic)
@@ -192,8 +220,15 @@ def _plan_backup(view: ClusterView, cluster: ClusterAccess, procedure_id: str, n
     over_ssh = replace(view, hosts=_find_ssh_hosts(view))
     if not over_ssh.hosts:
         raise NotAllowed(f"{NEEDS_SSH_REASON}.", code=Refusal.NEEDS_SSH)
+    # The API, a rollout and a restore may all be waiting for this repair, so the backup cannot wait for them.
+    is_changing = bool(get_seen(view.platform.progressing_operators, ()) or find_restore_pods(view))
     return backup_plan.plan_backup(
-        over_ssh, cluster.get_layout, cluster.backup_locations, procedure_id=procedure_id, now=now
+        over_ssh,
+        cluster.get_layout,
+        cluster.backup_locations,
+        procedure_id=procedure_id,
+        now=now,
+        force=is_changing or not is_rollout_known(view),
     )
 
 
@@ -219,7 +254,7 @@ def _decide_commands(
         compact=make_compact_command(access, revision, urls),
         compacted=make_get_at_revision_command(access, revision - 1, urls),
         disarm=make_alarm_disarm_command(access, urls),
-        put=make_put_command(access, TEST_KEY, "written after the alarm NOSPACE", urls),
+        put=make_put_command(access, TEST_KEY, TEST_VALUE, urls),
         delete=make_delete_command(access, TEST_KEY, urls),
         defect=" ".join(describe_known_defects(assess_cluster(view).health, view.hints)),
         locks=bool(_find_ssh_hosts(view)),
@@ -244,12 +279,13 @@ def build(
         *defragment_steps.make_defragment_steps(targets, out_of_space=True),
         _make_disarm_step(decision),
         _make_test_write_step(decision),
-        defragment_steps.make_final_check_step(targets),
+        defragment_steps.make_final_check_step(targets, decision.left_out_ids),
     )
-    safeguard_rows = missing_safeguards or (("Backup", decision.reused_backup or BACKUP_OFFER_SUMMARY),)
+    offer = FORCED_OFFER_SUMMARY if decision.backup and decision.backup.forced else BACKUP_OFFER_SUMMARY
+    safeguard_rows = missing_safeguards or (("Backup", decision.reused_backup or offer),)
     summary = (
         *decision.gain,
-        *defragment_steps.summarise_downtime(targets),
+        *_summarise_harm(decision),
         ("Alarm", f"{NOSPACE}: nothing can be written"),
         ("Database", ", ".join(f"{format_size(target.file)} on {target.name}" for target in targets)),
         *safeguard_rows,
@@ -275,14 +311,31 @@ def build(
 def _make_conditions(decision: NospaceDecision, steps: tuple[Step, ...]) -> tuple[Condition, ...]:
     rewriting_keys = frozenset({"compact", *(target.key for target in decision.turns)})
     return (
-        *make_optional_backup_conditions(rewriting_keys, has_backup_from_offer),
+        *make_optional_backup_conditions(rewriting_keys, has_backup_from_offer, allow_forced=True),
         make_renewable_risk_condition(
             _INTENT, decision.accept, frozenset(target.key for target in decision.turns)
         ),
-        *defragment_steps.make_member_conditions(decision.turns, steps, "compact", out_of_space=True),
+        *defragment_steps.make_member_conditions(
+            decision.turns, steps, "compact", out_of_space=True, left_out=decision.left_out_ids
+        ),
         # In between, another alarm makes a member unhealthy, and a defragmentation is useful without any.
         Condition("only NOSPACE", nospace_checks.check_only_nospace_raised, frozenset({"compact", "disarm"})),
     )
+
+
+def _summarise_harm(decision: NospaceDecision) -> LabelledLines:
+    """A follower keeps voting while it is defragmented, but it answers no client and no health probe."""
+    downtime = defragment_steps.summarise_downtime(decision.turns)
+    if not decision.left_out:
+        return downtime
+    names = join_with_and([name for _, name in decision.left_out])
+    if downtime:
+        harm = (
+            "API reads stall during each defragmentation. No vote is spare, "
+            "so quorum is lost if that member fails or is restarted."
+        )
+        downtime = (("Down", harm),)
+    return (*downtime, ("Left out", f"{names}; the alarm may return with its old database"))
 
 
 def _list_missing_safeguards(decision: NospaceDecision) -> LabelledLines:
@@ -292,6 +345,8 @@ def _list_missing_safeguards(decision: NospaceDecision) -> LabelledLines:
             ("Backup", f"none: {NEEDS_SSH_REASON}"),
             ("Lock", "none: make sure that nobody else is working on the cluster"),
         )
+    if decision.is_backup_waived:
+        return (("Backup", "none, as you asked"),)
     return () if decision.backup else (("Backup", "none can be taken now"),)
 
 
@@ -308,6 +363,7 @@ def _make_compaction_steps(
         facts=(
             ("Keys", "keep their current values"),
             ("Older values", "can no longer be read"),
+            *_summarise_harm(decision),
             *missing_safeguards,
         ),
         command=f"etcdctl compaction --physical {decision.revision}",
@@ -329,7 +385,10 @@ def _make_compaction_steps(
         gate=replace(gate, facts=(*decision.gain, *gate.facts)),
         make_gate=add_gain_to_gate(gate, decision.gain) if decision.measures else None,
         already_done=nospace_checks.check_compacted(decision.host, decision.compacted, decision.revision),
-        goal=Goal(nospace_checks.CompactionSettledCheck(decision.revision), COMPACTION_TIMEOUT),
+        goal=Goal(
+            nospace_checks.CompactionSettledCheck(decision.revision, decision.left_out_ids),
+            COMPACTION_TIMEOUT,
+        ),
         cancel_note="etcdctl is stopped, but etcd still finishes the compaction. No key is lost.",
         skippable=False,
         estimate=30.0,
@@ -356,7 +415,7 @@ def _make_disarm_step(decision: NospaceDecision) -> Step:
     return Step(
         key="disarm",
         title=f"Disarm the {NOSPACE} alarm",
-        explanation="Every member was just found to be below its quota. After this, "
+        explanation="Every running member was just found to be below its quota. After this, "
         "the cluster accepts writes.",
         action=HostCommand(
             decision.disarm,
@@ -364,7 +423,7 @@ def _make_disarm_step(decision: NospaceDecision) -> Step:
         ),
         host=decision.host,
         make_gate=nospace_checks.make_near_quota_gate,
-        prechecks=(nospace_checks.check_below_quota,),
+        prechecks=(nospace_checks.check_below_quota(decision.left_out_ids),),
         already_done=nospace_checks.check_no_alarms,
         goal=Goal(nospace_checks.check_no_alarms),
         cancel_note="The run stops. The alarm stays raised, and nothing can be written.",

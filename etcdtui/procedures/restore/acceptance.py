@@ -132,7 +132,7 @@ def _find_consistency_risk(backup: Backup, backup_label: str) -> AcceptableRisk 
     elif backup.is_pre_update:
         cause = "by OpenShift as an update began"
     else:
-        cause = "during a rollout, or assembled from separate files"
+        cause = "by force, perhaps during a rollout, or assembled from separate files"
     return AcceptableRisk(
         "dirty",
         "Accept a forced backup",

@@ -130,10 +130,10 @@ def plan_quorum_restore(
 
 
 def _warn_about_alarms(view: ClusterView, host: str) -> str:
-    """Return a warning if a member has reported an alarm, which every member's data holds."""
+    """Return a warning if a member has reported CORRUPT, which every member's data holds."""
     statuses = filter(None, (endpoint.status.value for endpoint in view.endpoints))
     alarms = sorted({alarm for status in statuses for alarm in status.alarms})
-    if not alarms:
+    if "CORRUPT" not in alarms:  # the run clears NOSPACE itself
         return ""
     return (
         f"The data has the alarm {join_with_and(alarms)}, so the run will stall once etcd has started. "

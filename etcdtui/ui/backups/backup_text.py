@@ -209,7 +209,7 @@ def _render_warnings(view: ClusterView, backup: Backup, verify_hint: str) -> Ite
     elif backup.is_pre_update:
         yield make_warning("OpenShift took it before an update, so it may be from an earlier release.")
     elif backup.dirty:
-        yield make_warning("The backup script marked it as possibly dirty: pods were changing at the time.")
+        yield make_warning("It was forced, and is marked as possibly dirty: pods may have been changing.")
     if backup.is_complete and all(copy.location.is_on_cluster for copy in backup.copies):
         yield make_warning("It is stored only on the cluster and would be lost with it.")
     elif is_verified and not backup.is_off_cluster:

@@ -62,7 +62,7 @@ def list_remaining_faults(cluster, size):
 def read_situation(cluster, size):
     """Return the parts of the true state by which to tell whether the user has got further."""
     hosts = tuple((host, host.power, len(host.kubelet_certificates)) for host in cluster.hosts.values())
-    state, quorum = cluster.last_agreed_state, cluster.etcd.quorum
+    state, quorum = cluster.state or cluster.last_agreed_state, cluster.etcd.quorum
     return (
         list_remaining_faults(cluster, size),
         hosts,

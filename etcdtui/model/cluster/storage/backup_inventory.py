@@ -74,16 +74,18 @@ def _describe_reported_backup(view: ClusterView) -> str:
     )
 
 
-def find_latest_verified_backup(view: ClusterView, *, off_cluster: bool = False) -> Backup | None:
+def find_latest_verified_backup(
+    view: ClusterView, *, off_cluster: bool = False, allow_forced: bool = False
+) -> Backup | None:
     """Return the newest verified backup of this cluster.
 
     With ``off_cluster``, consider only backups that have a verified copy outside the cluster. Backups that
-    may be dirty (taken with --force) and backups of unknown age are never returned.
+    may be dirty (taken with --force) need ``allow_forced``, and those of unknown age are never returned.
     """
     reliable_backups = (
         backup
         for backup in _list_own_verified_backups(view)
-        if not backup.dirty and backup.age(view.now) is not None
+        if (allow_forced or not backup.dirty) and backup.age(view.now) is not None
     )
     return next((backup for backup in reliable_backups if backup.is_off_cluster or not off_cluster), None)
 

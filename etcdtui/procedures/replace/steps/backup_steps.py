@@ -148,7 +148,8 @@ def _skip_unless_backup_taken(step: Step) -> Step:
         refused = any(
             context.get_fact("take", name) is True for name in ("skipped", "declined", "not_needed")
         )
-        if context.get_step_output("take") and not refused:
+        has_run = context.get_step_history("take").succeeded or context.get_step_output("take")
+        if has_run and not refused:
             return CheckResult(False, "A backup was taken.")
         return CheckResult(True, "no backup was taken.")
 

@@ -16,6 +16,7 @@ from etcdtui.procedures.restore.outage import API_SEEN_AT_FACT
 from etcdtui.procedures.restore.steps.api_address import describe_address_fault, make_check_address_step
 from etcdtui.procedures.restore.steps.checks.check_etcd import REQUEST_TIMEOUT, check_backup_restored
 from etcdtui.procedures.restore.steps.checks.check_keys import make_compare_keys_step
+from etcdtui.procedures.restore.steps.full_database import make_clear_nospace_step
 from etcdtui.procedures.restore.steps.missing_manifests import list_unstarted_pods, make_start_pods_step
 from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
 from etcdtui.procedures.restore.steps.pod_start import (
@@ -43,6 +44,7 @@ def make_bring_up_steps(decision: RestoreDecision) -> tuple[Step, ...]:
         make_wait_for_etcd_step(decision),
         make_compare_keys_step(decision),
         make_start_pods_step(decision),
+        make_clear_nospace_step(decision),
         make_wait_for_api_step(decision, "The API server takes a few minutes to start."),
         make_check_address_step(decision),
         *(_make_kubelet_restart_step(node) for node in (decision.recovery, *decision.reachable_others)),

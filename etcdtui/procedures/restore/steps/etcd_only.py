@@ -32,6 +32,7 @@ from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps.api_address import make_check_address_step
 from etcdtui.procedures.restore.steps.bring_up_api import make_wait_for_api_step, make_wait_for_etcd_step
 from etcdtui.procedures.restore.steps.checks.check_keys import make_compare_keys_step
+from etcdtui.procedures.restore.steps.full_database import make_clear_nospace_step
 from etcdtui.procedures.restore.steps.nodes_ready import make_node_ready_steps
 from etcdtui.procedures.restore.steps.rollout import (
     OPERATOR_CONTINUES_NOTE,
@@ -63,6 +64,7 @@ def make_etcd_and_api_steps(decision: RestoreDecision) -> tuple[Step, ...]:
 
 def make_api_and_node_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     return (
+        make_clear_nospace_step(decision),
         make_wait_for_api_step(decision, "The API servers reconnect to etcd by themselves."),
         make_check_address_step(decision),
         *make_node_ready_steps(decision),

@@ -16,6 +16,7 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.storage.surviving_data import find_newest_survivor
 from etcdtui.openshift.restore_scripts import HostReport
 from etcdtui.procedures.backup import verify_on_host
+from etcdtui.procedures.backup.forced_backup import build_forced_backup_script
 from etcdtui.procedures.backup.script_errors import ETCDCTL_BUSY_ERROR
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
@@ -113,21 +114,11 @@ def _make_fresh_backup_step(decision: RestoreDecision) -> Step:
 
 def _build_backup_command(decision: RestoreDecision, node: ControlPlaneNode) -> tuple[str, ...]:
     layout = node.layout
-    prefix = (*layout.sudo, "timeout", "-k", "10", str(BACKUP_TIMEOUT), "sh", "-c")
-    args = (layout.resolve(layout.backup_script), decision.fresh_backup_directory)
+    prefix = (*layout.sudo, "timeout", "-k", "10", str(BACKUP_TIMEOUT))
     if not decision.fresh.has_fallback:  # a run of an earlier version keeps its command
-        return (*prefix, load_script("restore/take_backup"), "etcdtui-fresh", *args)
-    return (
-        *prefix,
-        load_script("restore/save_current_state"),
-        "etcdtui-save-current-state",
-        *args,
-        layout.resolve(layout.manifests),
-        layout.resolve(layout.resources),
-        layout.etcd_env,
-        layout.common_tools,
-        node.client_url,
-    )
+        args = (layout.resolve(layout.backup_script), decision.fresh_backup_directory)
+        return (*prefix, "sh", "-c", load_script("restore/take_backup"), "etcdtui-fresh", *args)
+    return (*prefix, *build_forced_backup_script(layout, decision.fresh_backup_directory, node.client_url))
 
 
 def _make_fresh_backup_change(node: ControlPlaneNode, directory: str, history: StepHistory) -> StepChange:

@@ -13,7 +13,7 @@ from itertools import chain
 from typing import Any
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.current_hints import format_key, format_key_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -264,6 +264,11 @@ def make_wait_for_old_cluster_step(
 
     def check(context: StepContext) -> CheckResult:
         health = assess_cluster(context.view()).health
+        if health.quorum.has_majority and any(row.has_only_nospace_alarm for row in health.members):
+            # The operator cannot work yet. This is the only copy of the data, and the repair backs it up.
+            task = f"Clear the NOSPACE alarm ({format_key_hint('F', 'fix NODE')})"
+            message = f"{restore.cluster} is as it was before the restore, with its NOSPACE alarm."
+            return report_success(context, f"{message} {task}.")
         if health.quorum.has_majority:
             # Where the old cluster had no quorum, its API may be broken in other ways too.
             if had_quorum and context.view().api_configured:

@@ -49,7 +49,7 @@ def test_plan_stops_only_etcd_on_all_hosts_before_it_waits() -> None:
         *("no rollout", "begin", "resources"),
         *("stop etcd masternode1", "stop etcd masternode2", "stop etcd masternode3", "label", "caches"),
         *("start kubelets", "stopped", "aside masternode1", "aside masternode2"),
-        *("safe", "raise", "restore", "start restore pod", "etcd", "keys", "api"),
+        *("safe", "raise", "restore", "start restore pod", "etcd", "keys", "nospace", "api"),
         *("api address", "asking", "approve client", "nodes", "approve serving"),
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),
