@@ -26,7 +26,9 @@ from etcdtui.openshift.host.static_pod_state import (
 )
 from etcdtui.openshift.paths import Layout
 from etcdtui.parallel import Failure, Value, call_for_each
+from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
+from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import ClusterAccess, Reporter, StepContext
 from etcdtui.procedures.host_query import query_host_state
 from etcdtui.remote.runner import CommandResult
@@ -41,6 +43,7 @@ MAX_STOP_ROUNDS = 3  # the kubelet may have been starting a container as its man
 POLL_INTERVAL = 1.0
 MANUAL_STOP_ARGV: Final = ("sudo", "crictl", "stop", "--timeout=GRACE_PERIOD", "CONTAINER_ID")
 FOUND_STARTED_FACT: Final = "found_started"
+_HOSTS_FACT: Final = "kubelet_hosts"
 
 T = TypeVar("T")
 
@@ -116,7 +119,9 @@ def start_pods(context: StepContext, report: Reporter, targets: Sequence[PodTarg
         report.log(f"{result.reason} It usually starts the pods within 30 s.")
         restarted += waiting
     if restarted:
-        return CheckResult(True, f"The kubelet on {_format_hosts(restarted)} was restarted.")
+        return CheckResult(
+            True, f"The kubelet on {_format_hosts(restarted)} was restarted.", _make_host_facts(restarted)
+        )
     return CheckResult(
         True, f"The kubelet on {_format_hosts(targets)} has started the pods.", {FOUND_STARTED_FACT: True}
     )
@@ -154,6 +159,14 @@ def start_stopped_kubelets(
     return _start_kubelets(context, stopped, running=False)
 
 
+def list_kubelet_changes(history: StepHistory) -> list[StepChange]:
+    return [StepChange("its kubelet was started", host=host) for host in history.facts.get(_HOSTS_FACT, ())]
+
+
+def _make_host_facts(targets: Iterable[PodTarget]) -> dict[str, list[str]]:
+    return {_HOSTS_FACT: sorted({target.host for target in targets})}
+
+
 def _wait_for_new_kubelets(
     context: StepContext, report: Reporter, targets: Sequence[PodTarget], restarted: Sequence[PodTarget]
 ) -> None:
@@ -178,7 +191,9 @@ def _start_kubelets(context: StepContext, targets: Sequence[PodTarget], *, runni
                 "Fix that, then try again. To see why, run there: sudo journalctl -u kubelet",
             )
     return CheckResult(
-        True, f"The kubelet on {_format_hosts(targets)} was {'restarted' if running else 'started'}."
+        True,
+        f"The kubelet on {_format_hosts(targets)} was {'restarted' if running else 'started'}.",
+        _make_host_facts(targets),
     )
 
 

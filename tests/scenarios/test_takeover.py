@@ -38,7 +38,9 @@ def lose_restore(cluster, etcdtui):
     inject(cluster, "off", NODE_2, NODE_3)
     etcdtui.wait(60)
     plan = etcdtui.plan_restore()
-    etcdtui.run(plan, User().kill_at("safe", StepState.DONE))
+    # The record on the host has the job after the next refresh of the lock.
+    user = User().at("safe", StepState.VERIFYING, lambda: etcdtui.runtime.sleep(60))
+    etcdtui.run(plan, user.kill_at("safe", StepState.DONE))
     return plan
 
 

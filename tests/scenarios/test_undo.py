@@ -125,9 +125,12 @@ def test_undo_does_not_wait_for_a_quorum_that_the_old_cluster_lacked(simulate):
     cluster, etcdtui = simulate(BEFORE_SCRIPT)
     host = cluster.hosts[NODE_2]
     user = User().at(f"data {NODE_2}", StepState.DONE, lambda: setattr(host, "kubelet", "inactive"))
-    user.when(lambda event: "etcd on masternode2 is not running yet" in str(event), host.start_kubelet)
     finished = etcdtui.complete(plan_undo(etcdtui, etcdtui.prepared.plan), user)
-    assert "still without quorum" in finished.message and "Clients may" not in finished.message
+    assert (
+        host.kubelet == "active"
+        and "still without quorum" in finished.message
+        and "Clients may" not in finished.message
+    )
     gate = user.questions[0].gate
     assert gate.prompt.partition("? ")[2].startswith("This returns to a cluster without quorum.")
     assert dict(gate.facts)["Lost"].startswith("nothing") and "until quorum" in dict(gate.facts)["Down"]

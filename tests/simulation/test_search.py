@@ -31,6 +31,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "earlier restore whose data is lost in a power cut": "enter-single,4.16,1,ssh,abandon,8430283,"
+    "login=expired-token,backups=local,saved=none,faults=lasting,power-cut,restored-before,"
+    "power-fails:0:439:planning:running:0",
     "guard off after a repair that takes no lock": "replace-external,4.19,3,api,resume,8420236,"
     "backups=local,saved=outdated,faults=lasting,leaves=unattended,at=201,hours=336,"
     "later=filling-disk,returns=colleague,slow-learner,skips",

@@ -176,7 +176,11 @@ def make_restore_decision(
         lost="",
         data_size=candidate.report.data_size or 0,
         highest_revision=survey.highest_revision,
-        earlier_revision=max(earlier_revision, survey.data.highest_revision_of_any_cluster),
+        earlier_revision=max(
+            earlier_revision,
+            survey.data.highest_revision_of_any_cluster,
+            revision_bump.estimate_lost_restore_revision(survey.data, candidate.script.old_data_directory),
+        ),
         unread_hosts=list_hosts(survey.data.unread),
         hosts_with_data=survey.hosts_with_data,
         api=view.api_configured,

@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from fractions import Fraction
 from typing import Final
 
+from etcdtui.model.advice.data_inventory import DataInventory
 from etcdtui.model.backups.revision_bump import DEFAULT_REVISION_BUMP
 from etcdtui.model.cluster.etcd_versions import format_min_bump_version, parse_version, supports_revision_bump
 from etcdtui.model.cluster.view import ClusterView
@@ -42,6 +43,21 @@ def find_restore_etcd_version(view: ClusterView, backup_version: str) -> str:
 def _find_oldest_version(versions: Iterable[str]) -> str:
     """Return the oldest version. An unreadable one counts as oldest, because its features are unknown."""
     return min(versions, key=lambda version: parse_version(version) or (0, 0, 0), default="")
+
+
+def estimate_lost_restore_revision(data: DataInventory, old_data_directory: str) -> int:
+    """Return where an earlier restore has started if nothing of its cluster can be read any more, or else 0.
+
+    After a reboot, no API server remembers that either. The only trace is the data that its script moved.
+    """
+    if any(member.position for member in data.members):
+        return 0
+    moved = (
+        entry
+        for entry in data.databases
+        if entry.position and entry.path.startswith(f"{old_data_directory}/")
+    )
+    return max((entry.revision + DEFAULT_REVISION_BUMP for entry in moved), default=0)
 
 
 def compute_script_bump(decision: RestoreTargets, raft_index: int | None) -> int:

@@ -21,7 +21,7 @@ SCRIPT: Final = "restore"
 START_RESTORE_POD: Final = "start restore pod"
 ETCD_STARTED: Final = "etcd"
 INSTALL_USUAL_POD: Final = "usual pod"
-STOP_RESTORE_POD: Final = "stop restore pod"
+STOP_RESTORE_POD: Final = "end restore pod"
 START_USUAL_POD: Final = "start usual pod"
 API_STARTED: Final = "api"
 

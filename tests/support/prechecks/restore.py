@@ -304,7 +304,7 @@ ALL_PODS = FROM_BACKUP | {
 QUORUM = COMMON_FAULTS | {
     "check": (*COMMON_FAULTS["check"], delete_quorum_script),
     "raise": (delete_data,),
-    "stop restore pod": (swap_machine, delete_manifest),
+    "end restore pod": (swap_machine, delete_manifest),
     "usual pod": (swap_machine, start_installer),
     "restore": (
         *COMMON_FAULTS["restore"],

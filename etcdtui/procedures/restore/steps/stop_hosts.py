@@ -38,6 +38,7 @@ from etcdtui.procedures.static_pods import (
     MANUAL_STOP_ARGV,
     PodTarget,
     check_no_kubelet_stopped,
+    list_kubelet_changes,
     start_stopped_kubelets,
     stop_pods,
 )
@@ -123,6 +124,7 @@ def make_start_kubelets_step(decision: RestoreTargets) -> Step:
         skip_if=check_no_kubelet_stopped(targets),
         polls=PollScope.MEMBERS,
         changes=(StepChange("stopped kubelets were started", planned="every kubelet is running"),),
+        derive_changes=list_kubelet_changes,
         added_later=True,
     )
 
@@ -147,6 +149,7 @@ def make_stop_containers_step(decision: RestoreTargets, later_step_key: str) -> 
         changes=(
             StepChange("the pods' containers were stopped", planned="the pods' containers are stopped"),
         ),
+        derive_changes=lambda history: (),  # the moved manifests stand for it
         added_on_resume=True,
         replaces=step_keys.PODS_STOPPED,  # which only waited for the kubelet
     )

@@ -60,7 +60,13 @@ from etcdtui.procedures.restore.undo.undo_files import (
     check_old_data_exists,
 )
 from etcdtui.procedures.restore.undo.undo_gate import make_current_undo_gate, make_undo_gate
-from etcdtui.procedures.static_pods import PodTarget, check_pods_started, read_pods, start_pods
+from etcdtui.procedures.static_pods import (
+    PodTarget,
+    check_pods_started,
+    list_kubelet_changes,
+    read_pods,
+    start_pods,
+)
 from etcdtui.text import join_with_and
 
 MOVE_RESTORED_DATA_REASON = "This makes way for the old data."
@@ -211,6 +217,7 @@ def _make_pod_start_step(decision: RestoreTargets) -> Step:
         polls=PollScope.NOTHING,
         estimate=30.0,
         changes=(StepChange("kubelets were restarted", planned="the kubelets have started the pods"),),
+        derive_changes=list_kubelet_changes,
         added_on_resume=True,
     )
 

@@ -47,7 +47,8 @@ def test_quorum_restore_uses_the_newest_data_and_needs_no_backup() -> None:
     assert [k for k in list_step_keys(restore_plan) if not k.startswith(("stop", "aside"))] == [
         *("check", "no rollout", "begin", "resources", "label", "caches", "start kubelets"),
         *("safe", "raise", "restore"),
-        *("start restore pod", "etcd", "usual pod", "start usual pod", "usual etcd", "nospace", "api"),
+        *("start restore pod", "etcd", "usual pod", "end restore pod"),
+        *("start usual pod", "usual etcd", "nospace", "api"),
         *("api address", "asking", "approve client", "nodes", "approve serving"),
         *("guard off", "redeploy etcd", "members", "guard on", "stable"),
         *("approve late", "whole", "write", "past", "watchers"),
