@@ -40,6 +40,7 @@ KUBELET_RESTART_TIMEOUT = 120.0
 KUBELET_START_SECONDS = 60.0
 MAX_KUBELET_RESTARTS = 2
 MAX_STOP_ROUNDS = 3  # the kubelet may have been starting a container as its manifest was moved
+CONTAINER_START_SECONDS = 5.0
 POLL_INTERVAL = 1.0
 MANUAL_STOP_ARGV: Final = ("sudo", "crictl", "stop", "--timeout=GRACE_PERIOD", "CONTAINER_ID")
 FOUND_STARTED_FACT: Final = "found_started"
@@ -200,9 +201,13 @@ def _start_kubelets(context: StepContext, targets: Sequence[PodTarget], *, runni
 def _find_outdated_containers(
     context: StepContext, targets: Iterable[PodTarget]
 ) -> dict[PodTarget, list[StaticContainer]]:
+    states = _read_all_pods(context, targets)
+    if any(state.is_starting_removed_pod(target.pods) for target, state in states.items()):
+        context.runtime.sleep(CONTAINER_START_SECONDS)  # only a running container can be stopped
+        states = _read_all_pods(context, states)
     return {
         target: containers
-        for target, state in _read_all_pods(context, targets).items()
+        for target, state in states.items()
         if (containers := state.list_outdated_containers(target.pods))
     }
 

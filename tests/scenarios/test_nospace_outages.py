@@ -41,7 +41,9 @@ def test_repair_leaves_out_a_failed_member_and_states_the_harm(simulate, fault, 
     plan = etcdtui.plan(RepairRequest(0xA1))
     for rows in map(dict, (plan.summary, plan.get_step("compact").gate.facts)):
         assert "quorum is lost if" in rows["Down"] and rows["Left out"].startswith(NODE_3)
-    etcdtui.complete(plan, YesFlag(plan))
+    assert etcdtui.run(plan, YesFlag(plan)).ending is not Ending.DONE and not list_defragmented(cluster)
+    etcdtui.complete(etcdtui.plan(RepairRequest(0xA1)))
+    assert etcdtui.user.questions[0].gate.phrase == f"repair without {NODE_3}"
     assert (list_defragmented(cluster), cluster.state.alarms) == ([NODE_2, NODE_1], ())
 
 

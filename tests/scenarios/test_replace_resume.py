@@ -72,7 +72,7 @@ def test_guard_turned_off_outside_etcdtui_can_be_turned_back_on(simulate, others
     cluster.store.patch(ETCDS, "cluster", {"spec": {"unsupportedConfigOverrides": others}})
     cluster.set_quorum_guard(off=True)
     (reminder,) = find_external_reminders(etcdtui.wait(1))
-    assert "no run on this machine turned it off" in reminder.describe(cluster.now)
+    assert "no run on this machine has left it off" in reminder.describe(cluster.now)
     assert not etcdtui.operations.list_guard_reminders()
     etcdtui.complete(etcdtui.plan(GuardRequest(reminder)))
     # An empty object would count as an override, and block updates of OpenShift.

@@ -284,7 +284,7 @@ async def test_quorum_guard_turned_off_by_someone_else_can_be_turned_on_by_comma
         await driver.show_view(off)
         assert driver.screen_name == "DashboardScreen", "no automatic prompt: somebody else may be at work"
         await driver.run_command("debts")
-        await driver.wait_until(lambda: "no run on this machine turned it" in driver.words)
+        await driver.wait_until(lambda: "no run on this machine has left" in driver.words)
         await driver.press("p")
         await driver.wait_for_screen("ProcedureScreen")
         (request,) = driver.procedures.requests

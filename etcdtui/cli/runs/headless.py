@@ -162,7 +162,7 @@ class Console:
             elif not self.as_json:
                 self._printer.suggest_yes_flag()
         if step.is_promised_backup:
-            self._lacks_backup = True
+            self._lacks_backup = UserChoice.PROCEED not in choices
             return UserAnswer(UserChoice.STOP, step=question.step, is_automatic=True)
         if UserChoice.NO in choices:
             return UserAnswer(UserChoice.NO, step=question.step)

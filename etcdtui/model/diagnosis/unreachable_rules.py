@@ -383,7 +383,7 @@ def _diagnose_stuck_start(
     """
     if startup is StartupPhase.WAITING_FOR_PORTS:
         summary = f"etcd on {evidence.name} cannot start: another process is using its ports"
-        return Diagnosis(Cause.PORT_TAKEN, summary, reasons, Confidence.CERTAIN)
+        return Diagnosis(Cause.PORT_TAKEN, summary, reasons)  # the phase may be inferred from a silent log
     if stuck_before:
         summary = f"etcd on {evidence.name} cannot open its database: locked, or the disk is slow"
         return Diagnosis(Cause.DATABASE_LOCKED, summary, reasons)

@@ -237,7 +237,7 @@ def check_damaged_backups(view: ClusterView, health: ClusterHealth) -> Iterator[
             FindingCode.BACKUP_DIRTY,
             "dirty",
             Severity.ADVICE,
-            f"{text.format_count(len(dirty), 'backup')} may be inconsistent: taken during a rollout.",
+            f"{text.format_count(len(dirty), 'backup')} may be inconsistent: taken by force.",
             make_rows("Backups", _join_truncated(described_backups)),
             make_manual_step("Restore from another backup if you can."),
         )

@@ -90,6 +90,22 @@ def require_health_apart_from_nospace(situation: Situation) -> Iterator[Obstacle
     return _report_states(situation, unhealthy)
 
 
+def accept_detached_voters(situation: Situation) -> Iterator[Obstacle]:
+    """Only a person knows whether such a member is about to return, which would make the repair safe."""
+    for row in situation.voters:
+        if row.is_detached:
+            name = row.member.label
+            yield Obstacle(
+                Refusal.QUORUM_AT_RISK,
+                f"{describe_states([row])}, so quorum may be lost if another member is restarted while it "
+                f"is defragmented",
+                f"If {name} can be started, do that first.",
+                (row.member.id,),
+                ObstacleKind.RISK,
+                acceptance=Acceptance(f"Accept the repair without {name}", f"repair without {name}", name),
+            )
+
+
 def require_no_defragmentation(situation: Situation) -> Iterator[Obstacle]:
     """Such a member looks detached, but is about to return."""
     for row in situation.voters:
@@ -97,6 +113,9 @@ def require_no_defragmentation(situation: Situation) -> Iterator[Obstacle]:
         if any(report and report.cause is Cause.DEFRAGMENTING for report in reports):
             reason = f"{row.member.label} is being defragmented"
             yield Obstacle(Refusal.BUSY, reason, "Wait until it responds.", (row.member.id,))
+        elif row.state is MemberState.UNRESPONSIVE and reports[0] and reports[0].cause is Cause.SLOW_DISK:
+            reason = f"{row.member.label} is waiting for its disk, as in a slow defragmentation"
+            yield Obstacle(Refusal.BUSY, reason, "Wait until it responds, or power it off.", (row.member.id,))
         elif row.state is MemberState.UNRESPONSIVE and (
             reports[0] is None or reports[0].cause is Cause.UNKNOWN
         ):

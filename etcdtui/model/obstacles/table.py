@@ -15,6 +15,7 @@ from etcdtui.model.obstacles.activity_rules import require_no_running_job, requi
 from etcdtui.model.obstacles.backup_rules import require_recent_backup
 from etcdtui.model.obstacles.consensus_rules import require_agreed_leader, require_invariants
 from etcdtui.model.obstacles.member_rules import (
+    accept_detached_voters,
     accept_failing_peers,
     accept_failing_target,
     require_current_member_list,
@@ -183,6 +184,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_peers_caught_up,
         require_target_caught_up,
         require_room_for_copy,
+        accept_detached_voters,
         accept_failing_peers,
         warn_of_restarts(_ANY_RESTART),  # they cannot store their progress until the alarm is cleared
     ),
@@ -224,7 +226,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
 }
 
 _PROBED_RULES_BY_KIND: Mapping[ObstacleKind, Collection[Rule]] = {
-    ObstacleKind.FAULT: (require_dependable_peers, require_dependable_target),
+    ObstacleKind.FAULT: (require_dependable_peers, require_dependable_target, require_no_defragmentation),
     ObstacleKind.RISK: (accept_failing_peers, accept_failing_target, require_quorum_without_hung_target),
 }
 _ACTION_BY_REPAIR = {

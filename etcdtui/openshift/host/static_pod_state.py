@@ -67,6 +67,10 @@ class HostPods:
             if container.is_running and container.created_at < self.manifest_times.get(pod, math.inf)
         ]
 
+    def is_starting_removed_pod(self, pods: Iterable[str]) -> bool:
+        removed = (pod for pod in pods if pod not in self.manifest_times)
+        return any(c.state == "CONTAINER_CREATED" for pod in removed for c in self.list_containers(pod))
+
     def list_unstarted_pods(self, pods: Iterable[str]) -> list[str]:
         """List the pods with a manifest, for which the kubelet has not even started an init container."""
         return [

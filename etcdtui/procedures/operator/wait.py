@@ -16,6 +16,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.open_items import (
     GUARD_OFF_COMMAND,
+    ROLLOUT_OVERDUE_SECONDS,
     describe_blocked_rollout,
     is_guard_blocking,
 )
@@ -114,7 +115,8 @@ class OperatorWait:
             self._holds_since = None
             advice = _suggest_next_step(context.view()) if self._path == ETCD_PATH else ""
             conditions = parse_conditions(dict(resource))
-            if not advice and reports_only_missing_pods(conditions):
+            is_early = context.now() - self._started_at < ROLLOUT_OVERDUE_SECONDS
+            if not advice and is_early and reports_only_missing_pods(conditions):
                 advice = "That is usual until the rollout has reached every node."
             quotes = quote_conditions(conditions)
             return CheckResult(False, _join_messages(message, quotes, advice))

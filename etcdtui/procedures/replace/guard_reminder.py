@@ -52,7 +52,8 @@ class GuardReminder:
     def describe(self, now: float) -> str:
         if not self.run:
             return (
-                f"The quorum guard of {sanitize(self.cluster)} is off, but no run on this machine turned it "
+                f"The quorum guard of {sanitize(self.cluster)} is off, but no run on this machine has left "
+                f"it "
                 "off. First find out whether somebody is replacing a member."
             )
         cause = "ended before turning it on again"
@@ -181,7 +182,7 @@ def find_reminders_after_runs(runs: Iterable[RunRecord], view: ClusterView) -> t
     The owner of a run whose lock was broken or borrowed may never return. Those who only watch get a finding.
     """
     recent = [run for run in runs if view.now - run.updated_at < RECENT_RUN_SECONDS]
-    has_changed_cluster = any(run.kind in KINDS and KINDS[run.kind].writes for run in recent)
+    has_changed_cluster = any(run.kind in KINDS and KINDS[run.kind].needs_locks for run in recent)
     is_view_outdated = any(_has_enabled_guard_since(run, view.now - API_MAX_AGE_SECONDS) for run in recent)
     return find_external_reminders(view) if has_changed_cluster and not is_view_outdated else ()
 

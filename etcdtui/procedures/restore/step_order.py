@@ -56,6 +56,7 @@ from etcdtui.procedures.restore.steps.save_resources import make_save_resources_
 from etcdtui.procedures.restore.steps.stop_hosts import (
     make_confirm_off_steps,
     make_move_data_step,
+    make_recovery_kubelet_steps,
     make_start_kubelets_step,
     make_stop_containers_step,
     make_stop_pods_steps,
@@ -138,9 +139,6 @@ def _make_stop_phase(decision: RestoreTargets, question: LossQuestion) -> Iterat
     The caches can be read then only if the API servers keep running.
     """
     read_caches = (make_read_caches_step(decision),)
-    # A working cluster is not stopped unless its kubelets start. A dead one must not get its old members
-    # back.
-    start_kubelets = (make_start_kubelets_step(decision),)
     return assign_phase(
         format_stop_phase(decision),
         *make_confirm_off_steps(decision),
@@ -148,11 +146,11 @@ def _make_stop_phase(decision: RestoreTargets, question: LossQuestion) -> Iterat
         make_confirmation_step(decision, question),
         *(() if decision.etcd_only else read_caches),
         make_save_resources_step(decision),
-        *(start_kubelets if decision.had_quorum else ()),
+        *make_recovery_kubelet_steps(decision),
         *make_stop_pods_steps(decision),
         *make_pod_label_steps(decision),
         *(read_caches if decision.etcd_only else ()),
-        *(() if decision.had_quorum else start_kubelets),
+        make_start_kubelets_step(decision),
         make_stop_containers_step(decision, step_keys.SAFETY_COPY),
         *(make_move_data_step(decision, node) for node in decision.reachable_others),
     )

@@ -27,16 +27,15 @@ class LockAttempt:
     newly_locked: bool = False
     is_confirmed: bool = False  # whether any host answered that this run has its lock
     unreachable_hosts: frozenset[str] = frozenset()
-    full_hosts: frozenset[str] = (
-        frozenset()
-    )  # no other run's lock is in the way there, but none can be written
+    # No other run's lock is in the way there, but none can be written.
+    full_hosts: frozenset[str] = frozenset()
 
 
 def judge_attempt(attempt: LockAttempt, procedure: Procedure, step: Step) -> CheckResult:
     """Decide whether the locks suffice. Only those that were confirmed just now count."""
     if step.is_protective:
         return CheckResult(True, "")
-    # No other run can lock such a host either. The next attempt takes the lock if there is space by then.
+    # Only another such procedure could run beside it. The next attempt takes the lock if there is space.
     may_run_unlocked = procedure.works_on_full_disks and attempt.full_hosts
     if not (attempt.is_confirmed or may_run_unlocked):
         reasons = " ".join(attempt.failures.values()) or "No hosts are known."

@@ -6,6 +6,9 @@ skip a manifest that is gone. They only require that all have stopped before any
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+from dataclasses import replace
+
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.openshift.host.static_pod_state import build_start_kubelet_command
@@ -32,6 +35,7 @@ from etcdtui.procedures.restore.surveying.host_state import (
     check_same_filesystem,
     make_data_moved_check,
     make_host_identity_check,
+    read_restore_host_state,
 )
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.static_pods import (
@@ -112,6 +116,7 @@ def list_pod_targets(decision: RestoreTargets) -> list[PodTarget]:
 
 
 def make_start_kubelets_step(decision: RestoreTargets) -> Step:
+    """It follows the manifests' move, because somebody may have stopped a kubelet to keep its etcd down."""
     targets = list_pod_targets(decision)
     return Step(
         key="start kubelets",
@@ -121,12 +126,48 @@ def make_start_kubelets_step(decision: RestoreTargets) -> Step:
             start_stopped_kubelets(targets),
             build_start_kubelet_command(decision.recovery.layout, running=False),
         ),
-        skip_if=check_no_kubelet_stopped(targets),
+        skip_if=_check_no_start_needed(targets),
         polls=PollScope.MEMBERS,
         changes=(StepChange("stopped kubelets were started", planned="every kubelet is running"),),
         derive_changes=list_kubelet_changes,
-        added_later=True,
+        added_on_resume=True,
     )
+
+
+@deferred
+def _check_no_start_needed(context: StepContext, targets: Sequence[PodTarget]) -> CheckResult:
+    if context.get_step_history(step_keys.SCRIPT).has_started:  # in a run of an earlier etcdtui
+        return CheckResult(True, "the script has already been started.")
+    return check_no_kubelet_stopped(targets)(context)
+
+
+def make_recovery_kubelet_steps(decision: RestoreTargets) -> tuple[Step, ...]:
+    """Find out before a working cluster is stopped whether the kubelet that it will depend on can start."""
+    if not decision.had_quorum:
+        return ()
+    node = decision.recovery
+    targets = [PodTarget(node.host, node.layout)]
+
+    def check_unneeded(context: StepContext) -> CheckResult:
+        result = check_no_kubelet_stopped(targets)(context)
+        if result.allowed or "etcd" in read_restore_host_state(decision, node, context).running_containers:
+            return result
+        return CheckResult(True, "it would start the old etcd, so that is done later.")
+
+    step = replace(
+        make_start_kubelets_step(decision),
+        key="start recovery kubelet",
+        title="Start the kubelet if it is stopped",
+        explanation="The restored etcd needs it. Running containers are not affected.",
+        action=LocalWork(
+            start_stopped_kubelets(targets), build_start_kubelet_command(node.layout, running=False)
+        ),
+        host=node.host,
+        skip_if=check_unneeded,
+        added_later=True,
+        added_on_resume=False,
+    )
+    return (step,)
 
 
 def make_stop_containers_step(decision: RestoreTargets, later_step_key: str) -> Step:

@@ -20,7 +20,7 @@ def name_full_disks(step: Step, files: MovedFiles) -> Step:
 
     def check(context: StepContext) -> CheckResult:
         result, view = goal.check(context), context.view()
-        hosts = sorted(node.host for node in files.nodes_with_data if _is_disk_full(view, node.host))
+        hosts = sorted(node.host for node in files.nodes_with_data if is_disk_full(view, node.host))
         if result.allowed or not hosts:
             return result
         reason = (
@@ -34,7 +34,7 @@ def name_full_disks(step: Step, files: MovedFiles) -> Step:
     return replace(step, goal=replace(goal, check=check))
 
 
-def _is_disk_full(view: ClusterView, name: str) -> bool:
+def is_disk_full(view: ClusterView, name: str) -> bool:
     host = view.find_host(name)
     facts = get_seen(view.observe_host(host), None) if host else None
     return facts is not None and facts.data_disk is not None and facts.data_disk.is_full

@@ -54,6 +54,7 @@ from etcdtui.procedures.restore.surveying.host_state import (
     make_host_identity_check,
     read_restore_host_state,
 )
+from etcdtui.procedures.restore.undo.full_disks import is_disk_full
 from etcdtui.procedures.restore.undo.undo_files import (
     MovedFiles,
     check_data_is_of_one_cluster,
@@ -70,6 +71,8 @@ from etcdtui.procedures.static_pods import (
 from etcdtui.text import join_with_and
 
 MOVE_RESTORED_DATA_REASON = "This makes way for the old data."
+OLD_CLUSTER_STEP_KEY = "quorum"
+ETCD_START_SECONDS = 120.0  # enough for the kubelet to restart it three times
 QUORUM_RETURN_TIMEOUT = 900.0  # seconds for etcd to regain its quorum, and its operator its lease
 
 
@@ -238,6 +241,17 @@ def _check_operator_idle(context: StepContext, resource: Mapping[str, Any]) -> C
     return check_control_plane_settled(context, resource)
 
 
+def _keeps_exiting(context: StepContext, node: ControlPlaneNode) -> bool:
+    """A member that was damaged before the restore still is, so it is not waited for forever."""
+    if not _is_start_overdue(context) or is_disk_full(context.view(), node.host):
+        return False
+    return read_pods(context, PodTarget(node.host, node.layout)).has_exited("etcd")
+
+
+def _is_start_overdue(context: StepContext) -> bool:
+    return context.now() - context.get_step_history(OLD_CLUSTER_STEP_KEY).reached_at > ETCD_START_SECONDS
+
+
 def make_wait_for_old_cluster_step(
     restore: RestoreTargets,
     hosts_without_data: tuple[str, ...] = (),
@@ -272,10 +286,12 @@ def make_wait_for_old_cluster_step(
     def check(context: StepContext) -> CheckResult:
         health = assess_cluster(context.view()).health
         if health.quorum.has_majority and any(row.has_only_nospace_alarm for row in health.members):
+            if health.quorum.healthy < len(nodes) and not _is_start_overdue(context):
+                return CheckResult(False, f"Not all members are voting yet. {health.summary}")
             # The operator cannot work yet. This is the only copy of the data, and the repair backs it up.
             task = f"Clear the NOSPACE alarm ({format_key_hint('F', 'fix NODE')})"
             message = f"{restore.cluster} is as it was before the restore, with its NOSPACE alarm."
-            return report_success(context, f"{message} {task}.")
+            return report_success(context, f"{health.summary} {message} {task}.")
         if health.quorum.has_majority:
             # Where the old cluster had no quorum, its API may be broken in other ways too.
             if had_quorum and context.view().api_configured:
@@ -297,8 +313,8 @@ def make_wait_for_old_cluster_step(
             state = read_restore_host_state(restore, node, context)
             if state.has_data and "etcd" in state.running_containers:
                 running_hosts.append(node.host)
-            elif state.has_data and read_pods(context, PodTarget(node.host, node.layout)).has_exited("etcd"):
-                failure_note += f" etcd on {node.host} exits with its old data."  # as a damaged member does
+            elif state.has_data and _keeps_exiting(context, node):
+                failure_note += f" etcd on {node.host} keeps exiting, so diagnose it."
             else:
                 return CheckResult(False, f"etcd on {node.host} is not running yet.")
         names = join_with_and(running_hosts) or "no host"
@@ -316,7 +332,7 @@ def make_wait_for_old_cluster_step(
         title = "Wait for etcd on every host"
         explanation = "No quorum was known before the restore."
     return Step(
-        key="quorum",
+        key=OLD_CLUSTER_STEP_KEY,
         title=title,
         explanation=explanation,
         goal=Goal(
