@@ -153,7 +153,7 @@ def take_profile(
         start_part(_measure_link, source, target.row, window)
         for source in recordings
         for target in recordings
-        if source.is_own_host and target is not source
+        if source.is_own_host and target is not source and target.row.member.peer_urls
     ]
     write_sample = start_part(_sample_writes_if_busy, recordings, window).wait()
     outcomes = [[call.wait() for call in calls] for calls in member_calls]

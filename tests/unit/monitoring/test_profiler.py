@@ -1,6 +1,7 @@
 """A bug or a hang in one part of a profile affects only that part."""
 
 import threading
+from dataclasses import replace
 from types import SimpleNamespace
 from unittest.mock import Mock
 
@@ -70,3 +71,13 @@ def test_profile_has_what_a_part_measured_before_it_hung(log, monkeypatch):
     finally:
         released.set()
     assert [(member.metrics.window, member.host) for member in profile.members] == [(1.0, None)] * 3
+
+
+def test_links_are_measured_only_to_members_with_a_known_peer_url(log, monkeypatch):
+    first, second, _ = profiler.build_member_rows(make_healthy_view())
+    provisional = replace(second, member=replace(second.member, peer_urls=()))
+    monkeypatch.setattr(profiler, "build_member_rows", lambda _: (first, provisional))
+    monkeypatch.setattr(profiler, "_start_recording", lambda row, _: profiler._Recording(row, None, True))
+    monkeypatch.setattr(profiler, "_measure_link", measure_link := Mock())
+    profiler.take_profile(CLUSTER, (), lambda: 1.0)
+    assert [call.args[1] for call in measure_link.call_args_list] == [first]
