@@ -23,7 +23,7 @@ def run_benchmark(directory: Path, quick: bool) -> Iterator[Result]:
         return
     methods = {"script": "script", "current": REPOSITORY, RELEASE: extract_release(RELEASE, directory)}
     seconds: dict[str, list[float]] = {name: [] for name in methods}
-    for name in (*methods, *(() if quick else ("current", "script"))):
+    for name in (*methods, *(() if quick else ("current", "script") * 2)):
         seconds[name].append(measure_on_new_rig(str(methods[name])))
     ratios = {name: median(times) / median(seconds["script"]) for name, times in seconds.items()}
     raw = [f"{name}: {', '.join(map(str, seconds[name]))} s, {ratios[name]:.2f} ×" for name in methods]
