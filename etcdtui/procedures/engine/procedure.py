@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, is_dataclass, replace
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol, TypeVar, cast
 
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
@@ -602,8 +602,7 @@ class Procedure:
 
     def get_decision(self, decision_type: type[DecisionT]) -> DecisionT:
         """Return the decision, for a caller that knows the kind of this procedure."""
-        assert isinstance(self.decision, decision_type)
-        return self.decision
+        return cast(DecisionT, self.decision)
 
     def get_step(self, key: str) -> Step:
         return next(step for step in self.steps if step.key == key)

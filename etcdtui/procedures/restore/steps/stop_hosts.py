@@ -129,6 +129,7 @@ def make_start_kubelets_step(decision: RestoreTargets) -> Step:
         skip_if=_check_no_start_needed(targets),
         polls=PollScope.MEMBERS,
         changes=(StepChange("stopped kubelets were started", planned="every kubelet is running"),),
+        estimate=2.0,
         derive_changes=list_kubelet_changes,
         added_on_resume=True,
     )
@@ -157,7 +158,7 @@ def make_recovery_kubelet_steps(decision: RestoreTargets) -> tuple[Step, ...]:
     step = replace(
         make_start_kubelets_step(decision),
         key="start recovery kubelet",
-        title="Start the kubelet if it is stopped",
+        title="Start the kubelet if stopped",
         explanation="The restored etcd needs it. Running containers are not affected.",
         action=LocalWork(
             start_stopped_kubelets(targets), build_start_kubelet_command(node.layout, running=False)

@@ -88,6 +88,7 @@ def _make_replace_step(decision: QuorumDecision) -> Step:
         host=host,
         prechecks=(make_host_identity_check(node), _check_can_restart(decision)),
         already_done=_check_usual_pod_runs(decision),
+        estimate=2.0,
         changes=(StepChange("etcd runs in its usual pod", host=host),),
         added_on_resume=True,
     )

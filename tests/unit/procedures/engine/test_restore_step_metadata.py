@@ -21,7 +21,7 @@ BACKUP_STEP_PREFIXES = (
     "store ",
 )  # steps of another procedure
 VERBS = {
-    *("Accept", "Approve", "Back", "Check", "Compare", "Confirm", "Continue", "Copy", "Move", "Put"),
+    *("Accept", "Approve", "Back", "Check", "Clear", "Compare", "Confirm", "Continue", "Copy", "Move", "Put"),
     *("Download", "Raise", "Save"),
     *("Redeploy", "Restart", "Restore", "Start", "Stop", "Test", "Turn", "Verify", "Wait", "Write"),
 }
