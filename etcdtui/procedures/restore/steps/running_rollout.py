@@ -88,8 +88,9 @@ def check_no_installer(
         # A rollout that waits for an already stopped host would never finish.
         hosts_still_to_stop = hosts[hosts.index(host) :]
         view = context.view()
-        has_stopped_majority = host != hosts[0] and 2 * len(hosts_still_to_stop) <= 1 + len(decision.others)
-        is_loss_expected = has_stopped_majority or context.get_fact(WAIT_STEP_KEY, HAD_NO_QUORUM_FACT)
+        is_loss_expected = is_stopped_after_majority(decision, host) or context.get_fact(
+            WAIT_STEP_KEY, HAD_NO_QUORUM_FACT
+        )
         has_majority = assess_cluster(view).health.quorum.has_majority
         has_no_quorum = _is_quorum_lost(view, decision) or (is_loss_expected and not has_majority)
         if not has_no_quorum and (rollout := _describe_possible_rollout(view, hosts_still_to_stop)):
@@ -101,6 +102,12 @@ def check_no_installer(
     if installers:
         return refuse_during_rollout(f"{installers} It writes etcd's manifest, so it must finish first.")
     return CheckResult(True, "No etcd operator installer is running.")
+
+
+def is_stopped_after_majority(decision: RestoreTargets, host: ControlPlaneNode) -> bool:
+    """Return whether the restore's earlier stops leave too few members for quorum."""
+    position = decision.stopped_nodes.index(host)
+    return position > 0 and 2 * (len(decision.stopped_nodes) - position) <= 1 + len(decision.others)
 
 
 def _describe_possible_rollout(view: ClusterView, hosts: Sequence[ControlPlaneNode]) -> str:

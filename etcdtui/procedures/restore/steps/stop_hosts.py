@@ -28,7 +28,7 @@ from etcdtui.procedures.restore.steps.moved_files import (
     make_data_move_change,
     make_manifest_move_change,
 )
-from etcdtui.procedures.restore.steps.running_rollout import check_no_installer
+from etcdtui.procedures.restore.steps.running_rollout import check_no_installer, is_stopped_after_majority
 from etcdtui.procedures.restore.surveying.host_state import (
     check_manifest_moved,
     check_pods_stopped,
@@ -238,6 +238,8 @@ def make_move_data_step(
 def _make_stop_pod_step(decision: RestoreTargets, node: ControlPlaneNode, pod: str) -> Step:
     """Return the step that stops a pod by moving its manifest away."""
     installer_checks = (check_no_installer(decision, node),) if pod == "etcd" else ()
+    # A request to an API that has just lost etcd hangs, and would lengthen the outage.
+    needs_api = pod == "etcd" and not is_stopped_after_majority(decision, node)
     destination = decision.get_moved_manifest_path(node, pod)
     is_moved = check_manifest_moved(decision, node, pod)
     return Step(
@@ -247,7 +249,7 @@ def _make_stop_pod_step(decision: RestoreTargets, node: ControlPlaneNode, pod: s
         action=HostCommand(build_move_command(node.layout.sudo, node.get_manifest_path(pod), destination)),
         host=node.host,
         prechecks=(make_host_identity_check(node), *installer_checks),
-        polls=PollScope.EVERYTHING if installer_checks else PollScope.MEMBERS,
+        polls=PollScope.EVERYTHING if needs_api else PollScope.MEMBERS,
         already_done=is_moved,
         goal=Goal(is_moved, polls=PollScope.NOTHING),
         skippable=False,
