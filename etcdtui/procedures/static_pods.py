@@ -32,7 +32,7 @@ from etcdtui.procedures.engine.history import StepHistory
 from etcdtui.procedures.engine.procedure import ClusterAccess, Reporter, StepContext
 from etcdtui.procedures.host_query import query_host_state
 from etcdtui.remote.runner import CommandResult
-from etcdtui.text import join_with_and, sanitize
+from etcdtui.text import format_count, join_with_and, sanitize
 
 QUERY_TIMEOUT = 30.0
 KUBELET_RESTART_TIMEOUT = 120.0
@@ -82,11 +82,9 @@ def stop_pods(context: StepContext, report: Reporter, targets: Sequence[PodTarge
         if not outdated:
             break
         report.check_before_change()
-        for target, containers in outdated.items():
-            seconds = max(container.grace_seconds for container in containers)
-            report.log(
-                f"Stopping {_format_names(containers)} on {target.host}, which takes up to {seconds} s"
-            )
+        graces = [container.grace_seconds for containers in outdated.values() for container in containers]
+        count = format_count(len(graces), "container")
+        report.log(f"Stopping {count} on {_format_hosts(outdated)}, which takes up to {max(graces)} s")
         commands = {
             target: build_stop_command(target.layout, containers) for target, containers in outdated.items()
         }
