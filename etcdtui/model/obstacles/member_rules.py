@@ -13,8 +13,8 @@ from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.slowness.next_leader import list_unreachable_followers
 from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Acceptance, Obstacle, ObstacleKind
-from etcdtui.model.obstacles.situation import Situation, describe_states
-from etcdtui.model.obstacles.votes import find_imminent_failure
+from etcdtui.model.obstacles.situation import Situation
+from etcdtui.model.obstacles.votes import describe_states, find_imminent_failure
 from etcdtui.model.sources.unknown import Unknown, UnknownReason
 from etcdtui.text import format_duration, format_number, join_with_and
 

@@ -19,8 +19,8 @@ from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.view import ClusterView, EndpointTransport
 from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Obstacle, ObstacleKind
 from etcdtui.model.obstacles.quorum_rules import NO_QUORUM_REASON
-from etcdtui.model.obstacles.situation import Situation, describe_states, join_labels, list_ids
-from etcdtui.model.obstacles.votes import is_failed_voter
+from etcdtui.model.obstacles.situation import Situation, join_labels, list_ids
+from etcdtui.model.obstacles.votes import describe_states, is_failed_voter
 from etcdtui.text import format_duration
 
 MAX_VIEW_AGE_SECONDS = 5.0  # an older view is too stale for a change of the member list

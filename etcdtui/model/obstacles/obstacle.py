@@ -16,6 +16,8 @@ CONNECTION_ADVICE = "Check the connection to the hosts, then try again."
 # A reason starts with one of these words or with a name, which is never capitalized.
 _OPENING_WORDS = frozenset({"a", "an", "it", "its", "no", "other", "quorum", "rollouts", "running", "the"})
 
+DISK_RESERVE_BYTES = 64 << 20  # must stay free in addition to a new database file
+
 
 class Action(Enum):
     TAKE_DOWN = auto()  # for a reboot

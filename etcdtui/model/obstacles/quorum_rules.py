@@ -8,8 +8,13 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.obstacles.member_rules import accept_failing_peers
 from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Obstacle, ObstacleKind
-from etcdtui.model.obstacles.situation import Situation, describe_states, join_labels, list_ids
-from etcdtui.model.obstacles.votes import compute_dependable_quorum, find_imminent_failure, is_failed_voter
+from etcdtui.model.obstacles.situation import Situation, join_labels, list_ids
+from etcdtui.model.obstacles.votes import (
+    compute_dependable_quorum,
+    describe_states,
+    find_imminent_failure,
+    is_failed_voter,
+)
 from etcdtui.text import format_count
 
 NO_QUORUM_REASON = "the cluster has no quorum"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.health import ClusterHealth, describe_member_state
+from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.nodes import ClusterNode
@@ -63,7 +63,3 @@ def list_ids(rows: Iterable[MemberHealth]) -> tuple[int, ...]:
 
 def join_labels(rows: Iterable[MemberHealth]) -> str:
     return join_with_and([row.member.label for row in rows])
-
-
-def describe_states(rows: Iterable[MemberHealth]) -> str:
-    return join_with_and([f"{row.member.label} {describe_member_state(row.state)}" for row in rows])

@@ -6,12 +6,10 @@ from collections.abc import Iterator
 
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import HealthLevel, list_blocking_nospace_members
-from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind
+from etcdtui.model.obstacles.obstacle import DISK_RESERVE_BYTES, Obstacle, ObstacleKind
 from etcdtui.model.obstacles.situation import Situation, list_ids
 from etcdtui.model.obstacles.votes import is_reported_corrupt
 from etcdtui.text import format_size
-
-DISK_RESERVE_BYTES = 64 << 20  # must stay free in addition to a new database file
 
 
 def require_room_for_copy(situation: Situation) -> Iterator[Obstacle]:

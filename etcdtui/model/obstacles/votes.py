@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from etcdtui.model.cluster.health import ClusterHealth
+from collections.abc import Iterable
+
+from etcdtui.model.cluster.health import ClusterHealth, describe_member_state
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.quorum import Quorum, compute_quorum
@@ -10,6 +12,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Trait, has_trait
 from etcdtui.model.diagnosis.member_rules import diagnose_all_members
 from etcdtui.model.diagnosis.report import DiagnosisReport
+from etcdtui.text import join_with_and
 
 
 def find_imminent_failure(view: ClusterView, row: MemberHealth) -> DiagnosisReport | None:
@@ -42,3 +45,7 @@ def is_reported_corrupt(health: ClusterHealth, row: MemberHealth) -> bool:
     """
     statuses = (other.status for other in health.members if other.is_current and other.status)
     return any(row.member.id in status.corrupt_members for status in statuses)
+
+
+def describe_states(rows: Iterable[MemberHealth]) -> str:
+    return join_with_and([f"{row.member.label} {describe_member_state(row.state)}" for row in rows])

@@ -20,8 +20,7 @@ from etcdtui.model.cluster.health import ClusterHealth, MemberHealth, describe_m
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
-from etcdtui.model.obstacles.situation import describe_states
-from etcdtui.model.obstacles.votes import find_imminent_failure
+from etcdtui.model.obstacles.votes import describe_states, find_imminent_failure
 from etcdtui.openshift.etcd_pod import has_exec_prefix
 from etcdtui.procedures.cluster_checks import (
     advise_new_plan,

@@ -10,7 +10,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, format_key_hint
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.model.advice.defragmentation import NOSPACE
-from etcdtui.model.obstacles.space_rules import DISK_RESERVE_BYTES
+from etcdtui.model.obstacles.obstacle import DISK_RESERVE_BYTES
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
