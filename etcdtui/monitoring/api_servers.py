@@ -7,7 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Generic, Protocol, TypeVar
 
-from etcdtui.errors import EtcdTuiError, UnexpectedOutput
+from etcdtui.errors import EtcdTuiError, RequestTimedOut, UnexpectedOutput
 from etcdtui.openshift import api_cache, watches
 from etcdtui.openshift.paths import Layout
 from etcdtui.openshift.watches import WatchResult
@@ -97,7 +97,13 @@ def query_api_servers(
             results.append(ApiServerResult(host, error=outcome.error.message))
         else:
             results.append(ApiServerResult(host, error=f"The API server on {host} did not respond in time."))
-    if may_sample and (not results or any(result.value is None for result in results)):
+    # The load balancer leads to the same servers, so it would only add another timeout to an outage.
+    do_all_hang = all(
+        isinstance(outcome, Failure) and isinstance(outcome.error, RequestTimedOut)
+        for outcome in outcomes.values()
+    )
+    is_incomplete = any(result.value is None for result in results) and not do_all_hang
+    if may_sample and (not results or is_incomplete):
         results += sample_api_server(access, query)
     return tuple(results)
 
