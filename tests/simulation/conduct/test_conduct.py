@@ -84,7 +84,7 @@ def test_advice_to_start_a_host_that_must_stay_off_is_reported(trials, monkeypat
     [
         (keep_declined_runs, 5069, "restore went on although its owner had declined it"),
         (advise_only_the_run, 5003, "filling-disk is not cured beside an open replace"),
-        (trust_any_login, 5008, "wrote to another cluster"),
+        (trust_any_login, 5017, "wrote to another cluster"),
     ],
 )
 def test_drawn_case_finds_the_harm_only_without_its_protection(
