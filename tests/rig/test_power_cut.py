@@ -96,17 +96,12 @@ def read_keys(node):
 
 
 def cut_power_during_writes(damaged_nodes):
-    """Return the acknowledged keys, once the kubelets have started etcd's pods again.
-
-    The very last one is left out. etcd flushes its commit index only with the next entry, so a member without
-    quorum may never learn that this write was committed.
-    """
-    keys, is_off = [], threading.Event()
+    """Return the acknowledged keys, once the kubelets have started etcd's pods again."""
+    keys, is_off = set(), threading.Event()
 
     def write_keys():
         while not is_off.is_set():
-            if key := write_key():
-                keys.append(key)
+            keys.add(write_key())
 
     writer = threading.Thread(target=write_keys, daemon=True)
     writer.start()
@@ -120,7 +115,7 @@ def cut_power_during_writes(damaged_nodes):
     for node in NODES:
         nodes.power_on(node)
     wait_until(lambda: all(run_as_root(node, "crictl ps -q --name etcd-rev", check=False) for node in NODES))
-    return set(keys[:-1])
+    return keys - {None}
 
 
 def read_keys_of_three_members():
@@ -131,7 +126,7 @@ def read_keys_of_three_members():
     return first
 
 
-def test_survivor_leads_to_three_members_with_the_acknowledged_writes(tmp_path):
+def test_survivor_leads_to_three_members_with_every_acknowledged_write(tmp_path):
     acknowledged = cut_power_during_writes(OTHERS)
     with log_in(tmp_path) as user:
         survey = user.operations.survey_for_restore()
