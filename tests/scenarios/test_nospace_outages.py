@@ -14,7 +14,6 @@ from etcdtui.procedures.repair.nospace_plan import NospaceRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
-from tests.sim.console import YesFlag
 from tests.sim.faults import inject
 from tests.sim.user import User
 from tests.support.tiers import parametrize_by_tier
@@ -34,17 +33,24 @@ def list_defragmented(cluster):
 
 
 @parametrize_by_tier(("fault", "ssh"), [("wal", True), ("off", True), ("wal", False)], quick=[0])
-def test_repair_leaves_out_a_failed_member_and_states_the_harm(simulate, fault, ssh):
-    cluster, etcdtui = simulate(ssh=ssh)
+def test_repair_leaves_out_a_failed_member_if_a_vote_is_spare(simulate, fault, ssh):
+    cluster, etcdtui = simulate(ssh=ssh, size=5)
     fill_database(cluster)
     inject(cluster, fault, NODE_3)
     plan = etcdtui.plan(RepairRequest(0xA1))
-    for rows in map(dict, (plan.summary, plan.get_step("compact").gate.facts)):
-        assert "quorum is lost if" in rows["Down"] and rows["Left out"].startswith(NODE_3)
-    assert etcdtui.run(plan, YesFlag(plan)).ending is not Ending.DONE and not list_defragmented(cluster)
-    etcdtui.complete(etcdtui.plan(RepairRequest(0xA1)))
-    assert etcdtui.user.questions[0].gate.phrase == f"repair without {NODE_3}"
-    assert (list_defragmented(cluster), cluster.state.alarms) == ([NODE_2, NODE_1], ())
+    assert dict(plan.summary)["Left out"].startswith(NODE_3)
+    etcdtui.complete(plan)
+    assert (set(list_defragmented(cluster)), cluster.state.alarms) == (set(cluster.hosts) - {NODE_3}, ())
+
+
+def test_repair_without_a_spare_vote_is_refused_with_the_manual_step(simulate):
+    cluster, etcdtui = simulate()
+    fill_database(cluster)
+    inject(cluster, "wal", NODE_3)
+    with pytest.raises(NotAllowed, match=r"quorum needs every other member.*free space manually"):
+        etcdtui.plan(NospaceRequest())
+    step = assess_cluster(diagnose_members(etcdtui.monitor)).next_steps[0]
+    assert (step.kind, step.problem) == (NextStepKind.MANUAL, Cause.QUOTA)
 
 
 def test_disk_without_space_for_the_repair_is_named_if_its_own_repair_needs_a_debug_pod(simulate):
@@ -71,7 +77,7 @@ def test_repair_is_refused_without_quorum_or_beside_a_defragmentation(simulate, 
 
 @CI
 def test_member_that_returns_with_a_full_database_is_included_in_the_next_repair(simulate):
-    cluster, etcdtui = simulate()
+    cluster, etcdtui = simulate(size=5)
     fill_database(cluster)
     host = cluster.hosts[NODE_3]
     host.is_partitioned = True
@@ -91,6 +97,7 @@ def test_restore_clears_the_alarm_that_returns_with_a_survivor(simulate, release
     inject(cluster, "wal", NODE_2, NODE_3)
     etcdtui.wait(120)
     etcdtui.complete(etcdtui.plan_quorum_restore())
+    assert "Free space" in [question.gate.action for question in etcdtui.user.questions if question.gate]
     assert (list_defragmented(cluster), cluster.state.alarms, len(cluster.voting_hosts)) == ([NODE_1], (), 3)
 
 

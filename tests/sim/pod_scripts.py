@@ -45,14 +45,11 @@ def stop_containers(shell, *arguments):
     for name, pod in list(host.pods.items()):
         running = {container[0] for container in _list_containers(shell, name) if container[2] == "RUNNING"}
         if running <= ids and not (name == "etcd" and host.has_stray_etcd):
-            # Once its manifest is gone or replaced, a kubelet with the API does the same at any moment.
-            is_wanted = pod.manifest == shell.files.get(MANIFESTS[name])
+            # Only a replaced manifest brings another pod, as in a rollout.
+            is_replaced = shell.files.get(MANIFESTS[name]) not in (None, pod.manifest)
+            stops_member = name == "etcd" and host.is_etcd_running and not is_replaced
             if pod.stops_at is None:
-                shell.record(
-                    "crictl",
-                    "stop",
-                    *([] if is_wanted and name == "etcd" and host.is_etcd_running else [name]),
-                )
+                shell.record("crictl", "stop", *([] if stops_member else [name]))
             host.stop_pod(name)
             stopping[name] = pod
     deadline = shell.cluster.now + max(map(int, arguments[::2])) + 20

@@ -146,6 +146,11 @@ def start_added_members(cluster):
                 host.install(pod, FIRST_REVISION)
 
 
+def free_database_space(cluster):
+    cluster.set_database_size(live=cluster.state.live_bytes)
+    cluster.etcd.quorum.commit(alarms=())
+
+
 def renew_certificate(cluster, host):
     host.certificates["serving"].not_after = cluster.now + 365 * DAY
 

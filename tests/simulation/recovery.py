@@ -228,9 +228,13 @@ def _treat_cluster(world):
         requests.append(NospaceRequest())
     if any(try_request(world, request) for request in requests):
         return True
-    if cluster.has_operator:
+    if cluster.state and cluster.state.alarms and failed_ids:
+        world.log("by hand: free space, as the manual describes for a cluster with a failed member")
+        world.is_finished_by_hand = True
+        by_hand.free_database_space(cluster)
+    elif cluster.has_operator:
         return _follow_advice(world)
-    if cluster.api.is_up and _is_half_done(world):
+    elif cluster.api.is_up and _is_half_done(world):
         world.log("by hand: add the missing members")
         world.is_finished_by_hand = True
         with suppress(EtcdError):

@@ -63,6 +63,12 @@ FOUND_BUGS = {
     "redeployment of an old restore beside a failed member": "enter-lost,4.16,5,ssh,undo,8400642,"
     "login=none,backups=on-host,saved=outdated,faults=lasting,leaves=quits,at=994,hours=72,"
     "later=stopped-majority,returns=colleague,power-cut",
+    "NOSPACE beside a restore pod": "enter-outage,4.16,3,ssh,undo,8420899,login=dead-balancer,"
+    "backups=in-store,faults=lasting,leaves=unattended,at=621,later=nospace,power-cut,lagging,"
+    "script-fails:0:raise:before:running:0",
+    "NOSPACE beside a replacement of a host that is off": "replace-metal-same,4.19,3,ssh,resume,8421086,"
+    "login=none,backups=in-store,saved=outdated,faults=lasting,leaves=killed,at=318,later=nospace,"
+    "returns=colleague",
     "alarm hidden by a host that is cut off": "restore-survivor,4.16,3,ssh,abandon,8400784,"
     "login=none,backups=local,faults=lasting,leaves=by-hand,at=587,hours=336,later=nospace,"
     "restored-before,no-backup",

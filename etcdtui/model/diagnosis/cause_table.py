@@ -447,7 +447,7 @@ INFO_BY_CAUSE_NAME: dict[str, CauseInfo] = {
         RecommendedAction.REPAIR,
         "Compact, defragment, then disarm the alarm",
         repair=Repair(RepairKind.CLEAR_NOSPACE, "free space (compact, defragment, disarm the alarm)"),
-        traits=Trait.CLUSTER_WIDE,
+        traits=Trait.CLUSTER_WIDE | Trait.HAS_MANUAL_REPAIR,
     ),
     "WRONG_PEER_URL": CauseInfo(
         RecommendedAction.REPAIR,

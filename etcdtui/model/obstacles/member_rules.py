@@ -90,20 +90,17 @@ def require_health_apart_from_nospace(situation: Situation) -> Iterator[Obstacle
     return _report_states(situation, unhealthy)
 
 
-def accept_detached_voters(situation: Situation) -> Iterator[Obstacle]:
-    """Only a person knows whether such a member is about to return, which would make the repair safe."""
-    for row in situation.voters:
-        if row.is_detached:
-            name = row.member.label
-            yield Obstacle(
-                Refusal.QUORUM_AT_RISK,
-                f"{describe_states([row])}, so quorum may be lost if another member is restarted while it "
-                f"is defragmented",
-                f"If {name} can be started, do that first.",
-                (row.member.id,),
-                ObstacleKind.RISK,
-                acceptance=Acceptance(f"Accept the repair without {name}", f"repair without {name}", name),
-            )
+def require_spare_vote_beside_detached(situation: Situation) -> Iterator[Obstacle]:
+    """A member that is being defragmented fails its health probes, so the kubelet may restart it."""
+    detached = [row for row in situation.voters if row.is_detached]
+    if detached and 2 * (len(situation.voters) - len(detached) - 1) <= len(situation.voters):
+        manual = situation.view.hints.format_help_command("maintenance")
+        yield Obstacle(
+            Refusal.QUORUM_AT_RISK,
+            f"{describe_states(detached)}, so quorum needs every other member",
+            f"Bring a member back first. If that is impossible, free space manually: {manual}",
+            tuple(row.member.id for row in detached),
+        )
 
 
 def require_no_defragmentation(situation: Situation) -> Iterator[Obstacle]:

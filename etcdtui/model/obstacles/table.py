@@ -15,7 +15,6 @@ from etcdtui.model.obstacles.activity_rules import require_no_running_job, requi
 from etcdtui.model.obstacles.backup_rules import require_recent_backup
 from etcdtui.model.obstacles.consensus_rules import require_agreed_leader, require_invariants
 from etcdtui.model.obstacles.member_rules import (
-    accept_detached_voters,
     accept_failing_peers,
     accept_failing_target,
     require_current_member_list,
@@ -32,6 +31,7 @@ from etcdtui.model.obstacles.member_rules import (
     require_peers_caught_up,
     require_restartable_peers,
     require_running_target,
+    require_spare_vote_beside_detached,
     require_started_learners,
     require_target_caught_up,
     require_voting_members,
@@ -180,11 +180,11 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_health_apart_from_nospace,
         require_quorum,
         require_no_defragmentation,
+        require_spare_vote_beside_detached,
         require_no_attached_learner,
         require_peers_caught_up,
         require_target_caught_up,
         require_room_for_copy,
-        accept_detached_voters,
         accept_failing_peers,
         warn_of_restarts(_ANY_RESTART),  # they cannot store their progress until the alarm is cleared
     ),

@@ -26,6 +26,7 @@ from etcdtui.model.diagnosis.missing_member_rules import diagnose_membership
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
+from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.model.obstacles.table import WHOLE_CLUSTER, get_repair_action, list_obstacles
 from etcdtui.model.obstacles.votes import is_reported_corrupt
 from etcdtui.model.problems.problem import NodeProblem
@@ -90,6 +91,12 @@ def _order_problems(
     ready_ids = {problem.node.member_id for problem in candidates if not awaited_ids[problem]}
     # A handshake also fails if it comes from a host whose own certificate is invalid.
     ready_ids -= {problem.node.member_id for problem in candidates if problem.cause is Cause.TLS}
+    if run := find_shared_run(view):  # its own nodes get no step while it is open
+        ready_ids -= {
+            problem.node.member_id
+            for problem in candidates
+            if run.holds_back_cure(problem.node.name, problem.step.problem)
+        }
     # A member whose state is unknown may be healthy, so it justifies no manual repair.
     ready_ids |= {row.member.id for row in health.members if row.state is MemberState.UNKNOWN}
     chosen: dict[NodeProblem, NodeProblem] = {}

@@ -169,11 +169,15 @@ def _check_operator_can_issue(view: ClusterView, renewal: NextStep) -> NextStep:
 
 
 def make_manual_repair(view: ClusterView, step: NextStep) -> NextStep:
-    """Return how to renew a certificate when the cluster is too unhealthy for the repair."""
+    """Return how to renew a certificate or free space when the cluster is too unhealthy for the repair."""
     if step.kind is NextStepKind.MANUAL:
         return step
-    message = f"Issue certificates for {step.node}, or recover its own, in {CERTIFICATE_DIRECTORY}."
-    command = view.hints.format_help_command("certificates")
+    if step.problem == Cause.QUOTA:
+        page, message = "maintenance", "Free space manually on the running members."
+    else:
+        page = "certificates"
+        message = f"Issue certificates for {step.node}, or recover its own, in {CERTIFICATE_DIRECTORY}."
+    command = view.hints.format_help_command(page)
     return replace(step, kind=NextStepKind.MANUAL, message=f"{message} See {command}", command=command)
 
 

@@ -324,17 +324,10 @@ def _make_conditions(decision: NospaceDecision, steps: tuple[Step, ...]) -> tupl
 
 
 def _summarise_harm(decision: NospaceDecision) -> LabelledLines:
-    """A follower keeps voting while it is defragmented, but it answers no client and no health probe."""
     downtime = defragment_steps.summarise_downtime(decision.turns)
     if not decision.left_out:
         return downtime
     names = join_with_and([name for _, name in decision.left_out])
-    if downtime:
-        harm = (
-            "API reads stall during each defragmentation. No vote is spare, "
-            "so quorum is lost if that member fails or is restarted."
-        )
-        downtime = (("Down", harm),)
     return (*downtime, ("Left out", f"{names}; the alarm may return with its old database"))
 
 

@@ -164,6 +164,16 @@ def _get_quorum(cluster):
     return cluster.etcd.quorum
 
 
+def _free_database(cluster, step):
+    """Disarming clears every alarm, but that of a member that still differs returns."""
+    quorum = _get_quorum(cluster)
+    other_alarms = tuple(alarm for alarm in quorum.state.alarms if alarm[1] != "NOSPACE")
+    if is_full := other_alarms != quorum.state.alarms:
+        by_hand.free_database_space(cluster)
+        quorum.commit(alarms=other_alarms)
+    return is_full
+
+
 def _turn_guard_off(cluster, step):
     if is_needed := not cluster.is_guard_off and not truth.has_all_voters(cluster, 3):
         cluster.set_quorum_guard(off=True)
@@ -285,6 +295,7 @@ _CLUSTER_CURES = {
     FindingCode.CLUSTER_IDS_DIFFER: _stop_other_cluster,
     FindingCode.NO_HOST_REACHABLE: _power_on_all,
     Cause.CSR_PENDING: _approve_requests,
+    Cause.QUOTA: _free_database,
     Cause.CATCHING_UP: _promote_learner,
     Cause.GUARD_BLOCKS: _turn_guard_off,
     Cause.POD_MISSING: _redeploy,

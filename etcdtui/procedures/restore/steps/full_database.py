@@ -1,6 +1,6 @@
 """Clears a NOSPACE alarm that has returned with the restored data. Until then, no member could join.
 
-The data that it was restored from is kept, so this needs neither a backup nor a question.
+The data that it was restored from is kept, so this needs no backup.
 """
 
 from __future__ import annotations
@@ -14,12 +14,13 @@ from etcdtui.model.obstacles.obstacle import DISK_RESERVE_BYTES
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
-from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import Gate, LocalWork, Reporter, Step, StepContext
 from etcdtui.procedures.repair.defragment_steps import ETCDCTL_TIMEOUT
 from etcdtui.procedures.repair.nospace_checks import TEST_KEY, TEST_VALUE
 from etcdtui.procedures.restore.decision import RestoreTargets
 from etcdtui.procedures.restore.steps.checks.check_etcd import find_recovery_etcd_access
 from etcdtui.procedures.restore.surveying.survey import fetch_host_report, find_host_view
+from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_size
 
@@ -32,6 +33,16 @@ def make_clear_nospace_step(decision: RestoreTargets) -> Step:
         "and etcd does not respond while it is defragmented.",
         action=LocalWork(_clear_alarm(decision), outline="etcdctl compaction, defrag, alarm disarm"),
         host=decision.recovery.host,
+        gate=Gate(
+            GateKind.CONFIRM,
+            prompt=f"Compact and defragment the restored database to clear {NOSPACE}?",
+            facts=(
+                ("Keys", "keep their current values"),
+                ("Down", "the only member answers no client meanwhile"),
+            ),
+            action="Free space",
+            accepts={"blocked_member": decision.recovery.host},
+        ),
         skip_if=_check_nothing_to_clear(decision),
         polls=PollScope.MEMBERS,
         cancel_note="The run stops when etcdctl has finished.",

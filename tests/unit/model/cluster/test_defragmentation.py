@@ -170,14 +170,10 @@ def test_nospace_repair_is_refused_unless_nospace_is_the_only_alarm():
         plan_nospace_repair(make_view_with_usage(1, 1, 1, errors=(*NOSPACE, "memberID:162 alarm:CORRUPT ")))
 
 
-def test_nospace_repair_leaves_out_a_member_that_is_down():
+def test_nospace_repair_is_refused_while_a_member_is_down():
     view = make_view_with_usage(99, 99, 99, errors=NOSPACE)
-    plan = plan_nospace_repair(replace(view, endpoints=(*view.endpoints[:2], make_down_endpoint(3))))
-    assert plan.decision.left_out == ((0xA3, "masternode3"),)
-    assert [(turn.member, turn.has_spare_vote) for turn in plan.decision.turns] == [
-        (0xA2, False),
-        (0xA1, False),
-    ]
+    with pytest.raises(NotAllowed, match="masternode3 is down"):
+        plan_nospace_repair(replace(view, endpoints=(*view.endpoints[:2], make_down_endpoint(3))))
 
 
 def test_interrupted_plans_are_rebuilt_unchanged_from_the_journal(tmp_path):

@@ -53,6 +53,7 @@ OTHER_PURPOSES = {
 NEEDING_PEERS = (
     Action.TAKE_DOWN,
     Action.DEFRAGMENT,
+    Action.CLEAR_NOSPACE,
     Action.RESTART_HUNG,
     Action.RENEW_INVALID_CERTIFICATE,
     Action.RENEW_EXPIRING_CERTIFICATE,
@@ -156,14 +157,3 @@ def test_due_rollout_is_unknown_once_the_member_list_is_outdated():
     assert is_rollout_due(view) is False
     outdated = replace(view, members=replace(view.members, read_at=view.now - 600))
     assert is_rollout_due(outdated).subject == "the member list"
-
-
-@pytest.mark.parametrize(
-    ("fault", "kind"),
-    [(Fault.REFUSED, None), (Fault.NOT_QUERIED, ObstacleKind.UNKNOWN), (Fault.TLS, ObstacleKind.FAULT)],
-)
-def test_nospace_repair_leaves_out_only_a_peer_that_is_seen_to_be_detached(fault, kind):
-    view = make_maintenance_ready_view()
-    endpoints = (*view.endpoints[:2], make_down_endpoint(3, fault, "no answer"))
-    blocker = find_blocker(ask(replace(view, endpoints=endpoints), Action.CLEAR_NOSPACE))
-    assert (blocker and blocker.kind) == kind
