@@ -118,7 +118,8 @@ def find_unaccepted_cost(run, change, facts):
     if change.effect not in DISRUPTS:
         return ""
     if run.is_restore:
-        return "although quorum was back" if facts.serving and not run.may_stop_quorum else ""
+        may_block = change.effect is Effect.BLOCK_ETCD and change.host == run.blockable_member
+        return "although quorum was back" if facts.serving and not (run.may_stop_quorum or may_block) else ""
     if change.effect is Effect.BLOCK_ETCD and len(facts.voters) < 3 and "Down" in dict(run.procedure.summary):
         return ""  # the plan announced it
     if run.is_exchange and change.is_held and change.host in run.old_hosts:

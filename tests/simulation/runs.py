@@ -54,6 +54,7 @@ class Run:
         # What the user has confirmed
         risks = {risk.key for risk in getattr(procedure.decision, "accept", ())} if self.is_restore else set()
         self.may_stop_quorum = bool(risks & {HAS_QUORUM_RISK, QUORUM_UNKNOWN_RISK})
+        self.blockable_member = None
         self.loss, self.unread_hosts, self.vouched_hosts = statements.Loss(), set(), set()
         self.erasable_servers, self.released_servers = set(), set()
         self.is_old_server_vouched_for = self.has_accepted_update = self.has_skipped = False
@@ -110,5 +111,8 @@ class Run:
             self.erasable_servers = self.old_servers
         if statements.announces_release(gate):
             self.released_servers = self.old_servers
-        if self.undone or (has_quorum and gate.accepts):
+        blocked_member = gate.accepts.get("blocked_member")  # that is no consent to any other disruption
+        if has_quorum and blocked_member:
+            self.blockable_member = blocked_member
+        if self.undone or (has_quorum and gate.accepts and not blocked_member):
             self.may_stop_quorum = True

@@ -11,6 +11,7 @@ from enum import IntEnum
 from functools import partial
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
@@ -106,7 +107,7 @@ def _order_problems(
             continue
         if not awaited_ids[problem]:
             chosen[problem] = problem
-        elif _can_be_repaired_manually(problem) and ready_ids.isdisjoint(awaited_ids[problem]):
+        elif _can_be_repaired_manually(view, problem) and ready_ids.isdisjoint(awaited_ids[problem]):
             chosen[problem] = replace(problem, step=make_manual_repair(view, problem.step))
     ready = sorted(chosen.values(), key=partial(_rank_problem, view, outlook))
     # Nodes get their members one at a time, and a plan also deals with its node's successor.
@@ -242,7 +243,11 @@ def _choose_action(health: ClusterHealth, problem: NodeProblem) -> Action | None
     return None
 
 
-def _can_be_repaired_manually(problem: NodeProblem) -> bool:
+def _can_be_repaired_manually(view: ClusterView, problem: NodeProblem) -> bool:
+    if problem.cause is Cause.QUOTA:  # the same commands by hand would fail too, or block a second member
+        obstacles = list_obstacles(view, Action.CLEAR_NOSPACE, WHOLE_CLUSTER)
+        if any(obstacle.code in (Refusal.DISK_FULL, Refusal.BUSY) for obstacle in obstacles):
+            return False
     return has_trait(problem.cause, Trait.HAS_MANUAL_REPAIR) and problem.step.kind is not NextStepKind.REPLACE
 
 

@@ -256,12 +256,13 @@ def _check_all_can_pause(
     view = observe_for(
         context, Action.CLEAR_NOSPACE if out_of_space else Action.DEFRAGMENT, ObstacleKind.FAULT
     )
+    results = [_check_can_pause(view, target, out_of_space) for target in targets]
+    result = next((result for result in results if not result.allowed), results[0])
     expected = list_expected_members(assess_cluster(view).health, left_out)
-    if out_of_space and (lost := [row for row in expected if row.is_detached]):
+    if result.allowed and out_of_space and (lost := [row for row in expected if row.is_detached]):
         message = f"{describe_states(lost)}. Wait for it, or leave it out of the repair. {advise_new_plan()}"
         return CheckResult(False, message, code=Refusal.QUORUM_AT_RISK)
-    results = [_check_can_pause(view, target, out_of_space) for target in targets]
-    return next((result for result in results if not result.allowed), results[0])
+    return result
 
 
 def _check_can_pause(view: ClusterView, target: DefragmentTarget, out_of_space: bool) -> CheckResult:

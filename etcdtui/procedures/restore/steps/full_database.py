@@ -5,6 +5,8 @@ The data that it was restored from is kept, so this needs no backup.
 
 from __future__ import annotations
 
+from functools import partial
+
 from etcdtui.etcd import commands
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, format_key_hint
@@ -24,6 +26,8 @@ from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_size
 
+ACCEPTED_BLOCKED_MEMBER = "blocked_member"  # in ``Gate.accepts``
+
 
 def make_clear_nospace_step(decision: RestoreTargets) -> Step:
     return Step(
@@ -33,22 +37,28 @@ def make_clear_nospace_step(decision: RestoreTargets) -> Step:
         "and etcd does not respond while it is defragmented.",
         action=LocalWork(_clear_alarm(decision), outline="etcdctl compaction, defrag, alarm disarm"),
         host=decision.recovery.host,
-        gate=Gate(
-            GateKind.CONFIRM,
-            prompt=f"Compact and defragment the restored database to clear {NOSPACE}?",
-            facts=(
-                ("Keys", "keep their current values"),
-                ("Down", "the only member answers no client meanwhile"),
-            ),
-            action="Free space",
-            accepts={"blocked_member": decision.recovery.host},
-        ),
+        make_gate=partial(_make_gate, decision),
         skip_if=_check_nothing_to_clear(decision),
         polls=PollScope.MEMBERS,
         cancel_note="The run stops when etcdctl has finished.",
         changes=(StepChange("the full database was compacted", planned="a full database is compacted"),),
         estimate=2.0,
         added_later=True,
+    )
+
+
+def _make_gate(decision: RestoreTargets, context: StepContext) -> Gate:
+    if _check_nothing_to_clear(decision)(context).allowed:
+        return Gate()
+    return Gate(
+        GateKind.CONFIRM,
+        prompt=f"Compact and defragment the restored database to clear {NOSPACE}?",
+        facts=(
+            ("Keys", "keep their current values"),
+            ("Down", "the only member answers no client meanwhile"),
+        ),
+        action="Free space",
+        accepts={ACCEPTED_BLOCKED_MEMBER: decision.recovery.host},
     )
 
 
@@ -77,6 +87,8 @@ def _clear_alarm(context: StepContext, report: Reporter, decision: RestoreTarget
     if (unneeded := _check_nothing_to_clear(decision)(context)).allowed:
         return CheckResult(True, f"Nothing was cleared: {unneeded.reason}")
     etcdctl, host, url = _make_client(context, decision), decision.recovery.host, decision.recovery.client_url
+    if context.get_accepted(ACCEPTED_BLOCKED_MEMBER) is None:
+        return CheckResult(False, f"The {NOSPACE} alarm has just been raised. Try again to clear it.")
     access, before = etcdctl.access, etcdctl.read_status(url)
 
     def run(action: str, argv: tuple[str, ...]) -> None:
