@@ -31,6 +31,15 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "successor that has waited for weeks": "replace-half-api,4.22,3,ssh,resume,8451183,"
+    "login=new-token,backups=in-store,saved=none,leaves=killed,at=126,hours=336,"
+    "later=stopped-member,returns=colleague,slow-learner,skips",
+    "guard left off before an approval": "replace-unreachable,4.14,3,api,undo,8450657,"
+    "backups=local,saved=outdated,faults=lasting,leaves=by-hand,at=416,returns=colleague,ipv6,"
+    "misleading-names,static-addresses",
+    "restored rollout whose manifest was moved": "restore-outage,4.19,3,ssh,abandon,8450581,"
+    "login=new-token,backups=local,saved=none,leaves=by-hand,at=164,hours=336,"
+    "later=stopped-majority,lagging,chooses-host,booted",
     "earlier restore whose data is lost in a power cut": "enter-single,4.16,1,ssh,abandon,8430283,"
     "login=expired-token,backups=local,saved=none,faults=lasting,power-cut,restored-before,"
     "power-fails:0:439:planning:running:0",
@@ -131,6 +140,10 @@ FOUND_BUGS = {
     "command-dropped:2:329:command:running:0,member-removed:0:329:command:killed:0",
 }
 FOUND_WITH_USERS = {
+    "full disk without an operator": "replace-plain-etcd,4.16,3,ssh,abandon,8451056,login=none,"
+    "saved=none,faults=lasting,fault-disk-full:3:0:planning:running:0",
+    "saved ID of another cluster": "enter-lost,4.16,5,ssh,resume,8451522,backups=in-store,"
+    "saved=outdated,faults=lasting,kubeconfig=other",
     "quorum guard that another machine's restore left off": "replace-restored-set,4.19,3,ssh,resume,821759,"
     "login=none,backups=on-host,saved=outdated,locks-taken:0:596:question:killed:0",
     "moved database beside an outdated member list": "enter-moved,4.19,3,ssh,resume,501,login=none,"

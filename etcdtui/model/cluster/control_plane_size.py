@@ -7,6 +7,7 @@ The size that an unfinished replacement aims at is a minimum, too.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import dataclass
 
 from etcdtui.model.cluster.identity_key import cache_per_view
@@ -39,6 +40,7 @@ def decide_size(view: ClusterView) -> ControlPlaneSize:
     candidates = [node for node in nodes if not _has_voter(node)]
     # A node that has lost its member keeps its place, but a new one may be another's successor.
     former = [node for node in candidates if _has_been_node(node) and not _is_new(view, node)]
+    former = [node for node in former if not _is_newer_than_failure(node, voters)]
     count = len({node.row.member.name for node in voters if node.row} | {node.name for node in former})
     if count <= (required_count := max(minimum, view.required_voters)):
         return ControlPlaneSize(minimum, required_count)
@@ -90,6 +92,13 @@ def _has_been_node(node: ClusterNode) -> bool:
     machine = node.machine
     was_linked = machine is not None and machine.node == node.name and not machine.provisioning
     return node.api_node is not None or was_linked
+
+
+def _is_newer_than_failure(node: ClusterNode, voters: Sequence[ClusterNode]) -> bool:
+    """The operator adds no member beside a failed one, so such a node has never had one, whatever its age."""
+    registered_at = (node.api_node.changed_at if node.api_node else None) or 0.0
+    failed = (voter.api_node for voter in voters if voter.api_node and voter.row and not voter.row.is_voting)
+    return any(not other.ready and 0 < other.ready_changed_at < registered_at for other in failed)
 
 
 def _is_new(view: ClusterView, node: ClusterNode) -> bool:

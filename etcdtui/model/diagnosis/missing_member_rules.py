@@ -89,7 +89,8 @@ def _find_obstacle(view: ClusterView, health: ClusterHealth, node: ClusterNode, 
     if not health.quorum.has_majority:
         return Diagnosis(Cause.NO_QUORUM, "none can be added without quorum")
     if reason := _find_lack_of_operator(view, health):
-        return Diagnosis(Cause.NO_MEMBER, reason, command="etcdctl member add --learner")
+        addition = Diagnosis(Cause.NO_MEMBER, reason, command="etcdctl member add --learner")
+        return _diagnose_full_disk(view, node, name) or addition
     if unknowns := list_unknown(platform.etcd_operator, platform.nodes, platform.machines):
         return diagnose_unread(view, _UNKNOWN_SUMMARY, unknowns)
     if node.machine and any(row.member.name == node.machine.node != "" for row in health.members):

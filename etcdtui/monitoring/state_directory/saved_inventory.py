@@ -17,6 +17,7 @@ from etcdtui.config.clusters import ConfiguredHost
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member, MemberList
 from etcdtui.monitoring.hosts.own_names import OwnNames, keep_valid_name
+from etcdtui.monitoring.readiness import is_reached_over_ssh
 from etcdtui.monitoring.state_directory.state_files import make_state_file_name, write_json_atomically
 from etcdtui.monitoring.state_directory.trend_history import TrendHistory
 
@@ -74,7 +75,7 @@ class SavedClusterState:
             member_list,
             listed_at,
             view.query_host or old.query_host,
-            view.openshift.cluster_id,
+            _choose_cluster_id(view),
             self._api_cluster or old.api_cluster,
             own_names or old.own_names,
         )
@@ -82,6 +83,13 @@ class SavedClusterState:
         if has_changed and (new.members or new.hosts):
             self._inventory = new
             save_inventory(self._path, new)
+
+
+def _choose_cluster_id(view: ClusterView) -> str:
+    """An API that answers beside a dead etcd may be another cluster's. Its ID would disown our backups."""
+    has_served_read = any(endpoint.reads.read_at for endpoint in view.endpoints)
+    is_in_doubt = not has_served_read and any(map(is_reached_over_ssh, view.hosts))
+    return (view.stored_openshift if is_in_doubt else view.openshift).cluster_id
 
 
 def get_inventory_path(state: Path, cluster: str) -> Path:

@@ -182,7 +182,8 @@ def find_reminders_after_runs(runs: Iterable[RunRecord], view: ClusterView) -> t
     The owner of a run whose lock was broken or borrowed may never return. Those who only watch get a finding.
     """
     recent = [run for run in runs if view.now - run.updated_at < RECENT_RUN_SECONDS]
-    has_changed_cluster = any(run.kind in KINDS and KINDS[run.kind].needs_locks for run in recent)
+    kinds = [KINDS[run.kind] for run in recent if run.kind in KINDS]
+    has_changed_cluster = any(kind.needs_locks or kind.uses_api for kind in kinds)
     is_view_outdated = any(_has_enabled_guard_since(run, view.now - API_MAX_AGE_SECONDS) for run in recent)
     return find_external_reminders(view) if has_changed_cluster and not is_view_outdated else ()
 

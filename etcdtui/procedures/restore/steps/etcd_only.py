@@ -12,6 +12,8 @@ from typing import Any
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster import platform
 from etcdtui.model.cluster.operators.open_items import find_restore_pods
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift import oc_command, operators
 from etcdtui.openshift.api_objects import ETCD_PATH, OPERATORS_PATH, parse_operators
 from etcdtui.openshift.operator_activity import LOG_COMMAND
@@ -126,7 +128,13 @@ def _wait_for_revision(context: StepContext, report: Reporter, decision: Restore
 
     Only time during which the operator is working counts as stalling.
     """
-    wait = OperatorWait(partial(_check_revision_created, decision))
+
+    def check_progress(context: StepContext, resource: Mapping[str, Any]) -> CheckResult:
+        if not requested and (node := _find_target_without_manifest(context.view(), resource)):
+            return CheckResult(False, f"The operator has not installed etcd on {node} yet.")
+        return _check_revision_created(decision, context, resource)
+
+    wait = OperatorWait(check_progress)
     started = stalled_since = context.now()
     last_reason, requested = "", False
     while not (result := wait(context)).allowed:
@@ -142,7 +150,7 @@ def _wait_for_revision(context: StepContext, report: Reporter, decision: Restore
                     False, f"The operator was asked to redeploy etcd, but did not. {last_reason}"
                 )
             report.log(
-                f"No revision for {format_duration(ROLLOUT_STALL_SECONDS)}: "
+                f"No progress for {format_duration(ROLLOUT_STALL_SECONDS)}: "
                 "asking the operator to redeploy etcd."
             )
             send_writes(context, report, list_redeployment_writes(decision, ETCD_PATH))
@@ -152,6 +160,17 @@ def _wait_for_revision(context: StepContext, report: Reporter, decision: Restore
         if report.cancelled.wait(POLL_INTERVAL_SECONDS):
             return CheckResult(False, f"Stopped watching. {last_reason}")
     return result
+
+
+def _find_target_without_manifest(view: ClusterView, resource: Mapping[str, Any]) -> str:
+    """An installer runs once, so a restored rollout waits for ever if its manifest has been moved since."""
+    rollout = operators.parse_rollout(resource)
+    for node in rollout.nodes:
+        host = view.find_host(node.name) if node.target == rollout.latest else None
+        facts = get_seen(view.observe_host_files(host), None) if host else None
+        if facts is not None and "etcd-pod.yaml" not in facts.manifests:
+            return sanitize(node.name)
+    return ""
 
 
 def _check_revision_created(
