@@ -31,6 +31,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "spare node without a Machine after days": "replace-half-agent,4.16,3,ssh,undo,8451880,"
+    "login=new-token,saved=none,faults=lasting,leaves=by-hand,at=118,hours=72,later=nospace,"
+    "returns=colleague,any-fault",
     "successor that has waited for weeks": "replace-half-api,4.22,3,ssh,resume,8451183,"
     "login=new-token,backups=in-store,saved=none,leaves=killed,at=126,hours=336,"
     "later=stopped-member,returns=colleague,slow-learner,skips",

@@ -41,6 +41,8 @@ def decide_size(view: ClusterView) -> ControlPlaneSize:
     # A node that has lost its member keeps its place, but a new one may be another's successor.
     former = [node for node in candidates if _has_been_node(node) and not _is_new(view, node)]
     former = [node for node in former if not _is_newer_than_failure(node, voters)]
+    if voters and all(node.machine for node in voters):  # the operator gives no member to a node without one
+        former = [node for node in former if node.machine or not (node.api_node and node.api_node.ready)]
     count = len({node.row.member.name for node in voters if node.row} | {node.name for node in former})
     if count <= (required_count := max(minimum, view.required_voters)):
         return ControlPlaneSize(minimum, required_count)
