@@ -47,6 +47,7 @@ _READ_ONLY_SCRIPTS = (
     "restore/leftovers",
     "restore/page",
     "restore/report",
+    "transfer/probe",
     # These change only etcdtui's own records.
     "jobs/remove",
     "jobs/poll",

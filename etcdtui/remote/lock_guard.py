@@ -13,6 +13,7 @@ from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.command_wrapping import split_sudo_prefix
+from etcdtui.remote.link import Link, find_link
 from etcdtui.remote.runner import CommandResult, Runner, Stream
 from etcdtui.shell import load_script
 
@@ -40,6 +41,10 @@ class GuardedRunner:
     @property
     def host(self) -> str:
         return self.inner.host
+
+    @property
+    def link(self) -> Link | None:
+        return find_link(self.inner)
 
     def run(self, argv: Sequence[str], *, timeout: float, stdin: bytes = b"") -> CommandResult:
         result = self.inner.run(self._wrap(argv), timeout=timeout, stdin=stdin)

@@ -92,6 +92,7 @@ class SimulatedCluster:
         self.metal = self.machines.metal
         self.operators = Operators(self, delays)
         self.changes, self.started_jobs = [], []
+        self.link_speeds = (1e9, 1e9)  # bytes per second from the hosts, and to them
         self.observers = []  # called after every change by etcdtui, and after every round
         # Faults. A command with the word fails with the error; one of OpenShift's scripts fails with the
         # message, or hangs while that is "hang", when it is about to print the text.

@@ -68,6 +68,8 @@ class Connection:
 
     def stream(self, argv, *, timeout, bulk=False):
         self.require_host(argv, timeout)
+        if "etcdtui-measure-link" in argv:
+            return LinkProbeStream(self, argv, self._cluster)
         return EchoStream(self, argv) if argv[-1] == "cat" else CommandStream(self, argv)
 
     def reconnect(self):
@@ -151,6 +153,23 @@ class EchoStream:
 
     def close(self):
         pass
+
+
+class LinkProbeStream(EchoStream):
+    """``transfer/probe`` on a host with gzip, whose files compress four times."""
+
+    def __init__(self, connection, argv, cluster):
+        super().__init__(connection, argv)
+        self._cluster = cluster
+
+    def receive(self, timeout):
+        request = super().receive(timeout)
+        if not request:
+            return b"gzip 4 1\n" if self._argv[-1] else b"gzip 0 0\n"
+        up, down = map(int, request[: request.index(b"\n")].split())
+        down_speed, up_speed = self._cluster.link_speeds
+        self._cluster.scheduler.wait(ROUND_TRIP_SECONDS[0] + up / up_speed + down / down_speed)
+        return bytes(down)
 
 
 class CommandStream:

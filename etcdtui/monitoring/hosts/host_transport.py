@@ -25,6 +25,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.monitoring.hosts.probe_queue import ProbeQueue
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout
+from etcdtui.remote.link import Link
 from etcdtui.remote.ping import RESTART_TIMEOUT, Ping
 from etcdtui.remote.runner import CommandResult, LoginStatus, Runner, Stream
 from etcdtui.runtime import THREADED_RUNTIME, Flag, Runtime
@@ -73,6 +74,7 @@ class HostTransport:
         self._runtime = runtime
         self.logins = logins
         self.probe_queue = ProbeQueue()
+        self.link = Link(self, lambda: self.host_read_layout.sudo, runtime)
         self._active_method = AccessMethod.API if ssh is None else AccessMethod.SSH
         self._has_debug_pod = False
         self._etcd_pod_missing = False
@@ -159,6 +161,11 @@ class HostTransport:
         Raises the errors of ``Ping.ping``. If both methods fail, it raises the error that says more about the
         host.
         """
+        seconds = self._ping_any_method(timeout)
+        self.link.record_round_trip(seconds)
+        return seconds
+
+    def _ping_any_method(self, timeout: float) -> float:
         if self._ssh is None or self._api is None:
             return self._ping_active_method(timeout)
         if self._reconnect_requested:
