@@ -30,6 +30,7 @@ class HttpRequest:
     method: str
     path: str
     body: bytes | None = None
+    closes_connection: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -55,6 +56,8 @@ def encode_requests(requests: Iterable[HttpRequest], host: str) -> bytes:
 def _encode_request(request: HttpRequest, host: str) -> bytes:
     # No Accept header: etcd's gateway would log a warning for each request that has one.
     head = [f"{request.method} {request.path} HTTP/1.1", f"Host: {host}"]
+    if request.closes_connection:
+        head.append("Connection: close")
     if request.body is not None:
         head += ["Content-Type: application/json", f"Content-Length: {len(request.body)}"]
     if any("\r" in line or "\n" in line for line in head):

@@ -15,7 +15,8 @@ from etcdtui.etcd import json_fields
 from etcdtui.etcd.http1 import MAX_BODY_BYTES, HttpRequest
 from etcdtui.text import sanitize
 
-SNAPSHOT_REQUEST: Final = HttpRequest("POST", "/v3/maintenance/snapshot", b"{}")
+# A compressor on the host sends its last bytes only when the connection ends.
+SNAPSHOT_REQUEST: Final = HttpRequest("POST", "/v3/maintenance/snapshot", b"{}", closes_connection=True)
 
 
 def decode_snapshot(body: Iterable[bytes]) -> Iterator[bytes]:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import tempfile
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager
+from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
@@ -28,6 +29,7 @@ from etcdtui.model.space.inventory import KeyInventory
 from etcdtui.monitoring.gateway_connection import open_gateway_pipe
 from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.listed_keys import ListedKeys, list_keys
+from etcdtui.remote.compression import compress_streams
 from etcdtui.remote.etcd_pipe import GatewayPipe
 from etcdtui.temporary_space import choose_temporary_directory
 
@@ -105,6 +107,7 @@ def _open_temporary_snapshot(
             code=Refusal.NO_ACCESS,
         )
     expected_bytes = endpoint.status.value.db_size
+    query_host = replace(query_host, runner=compress_streams(query_host.runner, expected_bytes))
     with (
         translate_os_errors("Cannot store the snapshot in the temporary directory"),
         tempfile.TemporaryFile(dir=_choose_directory(expected_bytes)) as file,

@@ -27,6 +27,7 @@ from etcdtui.local_files import (
     ensure_private_directory,
     require_free_space,
 )
+from etcdtui.remote.compression import compress_streams
 from etcdtui.remote.runner import Runner
 from etcdtui.shell import load_script
 from etcdtui.stores.pipeline import Download, OffsetBlocks
@@ -169,10 +170,13 @@ class _HostFileSource:
         """
         if not self._version:
             self._check_unchanged()
-        # A snapshot contains its own digest, so the host computes one only if that does not match.
-        digest_mode = "no" if self.sha256 or self.name.endswith(".db") else "sum"
+        runner = compress_streams(self._runner, self.size - start)
+        # A snapshot contains its own digest, so the host computes one only if that does not match. A
+        # compressor would hold back the last bytes while the host does so.
+        is_compressed = runner is not self._runner
+        digest_mode = "no" if self.sha256 or self.name.endswith(".db") or is_compressed else "sum"
         args = ("send-file", self._path, str(start // BLOCK_BYTES), digest_mode)
-        stream = self._runner.stream(
+        stream = runner.stream(
             (*self._sudo, "sh", "-c", _SEND_SCRIPT, *args), timeout=_COMMAND_TIMEOUT, bulk=True
         )
         offset, last_received_at = start, self._clock()

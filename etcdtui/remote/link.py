@@ -8,6 +8,7 @@ import re
 import zlib
 from collections.abc import Callable, Sequence
 from contextlib import closing, suppress
+from dataclasses import dataclass
 from enum import Enum
 from pathlib import Path
 
@@ -21,7 +22,9 @@ MIN_CODEC_LEAD = 2.0  # a compressor that barely outruns the link is not worth t
 MAX_BYTES_PER_SECOND = 200e6  # disks and digests limit a faster link
 ASSUMED_RATIO = 3.5  # within a factor of 2 of databases that compress 2 to 7 times
 TRANSFER_ROUND_TRIPS = 15  # for the commands before and after the data
-NEARBY_ROUND_TRIP_SECONDS = 0.003
+NEARBY_ROUND_TRIP_SECONDS = 0.002
+BUSY_SECONDS = 3.0  # for which a transfer's last bytes may still delay others
+BUSY_ALLOWANCE_SECONDS = 5.0  # added to the timeouts of polls, for the queue in a router
 MAX_MEASUREMENT_AGE_SECONDS = 600.0
 PROBE_SIZES = (16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20)
 MIN_PROBE_SECONDS = 0.3
@@ -65,17 +68,47 @@ def choose_codecs(runner: Runner, direction: Direction, size: int | None = None)
     return link.choose_codecs(direction, size) if link else ()
 
 
+def record_traffic(runner: Runner) -> None:
+    """Note that a transfer is filling the link."""
+    if link := find_link(runner):
+        link.record_traffic()
+
+
+@dataclass(slots=True)
+class LinkLoad:
+    """Shared by the links to all hosts, because their bottleneck is usually at this end."""
+
+    busy_until: float = -math.inf  # monotonic
+
+
 class Link:
     """What is known of the link to one host. ``get_prefix`` returns the sudo or the pod for a probe."""
 
     def __init__(
-        self, runner: Runner, get_prefix: Callable[[], Sequence[str]], runtime: Runtime = THREADED_RUNTIME
+        self,
+        runner: Runner,
+        get_prefix: Callable[[], Sequence[str]],
+        runtime: Runtime = THREADED_RUNTIME,
+        load: LinkLoad | None = None,
     ) -> None:
-        self._runner, self._get_prefix, self.runtime = runner, get_prefix, runtime
+        self._runner, self._get_prefix, self._runtime = runner, get_prefix, runtime
         self._speeds: dict[Direction, tuple[float, float]] = {}  # bytes per second, and when measured
         self._ratios: dict[str, float] = {}  # by path on the host
+        self._load = load or LinkLoad()
         self._host_codec = ""
         self._round_trip = math.inf  # the shortest, in seconds
+
+    @property
+    def allowance(self) -> float:
+        """The seconds by which our own transfer may delay an answer, or 0 if none is moving data."""
+        return BUSY_ALLOWANCE_SECONDS if self._runtime.monotonic() < self._load.busy_until else 0.0
+
+    @property
+    def _is_distant(self) -> bool:
+        return NEARBY_ROUND_TRIP_SECONDS < self._round_trip < math.inf
+
+    def record_traffic(self) -> None:
+        self._load.busy_until = self._runtime.monotonic() + BUSY_SECONDS
 
     def record_round_trip(self, seconds: float) -> None:
         self._round_trip = min(self._round_trip, seconds)
@@ -95,16 +128,19 @@ class Link:
     def choose_codecs(self, direction: Direction, size: int | None) -> tuple[str, ...]:
         if size is not None and size < MIN_COMPRESSED_BYTES:
             return ()
-        if (size or 0) >= MIN_PROBED_BYTES and self._get_speed(direction) is None:
+        is_large = (size or 0) >= MIN_PROBED_BYTES
+        if is_large and self._is_distant and self._get_speed(direction) is None:
             self._probe(direction, "")
         speed = self._get_speed(direction)
         if speed is None:
-            return () if self._round_trip < NEARBY_ROUND_TRIP_SECONDS else tuple(CODEC_BYTES_PER_SECOND)
-        return tuple(name for name, rate in CODEC_BYTES_PER_SECOND.items() if rate > MIN_CODEC_LEAD * speed)
+            return tuple(CODEC_BYTES_PER_SECOND) if self._is_distant else ()
+        codecs = tuple(name for name, rate in CODEC_BYTES_PER_SECOND.items() if rate > MIN_CODEC_LEAD * speed)
+        # A nearby host that seems a little slow is short of CPU, and a compressor would make that worse.
+        return codecs if self._is_distant or (is_large and "gzip" in codecs) else ()
 
     def _get_speed(self, direction: Direction) -> float | None:
         speed, measured_at = self._speeds.get(direction, (None, 0.0))
-        return speed if self.runtime.now() - measured_at < MAX_MEASUREMENT_AGE_SECONDS else None
+        return speed if self._runtime.now() - measured_at < MAX_MEASUREMENT_AGE_SECONDS else None
 
     def _probe(self, direction: Direction, sample: str) -> None:
         """Measure what is missing. After a failure, it stays unknown."""
@@ -120,7 +156,7 @@ class Link:
             self._host_codec = header[1].decode()
             self._ratios[sample] = int(header[2]) / max(1, int(header[3]))
             if self._get_speed(direction) is None:
-                self._speeds[direction] = self._measure_speed(stream, direction), self.runtime.now()
+                self._speeds[direction] = self._measure_speed(stream, direction), self._runtime.now()
 
     def _measure_speed(self, stream: Stream, direction: Direction) -> float:
         """Move growing amounts, until one takes long enough to hide the latency and TCP's slow start."""
@@ -138,16 +174,18 @@ class Link:
 
     def _time_exchange(self, stream: Stream, up: int, down: int) -> float:
         request = b"%d %d\n" % (up, down) + os.urandom(up)  # random, because SSH or a VPN may compress
-        started_at = self.runtime.monotonic()
+        started_at = self._runtime.monotonic()
+        if self._is_distant:
+            self.record_traffic()
         stream.send(request, PROBE_TIMEOUT)
         while down > 0:
             block = stream.receive(PROBE_TIMEOUT)
             if not block:
                 raise ConnectionDropped("The probe ended early.")
-            if self.runtime.monotonic() - started_at > PROBE_TIMEOUT:
+            if self._runtime.monotonic() - started_at > PROBE_TIMEOUT:
                 raise TimedOut("The probe took too long.")
             down -= len(block)
-        return self.runtime.monotonic() - started_at
+        return self._runtime.monotonic() - started_at
 
 
 def _sample_local_ratio(path: Path) -> float | None:

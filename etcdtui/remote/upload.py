@@ -3,16 +3,27 @@
 from __future__ import annotations
 
 import time
-from collections.abc import Sequence
+from collections import deque
+from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
-from etcdtui.errors import Cancelled, CommandFailed, NotAllowed, UnexpectedOutput, Unreachable
+from etcdtui.errors import (
+    Cancelled,
+    CommandFailed,
+    ConnectionDropped,
+    NotAllowed,
+    TimedOut,
+    UnexpectedOutput,
+    Unreachable,
+)
 from etcdtui.etcd.stderr_causes import find_last_error_line
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import CancelEvent, ProgressMeter, TransferCallback, translate_os_errors
+from etcdtui.remote.compression import compress_frame
 from etcdtui.remote.host_download import compute_digest_on_host
+from etcdtui.remote.link import Direction, choose_codecs, record_traffic
 from etcdtui.remote.runner import Runner, Stream
 from etcdtui.shell import load_script
 from etcdtui.text import sanitize
@@ -20,13 +31,16 @@ from etcdtui.text import sanitize
 UPLOAD_CHUNK_BYTES: Final = 256 * 1024
 RETRY_DELAYS: Final = (0.5, 1.0, 2.0, 4.0, 8.0)
 """Seconds before each retry. The sequence restarts whenever the host has received more bytes."""
+STARTED_RETRY_FACTOR: Final = 4  # more attempts once data has been sent, to outlast a cut of two minutes
+MIN_FRAMES_IN_FLIGHT: Final = 2
+MAX_QUEUE_SECONDS: Final = 0.1  # of further frames, which wait for the link ahead of the polls
+_CANCEL_POLL_INTERVAL = 0.25  # seconds
 _COMMAND_TIMEOUT = 30.0  # seconds for a short command
 _STALL_TIMEOUT = 30.0  # seconds without progress after which the upload fails
 _EXIT_STATUS_TIMEOUT = 2.0  # seconds to wait for the exit code of a command that stopped reading
 
 _UPLOAD_STATE_SCRIPT = load_script("backup/upload_state")
-# Arguments: FILE BYTES. Appends that many bytes of standard input to the partial file.
-_APPEND_SCRIPT = 'exec head -c "$2" >>"$1.part"'
+_APPEND_SCRIPT = load_script("transfer/append")
 _DISCARD_SCRIPT = 'rm -f -- "$1.part"'
 # Flushes only this file, because flushing every disk would slow etcd down. An old sync takes no file
 # argument.
@@ -58,9 +72,7 @@ def upload_to_host(
             return
         except Unreachable as exc:
             upload.failures += 1
-            # Bytes that were just sent may have arrived. Allow one more attempt, which finds out.
-            extra_attempts = 1 if upload.sent_bytes > upload.confirmed_bytes else 0
-            if upload.failures > len(RETRY_DELAYS) + extra_attempts:
+            if upload.failures > len(RETRY_DELAYS) * (STARTED_RETRY_FACTOR if upload.sent_bytes else 1):
                 if upload.sent_bytes:
                     exc.hint = f"{exc.hint} The partial upload is kept there for the next attempt.".strip()
                 raise
@@ -70,6 +82,16 @@ def upload_to_host(
             time.sleep(delay)
         elif cancelled.wait(delay):
             raise upload.make_cancelled_error()
+
+
+def _wait_for_exit(stream: Stream) -> None:
+    """Wait briefly for the exit code, which may follow the end of the output."""
+    deadline = time.monotonic() + _EXIT_STATUS_TIMEOUT
+    with suppress(Unreachable):
+        while stream.receive(_EXIT_STATUS_TIMEOUT) and time.monotonic() < deadline:
+            pass
+        while stream.status() is None and time.monotonic() < deadline:
+            time.sleep(0.02)
 
 
 class _HostUpload:
@@ -139,15 +161,20 @@ class _HostUpload:
         remaining = self.size - self.sent_bytes
         if not remaining:
             return ""
-        command = (*self._sudo, "sh", "-c", _APPEND_SCRIPT, "etcdtui-take-file", self._target, str(remaining))
+        codecs = choose_codecs(self._runner, Direction.UP, remaining)
+        arguments = (self._target, str(self.sent_bytes), str(remaining), " ".join(codecs))
+        command = (*self._sudo, "sh", "-c", _APPEND_SCRIPT, "etcdtui-receive-file", *arguments)
         stream = self._runner.stream(command, timeout=_COMMAND_TIMEOUT, bulk=True)
         try:
             try:
-                self._stream_file(stream, meter)
+                if codecs:
+                    self._send_frames(stream, meter)
+                else:
+                    for block in self._read_blocks(meter):
+                        stream.send(block, _STALL_TIMEOUT)
                 stream.receive(_STALL_TIMEOUT)
             except Unreachable:
-                with suppress(Unreachable):
-                    stream.receive(_EXIT_STATUS_TIMEOUT)
+                _wait_for_exit(stream)
                 # Without a failing exit code, the connection broke. With one, the command itself exited, for
                 # example on a full disk, which is reported below.
                 if not stream.status():
@@ -160,13 +187,50 @@ class _HostUpload:
         finally:
             stream.close()
 
-    def _stream_file(self, stream: Stream, meter: ProgressMeter) -> None:
+    def _send_frames(self, stream: Stream, meter: ProgressMeter) -> None:
+        """Send compressed frames as fast as the host confirms them, so that no long queue builds up."""
+        codec = self._receive_reply(stream).decode("ascii", "replace").strip()
+        send_times: deque[float] = deque()  # of unconfirmed frames
+        confirmation_times: list[float] = []  # of the last round trip
+        round_trip = _STALL_TIMEOUT
+        for block in self._read_blocks(meter):
+            frame = compress_frame(codec, block)
+            while len(send_times) >= max(MIN_FRAMES_IN_FLIGHT, len(confirmation_times) + 1):
+                count, now = len(self._receive_reply(stream)), time.monotonic()
+                for _ in range(min(count, len(send_times))):
+                    round_trip = min(round_trip, now - send_times.popleft())
+                since = now - round_trip - MAX_QUEUE_SECONDS
+                confirmation_times = [at for at in confirmation_times if at > since] + [now] * count
+            send_times.append(time.monotonic())
+            stream.send(b"%d\n" % len(frame) + frame, _STALL_TIMEOUT)
+        unconfirmed_count = len(send_times)
+        while unconfirmed_count > 0:
+            unconfirmed_count -= len(self._receive_reply(stream))
+        stream.send(b"0\n", _STALL_TIMEOUT)
+
+    def _receive_reply(self, stream: Stream) -> bytes:
+        deadline = time.monotonic() + _STALL_TIMEOUT
+        while time.monotonic() < deadline:
+            self._raise_if_cancelled()
+            with suppress(TimedOut):
+                reply = stream.receive(_CANCEL_POLL_INTERVAL)
+                if not reply:
+                    raise ConnectionDropped(f"{self._runner.host} stopped receiving {self._source.name}.")
+                record_traffic(self._runner)
+                return reply
+        raise TimedOut(f"{self._runner.host} confirmed no data for {_STALL_TIMEOUT:g} s.")
+
+    def _raise_if_cancelled(self) -> None:
+        if self._cancelled is not None and self._cancelled.is_set():
+            raise self.make_cancelled_error()
+
+    def _read_blocks(self, meter: ProgressMeter) -> Iterator[bytes]:
+        """Yield the missing blocks. Each counts as sent when the next one is requested."""
         with translate_os_errors(f"{self._source} cannot be read"), self._source.open("rb") as file:
             file.seek(self.sent_bytes)
             while block := file.read(min(UPLOAD_CHUNK_BYTES, self.size - self.sent_bytes)):
-                if self._cancelled is not None and self._cancelled.is_set():
-                    raise self.make_cancelled_error()
-                stream.send(block, _STALL_TIMEOUT)
+                self._raise_if_cancelled()
+                yield block
                 self.sent_bytes += len(block)
                 meter.update(self.sent_bytes)
 

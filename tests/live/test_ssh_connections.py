@@ -342,6 +342,25 @@ def test_more_connections_are_opened_when_all_sessions_are_in_use(server):
     runner.close()
 
 
+def test_transfer_gets_its_own_connection_at_the_connection_limit(server):
+    runner = SshRunner(server.target(), timeouts=LONG_TIMEOUTS, max_connections=1)
+    poll, transfer = (runner.stream(("cat",), timeout=WAIT_TIMEOUT, bulk=bulk) for bulk in (False, True))
+    assert poll._command.link is not transfer._command.link
+    runner.close()
+
+
+def test_compression_in_ssh_config_is_negotiated(server, tmp_path):
+    (tmp_path / "config").write_text("Compression yes\n")
+    options = SshOptions(
+        identity=str(server.user_key), known_hosts=str(server.known), config=str(tmp_path / "config")
+    )
+    host = ConfiguredHost("master1", address="127.0.0.1", port=server.port, user=get_user_name())
+    runner = SshRunner(resolve_target(host, options), timeouts=LONG_TIMEOUTS)
+    assert runner.run(("cat",), timeout=WAIT_TIMEOUT, stdin=bytes(1 << 20)).stdout == bytes(1 << 20)
+    assert runner._pool._connections[0].transport.remote_compression == "zlib@openssh.com"
+    runner.close()
+
+
 def test_command_waits_for_a_free_session_at_the_connection_limit(server):
     runner = SshRunner(server.target(), timeouts=LONG_TIMEOUTS, max_connections=1)
     streams = [runner.stream(("cat",), timeout=WAIT_TIMEOUT) for _ in range(8)]

@@ -2,7 +2,7 @@
 
 import pytest
 
-from etcdtui.remote.link import Direction, choose_codecs, estimate_download, estimate_upload
+from etcdtui.remote.link import Direction, Link, choose_codecs, estimate_download, estimate_upload
 
 HOST, SIZE = "masternode1", 2_000_000_000
 
@@ -19,10 +19,19 @@ def test_estimate_on_a_slow_link_allows_for_direction_and_compression(simulate, 
 
 
 @pytest.mark.parametrize(("speed", "codecs"), [(2.5e6, ("zstd", "gzip")), (50e6, ("zstd",)), (1e9, ())])
-def test_only_compressors_that_outrun_the_link_are_chosen(simulate, speed, codecs):
+def test_distant_host_uses_compressors_that_outrun_the_link(simulate, speed, codecs):
     cluster, etcdtui = simulate()
     cluster.link_speeds = (speed, speed)
-    assert choose_codecs(etcdtui.monitor.runner(HOST), Direction.DOWN, SIZE) == codecs
+    link = Link(etcdtui.monitor.runner(HOST), tuple, etcdtui.runtime)
+    link.record_round_trip(0.05)
+    assert link.choose_codecs(Direction.DOWN, SIZE) == codecs
+
+
+def test_transfer_to_a_nearby_host_is_neither_probed_nor_compressed(simulate):
+    cluster, etcdtui = simulate()
+    started_at = cluster.now
+    assert choose_codecs(etcdtui.monitor.runner(HOST), Direction.DOWN, SIZE) == ()
+    assert cluster.now == started_at
 
 
 def test_estimate_for_a_silent_host_is_unknown(simulate):

@@ -555,8 +555,9 @@ def print_upload_state(shell, path):
 
 
 @imitates(upload._APPEND_SCRIPT)
-def append_to_upload(shell, path, length):
-    content = _read(shell, f"{path}.part") + shell.stdin[: int(length)]
+def append_to_upload(shell, path, offset, length, codecs):
+    assert not codecs, "the simulated hosts are nearby"
+    content = _read(shell, f"{path}.part")[: int(offset)] + shell.stdin[: int(length)]
     shell.files[f"{path}.part"] = File(content, shell.cluster.now)
 
 

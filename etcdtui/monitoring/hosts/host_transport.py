@@ -25,7 +25,7 @@ from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.monitoring.hosts.probe_queue import ProbeQueue
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import Layout
-from etcdtui.remote.link import Link
+from etcdtui.remote.link import Link, LinkLoad
 from etcdtui.remote.ping import RESTART_TIMEOUT, Ping
 from etcdtui.remote.runner import CommandResult, LoginStatus, Runner, Stream
 from etcdtui.runtime import THREADED_RUNTIME, Flag, Runtime
@@ -62,6 +62,7 @@ class HostTransport:
         runtime: Runtime = THREADED_RUNTIME,
         logins: LoginStatus | None = None,
         check_api: Callable[[], None] = lambda: None,
+        load: LinkLoad | None = None,
     ) -> None:
         """Set up the transport. ``get_pod_name`` returns the name of the etcd pod on the host.
 
@@ -74,7 +75,7 @@ class HostTransport:
         self._runtime = runtime
         self.logins = logins
         self.probe_queue = ProbeQueue()
-        self.link = Link(self, lambda: self.host_read_layout.sudo, runtime)
+        self.link = Link(self, lambda: self.host_read_layout.sudo, runtime, load)
         self._active_method = AccessMethod.API if ssh is None else AccessMethod.SSH
         self._has_debug_pod = False
         self._etcd_pod_missing = False
@@ -161,7 +162,7 @@ class HostTransport:
         Raises the errors of ``Ping.ping``. If both methods fail, it raises the error that says more about the
         host.
         """
-        seconds = self._ping_any_method(timeout)
+        seconds = self._ping_any_method(timeout + self.link.allowance)
         self.link.record_round_trip(seconds)
         return seconds
 
@@ -235,6 +236,7 @@ class HostTransport:
         return self._choose_runner(argv).run(argv, timeout=timeout, stdin=stdin)
 
     def stream(self, argv: Sequence[str], *, timeout: float, bulk: bool = False) -> Stream:
+        timeout += self.link.allowance
         return self._choose_runner(argv).stream(argv, timeout=timeout, bulk=bulk)
 
     def reconnect(self) -> None:

@@ -16,6 +16,7 @@ from etcdtui.monitoring.hosts.connections import RunnerFactory, is_local
 from etcdtui.monitoring.hosts.discovery import is_loopback
 from etcdtui.monitoring.hosts.host_transport import ApiHostRunner, HostTransport
 from etcdtui.openshift import etcd_pod
+from etcdtui.remote.link import LinkLoad
 from etcdtui.remote.runner import LoginStatus
 
 if TYPE_CHECKING:
@@ -46,6 +47,7 @@ class TransportPool:
         self._transports: dict[str, HostTransport] = {}
         self._displaced: list[HostTransport] = []  # of merged hosts; they still have to be closed
         self._cleanup_started = False
+        self._load = LinkLoad()
 
     def add(self, host: ConfiguredHost) -> HostTransport:
         """Create the transport to a host with the access methods that the configuration allows.
@@ -80,6 +82,7 @@ class TransportPool:
             api,
             logins=logins,
             check_api=self._check_api,
+            load=self._load,
         )
         with self._lock:
             self._transports[host.name] = transport

@@ -15,6 +15,7 @@ from etcdtui.openshift.logs import api_requests, host_commands
 from etcdtui.openshift.logs.host_commands import LogStream, LogWindow
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.command_wrapping import wrap_to_exit_on_eof
+from etcdtui.remote.compression import compress_streams
 from etcdtui.remote.runner import Runner
 from etcdtui.text import sanitize
 
@@ -71,7 +72,8 @@ class HostLogTransport:
         )
 
     def _stream_lines(self, command: Sequence[str], *, bulk: bool) -> Generator[list[str], None, None]:
-        stream = self._runner.stream(wrap_to_exit_on_eof(command), timeout=START_TIMEOUT, bulk=bulk)
+        runner = compress_streams(self._runner) if bulk else self._runner
+        stream = runner.stream(wrap_to_exit_on_eof(command), timeout=START_TIMEOUT, bulk=bulk)
         splitter = LineSplitter()
         last_line = ""
         try:

@@ -34,6 +34,7 @@ from etcdtui.monitoring.watchers.late_read import LateRead
 from etcdtui.monitoring.watchers.member_metrics import MemberMetrics
 from etcdtui.monitoring.watchers.watcher import Watcher
 from etcdtui.remote.etcd_pipe import GatewayPipe
+from etcdtui.remote.link import Link, find_link
 
 RESPONSE_TIMEOUT = 1.0  # Seconds without a response after which a member counts as unresponsive.
 MAX_RESPONSE_TIMEOUT = 3.0  # The same for a member that has recently responded late, and so is merely slow.
@@ -59,6 +60,10 @@ class QueryHostFailed(EtcdTuiError):
     """The query host failed, so the state of the member itself is unknown."""
 
 
+def _limit_to_median(seconds: float | None, series: LatencySeries) -> float | None:
+    return None if seconds is None else min(seconds, series.percentile(0.5) or seconds)
+
+
 class EndpointWatcher(Watcher):
     """Polls one client URL. ``is_host_responding`` checks on the spot whether the query host responds."""
 
@@ -82,7 +87,8 @@ class EndpointWatcher(Watcher):
         self._late_read: LateRead | None = None  # a quorum read that is still pending
         self._generation = -1
         self._query_host_name = ""  # the query host of the current poll
-        self._timeout = RESPONSE_TIMEOUT
+        self._link: Link | None = None
+        self._member_timeout = RESPONSE_TIMEOUT
         self._unresponsive_since: float | None = None
         self._has_leader = True
         self._is_learner = False
@@ -93,6 +99,14 @@ class EndpointWatcher(Watcher):
         self._failed_routes: _Routes | None = None
         self._next_gateway_retry_at = 0.0  # monotonic
 
+    @property
+    def _link_allowance(self) -> float:
+        return self._link.allowance if self._link else 0.0
+
+    @property
+    def _timeout(self) -> float:
+        return self._member_timeout + self._link_allowance
+
     def switch_query_host(self) -> None:
         """Close the old pipe immediately and poll again, because the query host has changed."""
         self.release()
@@ -102,7 +116,7 @@ class EndpointWatcher(Watcher):
         """Query the member through its gateway, or with etcdctl if the gateway cannot be used."""
         query_host = self._selector.get_selected_host()
         self.period = GATEWAY_POLL_INTERVAL
-        self._query_host_name = query_host.host
+        self._query_host_name, self._link = query_host.host, find_link(query_host.runner)
         if query_host.generation != self._generation:  # the query host has changed, so start afresh
             self.release()
             self._generation = query_host.generation
@@ -288,7 +302,8 @@ class EndpointWatcher(Watcher):
         member_list: MemberList | None = None
         read_problem: Problem | None = None
         # For a member that seems slow, a ping goes first, to time a request that needs no disk.
-        diskless_requests = [gateway_api.make_ping_request()] if self._metrics.seems_slow else []
+        needs_ping = self._metrics.seems_slow and not self._link_allowance
+        diskless_requests = [gateway_api.make_ping_request()] if needs_ping else []
         try:
             for reply in pipe.send_requests([*diskless_requests, *requests], self._timeout):
                 index = reply.index - len(diskless_requests)
@@ -401,6 +416,11 @@ class EndpointWatcher(Watcher):
                 # The linearizable read queues behind the other requests, so it cannot be timed directly. It
                 # costs as much as a serializable read plus the wait for the quorum.
                 linearizable = serializable + quorum_wait_seconds
+        if self._link_allowance and (last := self.state.get_endpoint(self.url)):
+            # Behind our own transfer, a read shows that the member works, but not that it has become slower.
+            serializable = _limit_to_median(serializable, last.serializable)
+            linearizable = _limit_to_median(linearizable, last.linearizable)
+            is_measured = None in last.linearizable.samples  # an earlier failure must still age
         now = self.state.clock()
         self._metrics.record_read_latency(serializable)
 
@@ -470,7 +490,7 @@ class EndpointWatcher(Watcher):
 
     def _adapt_timeout(self, seconds: float) -> None:
         """Adapt the timeout to how long the latest response took."""
-        self._timeout = min(MAX_RESPONSE_TIMEOUT, max(RESPONSE_TIMEOUT, 2 * seconds))
+        self._member_timeout = min(MAX_RESPONSE_TIMEOUT, max(RESPONSE_TIMEOUT, 2 * seconds))
 
     def _is_query_host_current(self) -> bool:
         """Return whether the query host of this poll is still the selected one."""

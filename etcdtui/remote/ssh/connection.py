@@ -323,6 +323,7 @@ def _start_transport(
     transport.handshake_timeout = max(timeouts.banner, timeouts.channel)
     transport.auth_timeout = timeouts.login
     transport.channel_timeout = timeouts.channel
+    transport.use_compression(hop.compression)
     options = transport.get_security_options()
     options.ciphers = _put_preferred_first(FAST_CIPHERS, options.ciphers)
     options.key_types = _put_preferred_first(

@@ -52,7 +52,7 @@ KEYWORDS: dict[str, Support | Unsupported | LoginMethod] = {
         Support.HONOURED,
         """Hostname Port User AddressFamily BindAddress ConnectTimeout ProxyCommand ProxyJump IdentityFile
         IdentitiesOnly IdentityAgent CertificateFile UserKnownHostsFile GlobalKnownHostsFile HostKeyAlias
-        KnownHostsCommand RevokedHostKeys""",
+        KnownHostsCommand RevokedHostKeys Compression""",
     ),
     # etcdtui forwards nothing, and runs its own commands without a terminal.
     **_assign(
@@ -67,7 +67,7 @@ KEYWORDS: dict[str, Support | Unsupported | LoginMethod] = {
     **_assign(
         Support.HARMLESS,
         """FingerprintHash LogLevel LogVerbose SyslogFacility VisualHostKey WarnWeakCrypto VersionAddendum
-        ChannelTimeout Compression IPQoS RekeyLimit ServerAliveCountMax ServerAliveInterval TCPKeepAlive
+        ChannelTimeout IPQoS RekeyLimit ServerAliveCountMax ServerAliveInterval TCPKeepAlive
         AddKeysToAgent HashKnownHosts UpdateHostKeys AppleMultipath""",
     ),
     # These only adjust a keyword that is named below.

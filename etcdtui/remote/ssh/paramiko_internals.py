@@ -7,6 +7,7 @@ import socket
 import subprocess
 import threading
 import time
+import zlib
 from collections import deque
 from collections.abc import Callable
 from contextlib import suppress
@@ -22,7 +23,24 @@ from paramiko.transport import _active_threads  # type: ignore[attr-defined]
 # paramiko rekeys every 512 MiB by default and can deadlock if that coincides with a channel's end; this is
 # OpenSSH's own limit for AES.
 REKEY_BYTES = 2**36
+MAX_PACKET_BYTES = 256 << 10  # as in OpenSSH
 _LOGIN_REPLIES = (common.MSG_USERAUTH_SUCCESS, common.MSG_USERAUTH_FAILURE, common.MSG_USERAUTH_PK_OK)
+
+
+class BoundedDecompressor:
+    """Takes the place of paramiko's, which lets a packet grow a thousandfold."""
+
+    def __init__(self) -> None:
+        self._zlib = zlib.decompressobj()
+
+    def __call__(self, data: bytes) -> bytes:
+        try:
+            packet = self._zlib.decompress(data, MAX_PACKET_BYTES + 1)
+        except zlib.error as error:
+            raise paramiko.SSHException("a compressed packet is damaged") from error
+        if len(packet) > MAX_PACKET_BYTES or self._zlib.eof:
+            raise paramiko.SSHException("a compressed packet has an invalid length")
+        return packet
 
 
 class PatchedTransport(paramiko.Transport):
@@ -33,11 +51,16 @@ class PatchedTransport(paramiko.Transport):
     """
 
     _kex_info: dict[str, type]
+    _compression_info: dict[str, tuple[type | None, type | None]]
 
     def __init__(self, sock: socket.socket | paramiko.Channel, request_certificate: bool) -> None:
         super().__init__(sock)
         self._request_certificate = request_certificate
         self.packetizer.REKEY_BYTES = REKEY_BYTES
+        self._compression_info = {
+            name: (compressor, BoundedDecompressor if compressor else None)
+            for name, (compressor, _) in self._compression_info.items()
+        }
         # paramiko knows this exchange only by its old name, which hardened servers leave out.
         if curve25519 := self._kex_info.get("curve25519-sha256@libssh.org"):
             self._kex_info = {**self._kex_info, "curve25519-sha256": curve25519}

@@ -28,6 +28,7 @@ RETRY_DELAYS = (1.0, 2.0, 4.0, 8.0, 15.0)
 AUTH_FAILURE_DELAY = 120.0
 """Seconds to wait after a refused login, because repeated failures can get an address banned."""
 MAX_PARALLEL_LOGINS = 3  # three hosts together stay below the default MaxStartups of a jump host
+MAX_TRANSFER_CONNECTIONS = 2
 SLOW_LOGIN_SECONDS = 1.0  # a shorter login is not reported, and extends no timeout
 
 log = logging.getLogger(__name__)
@@ -95,9 +96,13 @@ class ConnectionPool:
                 self._close_unusable_connections()
                 now = time.monotonic()
                 connection_limit = self._max_connections * SshConnection.capacity // self._session_limit
+                # Transfers come on top, so that none has to share a connection with the polls.
+                transfer_count = exclusive + sum(other.capacity == 1 for other in self._connections)
+                connection_limit += min(transfer_count, MAX_TRANSFER_CONNECTIONS)
                 is_pool_full = len(self._connections) + self._attempt_count >= connection_limit
                 can_add_connection = self._attempt_count > 0 or (not is_pool_full and now >= self._retry_at)
-                needs_unused_connection = exclusive and can_add_connection
+                has_unused = any(other.is_alive and not other.open_channels for other in self._connections)
+                needs_unused_connection = exclusive and (can_add_connection or has_unused)
                 for connection in self._connections:
                     channel_limit = (
                         1 if needs_unused_connection else min(connection.capacity, self._session_limit)

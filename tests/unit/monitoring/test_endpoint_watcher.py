@@ -21,6 +21,7 @@ from etcdtui.monitoring.watchers import endpoint_watcher
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.monitoring.watchers.late_read import LATE_READ_TIMEOUT, LateRead
 from etcdtui.remote.etcd_pipe import GatewayPipe, PipeResponse
+from etcdtui.remote.link import Link, LinkLoad
 from etcdtui.remote.runner import Runner, Stream
 from tests.support.clusters.views import NOW
 from tests.support.recorded_output import load_recording
@@ -84,6 +85,19 @@ def test_local_clock_jump_does_not_affect_the_metrics_window():
     (endpoint,) = state.view().endpoints
     assert endpoint.metrics.value is not None
     assert endpoint.metrics.value.window is not None and 0 < endpoint.metrics.value.window < 60
+
+
+def test_read_behind_a_transfer_to_another_host_gets_more_time_and_is_not_sampled():
+    state, load = make_single_endpoint_state(), LinkLoad()
+    watcher = EndpointWatcher(URL, state, QueryHostSelector(state, lambda: None), lambda *_: None, bool)
+    watcher._link = Link(DelayedStream(), tuple, load=load)
+    watcher._record_read_times("m1", 0.002, 0.002, None)
+    Link(DelayedStream(), tuple, load=load).record_traffic()
+    watcher._record_read_times("m1", 0.5, 0.25, None)
+    assert watcher._timeout == 6.0 and state.get_endpoint(URL).reads.value.linearizable == 0.004
+    load.busy_until = 0.0
+    watcher._record_read_times("m1", 0.25, 0.25, None)
+    assert watcher._timeout == 1.0 and state.get_endpoint(URL).linearizable.samples == (0.004, 0.5)
 
 
 class TestLateRead:
@@ -196,7 +210,7 @@ class BusyPipe:
 
 def make_selector():
     access = SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
-    query_host = SimpleNamespace(host="m1", generation=1, access=access)
+    query_host = SimpleNamespace(host="m1", runner=None, generation=1, access=access)
     return cast(
         Any,
         SimpleNamespace(
