@@ -41,7 +41,7 @@ POOLS_PATH = "/apis/machineconfiguration.openshift.io/v1/machineconfigpools"
 INFRASTRUCTURE_PATH = "/apis/config.openshift.io/v1/infrastructures/cluster"
 
 
-_CONTROL_PLANE_LABELS = tuple(
+CONTROL_PLANE_LABELS = tuple(
     f"node-role.kubernetes.io/{role}" for role in ("master", "control-plane", "arbiter")
 )
 _CONTROL_PLANE_POOLS = ("master", "arbiter")
@@ -183,7 +183,7 @@ def parse_nodes(items: Iterable[Any]) -> tuple[NodeFacts, ...]:
     for node in _get_items(items):
         meta = dict_at(node, "metadata")
         name = text_at(meta, "name")
-        if name and any(label in dict_at(meta, "labels") for label in _CONTROL_PLANE_LABELS):
+        if name and any(label in dict_at(meta, "labels") for label in CONTROL_PLANE_LABELS):
             nodes.append(_parse_node(node, name))
     return tuple(sorted(nodes, key=lambda facts: facts.name))
 

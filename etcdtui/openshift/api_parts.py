@@ -8,13 +8,14 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui.errors import NotFound
-from etcdtui.model.cluster.platform_facts import ApiPart, EtcdOperatorFacts, PlatformFacts
+from etcdtui.model.cluster.api_needs import ApiNeeds
+from etcdtui.model.cluster.platform_facts import ApiPart, EtcdOperatorFacts, PartialLists, PlatformFacts
 from etcdtui.model.sources.readings import Reading
-from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 from etcdtui.openshift import api_objects, machine_api, operator_activity
 from etcdtui.openshift.json_values import dict_at
+from etcdtui.openshift.node_lists import GetList, NodeList, fetch_nodes
 
-GetList = Callable[..., Iterable[Any]]
 Get = Callable[[str], Any]
 PartReadings = Mapping[ApiPart, Reading[Any]]
 
@@ -32,11 +33,20 @@ def can_read_part(part: ApiPart, readings: PartReadings) -> bool:
     return part is not ApiPart.REVISION_VOTERS or (operator.read_at is not None and operator.problem is None)
 
 
-def read_part(part: ApiPart, get_list: GetList, get: Get, readings: PartReadings) -> Any:
-    """Return the value for the part's reading. Raises the error of its request, except for NotFound."""
+def read_part(
+    part: ApiPart, get_list: GetList, get: Get, readings: PartReadings, needs: ApiNeeds | None = None
+) -> Any:
+    """Return the value for the part's reading. Raises the error of its request, except for NotFound.
+
+    Without ``needs``, long lists are read in full.
+    """
     match part:
         case ApiPart.NODES:
-            return api_objects.split_nodes_by_role(get_list(api_objects.NODES_PATH))
+            if needs is None:
+                return NodeList(*api_objects.split_nodes_by_role(get_list(api_objects.NODES_PATH)))
+            last = readings.get(part, Reading()).value
+            is_large = last is not None and last.searched_names is not None
+            return fetch_nodes(get_list, needs.node_names, is_large=is_large)
         case ApiPart.ETCD_OPERATOR:
             return _get_if_present(get, api_objects.ETCD_PATH, api_objects.parse_etcd_operator)
         case ApiPart.PODS:
@@ -56,7 +66,9 @@ def read_part(part: ApiPart, get_list: GetList, get: Get, readings: PartReadings
         case ApiPart.CSR_NODES:
             from etcdtui.openshift.csrs import list_pending_kubelet_requests  # slow to import
 
-            return list_pending_kubelet_requests(get_list)
+            return list_pending_kubelet_requests(
+                get_list, may_sample=needs is not None and not needs.all_csrs
+            )
         case ApiPart.REVISION_VOTERS:
             return _read_revision_voters(get, readings[ApiPart.ETCD_OPERATOR].value)
         case ApiPart.ENDPOINTS:
@@ -66,23 +78,6 @@ def read_part(part: ApiPart, get_list: GetList, get: Get, readings: PartReadings
             return _get_if_present(get, path, operator_activity.parse_lease_renewal_time)
         case ApiPart.TOPOLOGY:
             return _get_if_present(get, api_objects.INFRASTRUCTURE_PATH, api_objects.parse_topology) or None
-
-
-def list_first_requests() -> list[tuple[str, Sequence[tuple[str, str]] | None]]:
-    """Return the path of each sequence's first request, with its query if it is for a list."""
-    requests: list[tuple[str, Sequence[tuple[str, str]] | None]] = []
-
-    def record_list(path: str, query: Sequence[tuple[str, str]] = ()) -> Iterable[Any]:
-        requests.append((path, query))
-        return ()
-
-    def record_object(path: str) -> Any:
-        requests.append((path, None))
-        raise NotFound(path)
-
-    for part, *_ in READ_SEQUENCES:
-        read_part(part, record_list, record_object, {})
-    return requests
 
 
 def _get_if_present(get: Get, path: str, parse: Callable[[Any], Any]) -> Any:
@@ -115,22 +110,31 @@ def combine_parts(readings: PartReadings, now: float, *, authenticated: bool = T
     readings[ApiPart.REVISION_VOTERS] = _get_latest_voters(readings)
     parts = {part: _get_last_value(part, reading, now) for part, reading in readings.items()}
     machines = get_seen(parts[ApiPart.MACHINES], ())
-    nodes, other_nodes = get_seen(parts[ApiPart.NODES], (parts[ApiPart.NODES],) * 2)
+    node_list = parts[ApiPart.NODES]
+    nodes, other_nodes, searched_nodes = get_seen(node_list, (node_list, node_list, None))
     if not isinstance(nodes, Unknown):
         parts[ApiPart.NODES] = api_objects.mark_deleted_nodes(nodes, machines)
     if machines:
         parts[ApiPart.MACHINES] = api_objects.describe_machines(machines, get_seen(nodes, ()))
     if not isinstance(parts[ApiPart.REVISION_VOTERS], Unknown):
         _, parts[ApiPart.REVISION_VOTERS] = parts[ApiPart.REVISION_VOTERS]
-    requests = get_seen(parts[ApiPart.CSR_NODES], ())
+    requests = get_seen(parts[ApiPart.CSR_NODES], None)
     facts = PlatformFacts.from_parts(
-        parts, other_nodes=other_nodes, authenticated=authenticated, readings=readings
+        parts,
+        other_nodes=other_nodes,
+        searched_nodes=searched_nodes,
+        authenticated=authenticated,
+        readings=readings,
     )
-    if not requests:
+    if requests is None:
         return facts
     from etcdtui.openshift.csrs import select_csr_nodes  # slow to import
 
-    return replace(facts, csr_nodes=select_csr_nodes(requests, facts, now))
+    csr_nodes = select_csr_nodes(requests.items, facts, now)
+    if requests.is_sample:
+        unread = Unknown(ApiPart.CSR_NODES.subject, UnknownReason.NOT_NEEDED)
+        return replace(facts, csr_nodes=unread, partial=PartialLists(csr_nodes=csr_nodes))
+    return replace(facts, csr_nodes=csr_nodes)
 
 
 def _get_latest_voters(readings: PartReadings) -> Reading[Any]:

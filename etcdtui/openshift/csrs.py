@@ -32,6 +32,7 @@ CLIENT_SIGNER = "kubernetes.io/kube-apiserver-client-kubelet"
 SERVING_SIGNER = "kubernetes.io/kubelet-serving"
 BOOTSTRAPPER = "system:serviceaccount:openshift-machine-config-operator:node-bootstrapper"
 AUTO_APPROVAL_SECONDS = 600.0  # new workers' requests are approved within this time
+SAMPLE_SIZE = 100  # requests
 
 _NODE_USER_PREFIX, _NODES_GROUP = "system:node:", "system:nodes"
 _USAGE_BY_SIGNER = {CLIENT_SIGNER: "client auth", SERVING_SIGNER: "server auth"}
@@ -104,6 +105,12 @@ class CertificateRequest:
         return f"{headline}{names}{validity}{created}. It is {self.state}."
 
 
+@dataclass(frozen=True, slots=True)
+class PendingRequests:
+    items: tuple[Mapping[str, Any], ...] = ()
+    is_sample: bool = False  # there may be others
+
+
 def parse_csr(document: Mapping[str, Any]) -> CertificateRequest | None:
     """Parse a certificate signing request. Return None for an object without a name."""
     meta, spec, status = (dict_at(document, key) for key in ("metadata", "spec", "status"))
@@ -145,17 +152,25 @@ def parse_csrs(items: Iterable[Any]) -> tuple[CertificateRequest, ...]:
     )
 
 
-def list_pending_kubelet_requests(get_list: Callable[[str], Iterable[Any]]) -> tuple[Mapping[str, Any], ...]:
-    """Return the requests of kubelets that await approval. Raises the API's errors, except for NotFound."""
+def list_pending_kubelet_requests(
+    get_list: Callable[..., Iterable[Any]], *, may_sample: bool = False
+) -> PendingRequests:
+    """Return the requests of kubelets that await approval. Raises the API's errors, except for NotFound.
+
+    The server cannot select them. Their names are random, so the first page of a long list is a sample.
+    """
+    query = (("limit", str(SAMPLE_SIZE)),) if may_sample else ()
     for path in (V1_PATH, V1BETA1_PATH):
         with suppress(NotFound):
-            return tuple(
+            items = list(map(dict_at, get_list(path, query)))
+            pending = tuple(
                 item
-                for item in map(dict_at, get_list(path))
+                for item in items
                 if text_at(item, "spec", "signerName") in _USAGE_BY_SIGNER
                 and _parse_state(dict_at(item, "status")) == CsrState.PENDING
             )
-    return ()
+            return PendingRequests(pending, is_sample=may_sample and len(items) >= SAMPLE_SIZE)
+    return PendingRequests()
 
 
 def select_csr_nodes(

@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.reports.incident import Incident
 
 CLOSE_TIMEOUT = 5.0  # seconds to delete debug pods on exit; the next start deletes the rest
-MAX_PLAN_API_AGE_SECONDS = 10.0  # through a host, the API is read less often than that
+MAX_PLAN_API_AGE_SECONDS = 10.0  # large parts, and all through a host, are read less often than that
 FIRST_POLL_TIMEOUT = 10.0  # seconds after startup during which a plan waits for all sources
 
 
@@ -58,7 +58,9 @@ class Operations(RestoreOperations):
         if remaining_seconds > 0 and not is_view_complete(view):
             view = cluster.wait(is_view_complete, remaining_seconds)
         view = self._wait_out_election(view)
-        if view.api_route.host and (view.api.age(view.now) or 0.0) > MAX_PLAN_API_AGE_SECONDS:
+        readings = (view.api, *(part for part in view.last_platform.readings.values() if not part.problem))
+        is_old = any((reading.age(view.now) or 0.0) > MAX_PLAN_API_AGE_SECONDS for reading in readings)
+        if is_old and (view.api_route.host or view.api_gap is None):
             fresh = cluster.refresh_view(FIRST_POLL_TIMEOUT)
             view = replace(view, api=fresh.api, api_route=fresh.api_route)
         if restore_to_undo:

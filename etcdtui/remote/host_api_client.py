@@ -22,6 +22,7 @@ from etcdtui.errors import (
     TlsFailed,
     Unreachable,
 )
+from etcdtui.etcd.gzip_body import unpack_if_gzip
 from etcdtui.guidance.current_hints import format_help_command
 from etcdtui.model.cluster.probes.api_server import ETCD_HEALTH_PATH
 from etcdtui.openshift import host_oc
@@ -55,7 +56,7 @@ _ERRORS_BEFORE_COMMAND = (ConnectionRefused, NameNotResolved, AuthFailed, HostKe
 class HostApiClient(BaseApiClient):
     """Raises the same errors as the direct client. A failure of the runner is an outage: Unreachable."""
 
-    list_page_size = 100  # a runner takes 8 MB of output, and a Node may have 30 kB
+    list_page_size = 250  # a runner takes 8 MB of output, and a Node may have 30 kB without gzip
 
     def __init__(
         self, runner: Runner, layout: Layout, log: WriteLog | None = None, *, read_only: bool = False
@@ -140,9 +141,10 @@ class HostApiClient(BaseApiClient):
         rounds = math.ceil(len(urls) / host_oc.PARALLEL_READS)
         try:
             result = self._runner.run(argv, timeout=rounds * seconds + COMMAND_MARGIN_SECONDS)
+            output = unpack_if_gzip(result.stdout)
         except EtcdTuiError as error:
             raise self._make_outage_error(error.message, error.hint) from error
-        answers = host_oc.parse_answers(result.stdout, marker)
+        answers = host_oc.parse_answers(output, marker)
         if len(answers) != len(urls):
             raise self._make_outage_error(f"{result.reason}.")
         return answers

@@ -9,10 +9,12 @@ from types import SimpleNamespace
 import pytest
 
 from etcdtui import errors
+from etcdtui.etcd.gzip_body import unpack_if_gzip
 from etcdtui.lab.paths import LOOPBACK, find_free_ports
+from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.monitoring.api_reader import ApiReadings
 from etcdtui.monitoring.command_log import CommandLog, LoggedRunner
 from etcdtui.openshift.api_identity import FIELD_MANAGER
-from etcdtui.openshift.api_parts import list_first_requests
 from etcdtui.openshift.operators import SECRETS_PATH, build_secret_path
 from etcdtui.openshift.paths import Layout
 from etcdtui.remote.host_api_client import HostApiClient
@@ -42,7 +44,7 @@ class RecordingRunner(LocalRunner):
 
     def run(self, argv, **options):
         result = super().run(argv, **options)
-        self.output += result.stdout + result.stderr
+        self.output += unpack_if_gzip(result.stdout) + result.stderr
         return result
 
 
@@ -91,7 +93,7 @@ def test_cluster_information_takes_one_command_and_equals_that_of_the_direct_cli
     direct = ApiClient(str(host.kubeconfig))
     direct.load()
     host.api.require_ready()
-    host.api.prefetch(list_first_requests())
+    host.api.prefetch(ApiReadings(lambda: 0.0).list_first_requests(ApiPart))
     facts = read_platform_facts(host.api.get_list, host.api.get)
     assert facts == read_platform_facts(direct.get_list, direct.get) and facts.version
     assert len(host.log.records()) == 2

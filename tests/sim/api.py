@@ -13,10 +13,8 @@ from etcdtui.lab.api.selectors import matches_selectors
 from etcdtui.lab.metadata import format_timestamp
 from etcdtui.lab.object_changes import apply_merge_patch
 from etcdtui.lab.object_store import (
-    BARE_METAL_HOSTS,
     CSRS,
     HOST_SECRETS,
-    MACHINES,
     LabApiError,
     make_already_exists_error,
 )
@@ -326,8 +324,11 @@ class ApiReader:
         if resource == "clusteroperators":
             return self._list_operators()
         items = self._cluster.api.read_list(resource, self.host)
-        if query and resource in (MACHINES, BARE_METAL_HOSTS, HOST_SECRETS):  # others lack their labels
-            return [item for item in items if matches_selectors(item, dict(query))]
+        options = dict(query)
+        if options.keys() & {"labelSelector", "fieldSelector"}:
+            items = [item for item in items if matches_selectors(item, options)]
+        if "limit" in options and len(items) > int(options["limit"]):
+            return sorted(items, key=lambda item: item["metadata"]["name"])[: int(options["limit"])]
         return items
 
     def _list_operators(self):

@@ -9,6 +9,7 @@ import json
 from urllib.parse import parse_qsl, urlsplit
 
 from etcdtui import errors
+from etcdtui.lab.api.selectors import select_page
 from etcdtui.lab.object_store import LabApiError
 from etcdtui.openshift.host_oc import NOT_STARTED_EXIT_CODE
 from etcdtui.shell import load_script
@@ -57,8 +58,9 @@ class HostApiServer(HostApiReader, ApiClient):
             return self.get_text(path, query)
         if not is_collection(path):
             return json.dumps(self.get(path))
-        query.pop("limit", None)
-        return json.dumps({"metadata": {}, "items": self.get_list(path, tuple(query.items()))})
+        paging = {key: query.pop(key) for key in ("limit", "continue") if key in query}
+        items, metadata = select_page(self.get_list(path, tuple(query.items())), paging)
+        return json.dumps({"metadata": metadata, "items": items})
 
     def _time_out(self, seconds):
         self._cluster.scheduler.wait(seconds)

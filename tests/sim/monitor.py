@@ -15,8 +15,9 @@ from itertools import permutations
 from etcdtui.errors import ConfigError, EtcdTuiError, Unreachable
 from etcdtui.etcd.cluster_version import CLUSTER_VERSION_KEY, parse_value
 from etcdtui.etcd.commands import ClientAccess
-from etcdtui.lab.object_store import NODES
+from etcdtui.lab.object_store import CSRS, NODES
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.api_needs import ApiNeeds
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey, PeerPortCheck, UnlistedEndpoint
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.nodes import find_member_node
@@ -38,10 +39,12 @@ from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.host_transport import HostTransport
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.quorum_recheck import OBSERVATION_SECONDS
-from etcdtui.monitoring.watchers.api_watcher import FACTS_INTERVAL, HOST_FACTS_INTERVAL
+from etcdtui.monitoring.watchers.api_watcher import FACTS_INTERVAL, HOST_FACTS_INTERVAL, MAX_READ_ROUNDS
 from etcdtui.monitoring.watchers.backup_watchers import BackupWatchers
 from etcdtui.openshift import etcd_pod
+from etcdtui.openshift.csrs import SAMPLE_SIZE
 from etcdtui.openshift.host.host_output import HostAccess
+from etcdtui.openshift.node_lists import MIN_NODES_TO_SELECT
 from etcdtui.procedures.engine.locking.leftover_locks import explain_lock
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.takeover.recorded_changes import add_recorded_changes
@@ -276,9 +279,22 @@ class Monitor:
             self._state.record_api_failure(make_problem(error))
 
     def _read_parts(self, reader):
-        cluster = self._cluster
         if error := reader.find_error():
             raise error
+        for _ in range(MAX_READ_ROUNDS):
+            self._read_parts_once(reader, self._find_api_needs())
+            if not self._find_api_needs().list_unmet_parts(self._api_facts):
+                break
+
+    def _find_api_needs(self):
+        """A view is costly, and short lists are read in full whatever is needed."""
+        store = self._cluster.store
+        is_short = len(store.get_all(NODES)) < MIN_NODES_TO_SELECT and len(store.get_all(CSRS)) < SAMPLE_SIZE
+        was_selected = self._api_facts is not None and self._api_facts.searched_nodes is not None
+        return ApiNeeds() if is_short and not was_selected else self._state.view().api_needs
+
+    def _read_parts_once(self, reader, needs):
+        cluster = self._cluster
         if reader.host is None:
             self._identity.check_login(reader)
         # Parsing takes most of a simulation's time, so it is skipped if nothing has changed.
@@ -287,12 +303,13 @@ class Monitor:
             {**cluster.api.errors},
             {**cluster.operators.other_conditions},
             reader.host,
+            needs,
         )
         if source != self._api_source:
             get_list, get = reader.get_list, reader.get
             if reader.host is None:
                 get_list, get = partial(self._get_with_login, get_list), partial(self._get_with_login, get)
-            failures = [self._api_readings.read(part, get_list, get) for part in ApiPart]
+            failures = [self._api_readings.read(part, get_list, get, needs) for part in ApiPart]
             if all(
                 error or part is ApiPart.REVISION_VOTERS
                 for part, error in zip(ApiPart, failures, strict=True)

@@ -1,4 +1,4 @@
-"""Label and field selectors of list requests."""
+"""Label and field selectors of list requests, and their pages."""
 
 from __future__ import annotations
 
@@ -21,11 +21,25 @@ def matches_selectors(item: Document, query: dict[str, str]) -> bool:
     for term in filter(None, query.get("fieldSelector", "").split(",")):
         path, _, expected = term.replace("==", "=").partition("=")
         value: Any = item
-        for part in path.split("."):
+        for part in path.removesuffix("!").split("."):
             value = value.get(part, "") if isinstance(value, dict) else ""
-        if str(value) != expected:
+        if (str(value) == expected) == path.endswith("!"):
             return False
     return True
+
+
+def select_page(items: list[Document], query: dict[str, str]) -> tuple[list[Document], dict[str, str]]:
+    """Return the requested page, and the list's metadata that leads to the next. A cache ignores limits."""
+    limit = int(query["limit"]) if query.get("limit", "").isdecimal() else 0
+    after = query.get("continue", "")
+    if not limit or query.get("resourceVersion") == "0" or (len(items) <= limit and not after):
+        return items, {}
+    rest = sorted((item for item in items if _get_name(item) > after), key=_get_name)
+    return rest[:limit], {"continue": _get_name(rest[limit - 1])} if len(rest) > limit else {}
+
+
+def _get_name(item: Document) -> str:
+    return str(item["metadata"]["name"])
 
 
 def _matches_label_term(labels: dict[str, str], term: str) -> bool:

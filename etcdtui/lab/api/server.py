@@ -35,7 +35,7 @@ from etcdtui.lab.api.objects import LabObjects
 from etcdtui.lab.api.rbac import LabAccount
 from etcdtui.lab.api.resources import RESOURCES_BY_PATH, ServedResource
 from etcdtui.lab.api.samples import SampleTarget
-from etcdtui.lab.api.selectors import matches_selectors
+from etcdtui.lab.api.selectors import matches_selectors, select_page
 from etcdtui.lab.api.watches import WatchManager
 from etcdtui.lab.metadata import Document
 from etcdtui.lab.object_store import (
@@ -327,15 +327,13 @@ class _ApiRequestHandler(http.server.BaseHTTPRequestHandler):
             type_fields = (
                 {"kind": resource.kind, "apiVersion": resource.version} if resource.is_custom else {}
             )
+            selected = [item for item in resource.list_objects(objects) if matches_selectors(item, query)]
+            items, paging = select_page(selected, query)
             document = {
                 "kind": f"{resource.kind}List",
                 "apiVersion": resource.version,
-                "metadata": {"resourceVersion": objects.store.version},
-                "items": [
-                    {**type_fields, **item}
-                    for item in resource.list_objects(objects)
-                    if matches_selectors(item, query)
-                ],
+                "metadata": {"resourceVersion": objects.store.version, **paging},
+                "items": [{**type_fields, **item} for item in items],
             }
         self._send_json(HTTPStatus.OK, document)
 

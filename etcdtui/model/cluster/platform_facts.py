@@ -22,7 +22,7 @@ from etcdtui.model.cluster.platform import (
     PoolFacts,
 )
 from etcdtui.model.sources.readings import Reading
-from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 
 
 class ApiPart(StrEnum):
@@ -87,7 +87,7 @@ class VersionFacts:
 
 @dataclass(frozen=True, slots=True)
 class PartialLists:
-    """What saved files hold of lists that are unknown as a whole. The names are those of the parts."""
+    """What was seen of lists that are unknown as a whole. The names are those of the parts."""
 
     operators: tuple[OperatorFacts, ...] = ()
     pools: tuple[PoolFacts, ...] = ()
@@ -117,6 +117,8 @@ class PlatformFacts:
     # When each part was last read, and its problem since. A part without an entry is as old as the whole.
     readings: Mapping[ApiPart, Reading[Any]] = field(default_factory=dict, compare=False, repr=False)
     partial: PartialLists = PartialLists()
+    # In a large cluster, ``other_nodes`` has only those of these names. None if it has all.
+    searched_nodes: frozenset[str] | None = None
 
     @classmethod
     def from_parts(cls, parts: Mapping[ApiPart, Any], **other_fields: Any) -> PlatformFacts:
@@ -137,9 +139,15 @@ class PlatformFacts:
         return isinstance(getattr(self, part.name.lower()), Unknown)
 
     def _is_needed(self, part: ApiPart) -> bool:
+        if part is ApiPart.CSR_NODES:
+            return not self.are_csrs_sampled
         if part is ApiPart.ENDPOINTS:
             return self.is_operator_disconnected
         return part is not ApiPart.MACHINE_SET or self._may_lack_machine
+
+    @property
+    def are_csrs_sampled(self) -> bool:
+        return isinstance(self.csr_nodes, Unknown) and self.csr_nodes.reason is UnknownReason.NOT_NEEDED
 
     @property
     def is_operator_disconnected(self) -> bool:
@@ -241,7 +249,10 @@ class PlatformFacts:
         if isinstance(self.nodes, Unknown):
             return self.nodes
         nodes = (*self.nodes, *get_seen(self.other_nodes, ()))
-        return next((node for node in nodes if node.name == name), None)
+        node = next((node for node in nodes if node.name == name), None)
+        if node is None and name and self.searched_nodes is not None and name not in self.searched_nodes:
+            return Unknown("the worker nodes", UnknownReason.NOT_NEEDED)
+        return node
 
     def find_machine(self, name: str) -> MachineFacts | Unknown | None:
         """Return the node's current Machine. An old one may still name the same node."""

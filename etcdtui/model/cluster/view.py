@@ -17,6 +17,7 @@ from etcdtui.model.backups.listing import WRITE_IDLE_SECONDS
 from etcdtui.model.backups.locations import Backup, BackupCopy, Location, LocationKind, LocationView
 from etcdtui.model.backups.time_taken import HostClock
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.api_needs import ApiNeeds, find_api_needs
 from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.model.cluster.identity_key import IdentityKey, cache_per_view
 from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
@@ -269,7 +270,19 @@ class ClusterView:
             part: reading.find_gap(part.subject, self.now, self.api_max_age)
             for part, reading in facts.readings.items()
         }
+        if facts.searched_nodes is not None or facts.are_csrs_sampled:
+            for part in self.api_needs.list_unmet_parts(facts):
+                if gaps.get(part) is None:
+                    gaps[part] = Unknown(part.subject, UnknownReason.PENDING)
         return facts.without_parts({part: gap for part, gap in gaps.items() if gap is not None})
+
+    @property
+    def api_needs(self) -> ApiNeeds:
+        names = [host.node for host in self.hosts]
+        for lock in filter(None, map(self.recall_lock, self.hosts)):
+            names += (*lock.progress.keep_off, *(lock.progress.changed_nodes or ()))
+        members = self.members.value.members if self.members.value else ()
+        return find_api_needs(self.last_platform, [member.name for member in members if member.listed], names)
 
     @property
     @cache_per_view

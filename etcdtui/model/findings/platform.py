@@ -257,11 +257,12 @@ def check_shared_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 def check_certificate_requests(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report pending kubelet certificate requests. A rebuilt node cannot join until they are approved."""
     if csr_nodes := view.platform.seen_csr_nodes:
+        qualifier = "At least " if view.platform.are_csrs_sampled else ""
         yield Finding(
             FindingCode.CSRS_PENDING,
             "csrs",
             Severity.WARNING,
-            f"{text.format_count(len(csr_nodes), 'certificate request')} pending.",
+            f"{qualifier}{text.format_count(len(csr_nodes), 'certificate request')} pending.",
             make_rows(
                 "Note",
                 "A node joins when its CSRs are approved: first the client, then the serving certificate.",

@@ -27,6 +27,7 @@ class UnknownReason(StrEnum):
     FORBIDDEN = "forbidden"
     NOT_CONFIGURED = "not-configured"
     NOT_SAVED = "not-saved"
+    NOT_NEEDED = "not-needed"
 
 
 _PHRASE_BY_REASON = {
@@ -36,6 +37,7 @@ _PHRASE_BY_REASON = {
     UnknownReason.FORBIDDEN: "not permitted with this login",
     UnknownReason.NOT_CONFIGURED: "not configured",
     UnknownReason.NOT_SAVED: "not in the saved files",
+    UnknownReason.NOT_NEEDED: "not read in a cluster of this size",
 }
 
 

@@ -100,6 +100,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(RunProgress, "changed_nodes", None),
         Added(RunProgress, "awaits_members", False),
         Added(HostInspection, "disk_contents", None),
+        Added(PlatformFacts, "searched_nodes", None),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

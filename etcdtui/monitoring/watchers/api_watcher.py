@@ -2,16 +2,23 @@
 
 from __future__ import annotations
 
+import json
+import math
 import threading
 import time
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from functools import partial
+from itertools import chain
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.errors import AuthFailed, ClusterMismatch, EtcdTuiError, Forbidden, NotFound, TimedOut
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.api_needs import ApiNeeds
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown
 from etcdtui.monitoring.api_reader import ApiReadings
 from etcdtui.monitoring.api_router import ApiRouter, is_route_failure
@@ -19,8 +26,9 @@ from etcdtui.monitoring.cluster_state import ClusterState
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.monitoring.readiness import has_lost_quorum
 from etcdtui.monitoring.watchers.watcher import Watcher
-from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
-from etcdtui.openshift.api_parts import READ_SEQUENCES, list_first_requests
+from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.api_parts import READ_SEQUENCES
+from etcdtui.openshift.node_lists import fetch_cached_nodes
 from etcdtui.parallel import BackgroundCall, Failure, Timeout
 from etcdtui.remote.host_api_client import HostApiClient
 from etcdtui.remote.kubernetes.api_errors import AnonymousForbidden
@@ -29,6 +37,8 @@ if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api_client import ApiClient
 
 FACTS_INTERVAL = 10.0  # seconds
+# While etcd is healthy, a part of this size is read just often enough to stay current.
+LARGE_PART_BYTES, LARGE_PART_INTERVAL = 30_000, 25.0
 # Through a host, each request starts oc there. After a failure, it is one request for each host.
 HOST_FACTS_INTERVAL, HOST_RETRY_INTERVAL = 30.0, 10.0
 LOGIN_RETRY_INTERVAL = 5.0  # while a host stands in
@@ -39,11 +49,11 @@ PROMPT_ANSWER_SECONDS = 0.5
 ONE_CONNECTION_SECONDS = 0.25
 # A poll waits this long for a part. One that takes longer must not let the others become outdated.
 PARTS_TIMEOUT = 25.0
-# Served from the API server's cache, so it does not depend on etcd.
-FROM_CACHE_QUERY = (("resourceVersion", "0"),)
+MAX_READ_ROUNDS = 3  # the Nodes may call for all certificate requests, and those for another Node
 # The delay between two logins doubles after each failure.
 INITIAL_LOGIN_BACKOFF_SECONDS, MAX_LOGIN_BACKOFF_SECONDS = 5.0, 120.0
-_ORDERED_PARTS = tuple(part for sequence in READ_SEQUENCES for part in sequence)
+
+Sequences = Sequence[tuple[ApiPart, ...]]
 
 
 class ApiWatcher(Watcher):
@@ -73,7 +83,10 @@ class ApiWatcher(Watcher):
         self._login_problem: EtcdTuiError | None = None
         self._login_backoff, self._next_login_at = INITIAL_LOGIN_BACKOFF_SECONDS, 0.0
         self._is_healthy = self._has_listed_nodes = False
-        self._next_facts_at = 0.0
+        self._asked_at: dict[ApiPart, float] = {}  # monotonic
+        self._sizes: dict[ApiPart, int] = {}  # of the last answers, in bytes of JSON
+        self._parts_to_request: set[ApiPart] = set()  # by the next poll
+        self._requested_parts: Collection[ApiPart] = tuple(ApiPart)  # of this poll, if it was requested
         self._readings = ApiReadings(state.clock)
         self._calls: dict[tuple[ApiPart, ...], BackgroundCall[None]] = {}
         self._publish_lock = threading.Lock()
@@ -83,6 +96,36 @@ class ApiWatcher(Watcher):
         self._login_check: BackgroundCall[None] | None = None
         self._next_login_check_at = self._next_host_read_at = 0.0
         self._had_quorum = True
+
+    def request_poll(self) -> float:
+        return self.request_parts(tuple(ApiPart))
+
+    def request_parts(self, parts: Collection[ApiPart]) -> float:
+        """Like ``request_poll``, but the other parts are read only if they are due."""
+        with self._poll_start_lock:
+            self._parts_to_request.update(parts)
+            return super().request_poll()
+
+    def prepare_poll(self) -> None:
+        self._requested_parts, self._parts_to_request = self._parts_to_request, set()
+
+    def _select_sequences(self, view: ClusterView, get_interval: Callable[[ApiPart], float]) -> Sequences:
+        """Return what is due, was requested, or was read with less than the rules now need."""
+        now = time.monotonic()
+        parts = {part for part in ApiPart if now - self._asked_at.get(part, -math.inf) >= get_interval(part)}
+        parts.update(self._requested_parts if self.poll_was_requested else ())
+        parts.update(_list_unmet_parts(view))
+        return _list_sequences(parts)
+
+    def _read_needed(self, sequences: Sequences, read: Callable[[Sequences, ApiNeeds], None]) -> None:
+        """Read these, and then whatever their answers have made necessary."""
+        view = self.state.view()
+        for _ in range(MAX_READ_ROUNDS):
+            self._asked_at |= dict.fromkeys(chain(*sequences), time.monotonic())
+            read(sequences, view.api_needs)
+            view = self.state.view()
+            if not (sequences := _list_sequences(_list_unmet_parts(view))):
+                break
 
     def poll(self) -> None:
         router = self._router
@@ -120,30 +163,58 @@ class ApiWatcher(Watcher):
         if not view.api_configured:
             return
         has_quorum = not has_lost_quorum(view)
-        is_due = time.monotonic() >= self._next_host_read_at or has_quorum != self._had_quorum
-        if not (is_due or self.poll_was_requested):
-            return
-        self._is_healthy, self._had_quorum = False, has_quorum
+        if has_quorum != self._had_quorum or time.monotonic() >= self._next_host_read_at:
+            sequences: Sequences = READ_SEQUENCES
+        elif view.api.problem is not None:
+            sequences = READ_SEQUENCES if self.poll_was_requested else ()
+        else:
+            sequences = self._select_sequences(view, lambda _: math.inf)
+        if sequences:
+            self._is_healthy, self._had_quorum = False, has_quorum
+            self._read_needed(sequences, self._read_parts_via_hosts)
+            self._on_response()
+
+    def _read_parts_via_hosts(self, sequences: Sequences, needs: ApiNeeds) -> None:
         try:
-            has_errors = self._router.call_hosts(self._read_parts_via_host)
+            has_errors = self._router.call_hosts(partial(self._read_parts_via_host, sequences, needs))
         except EtcdTuiError:
             self._next_host_read_at = time.monotonic() + HOST_RETRY_INTERVAL
             raise
-        self._next_host_read_at = time.monotonic() + (
-            HOST_RETRY_INTERVAL if has_errors else HOST_FACTS_INTERVAL
-        )
+        if len(sequences) == len(READ_SEQUENCES):
+            self._next_host_read_at = time.monotonic() + HOST_FACTS_INTERVAL
+        if has_errors:
+            self._next_host_read_at = min(self._next_host_read_at, time.monotonic() + HOST_RETRY_INTERVAL)
         self._has_answer = True
         self._publish(None)
-        self._on_response()
 
-    def _read_parts_via_host(self, api: HostApiClient) -> bool:
-        """Return whether a part has failed. Raises an error if all have."""
-        api.prefetch(list_first_requests())
-        errors = [self._readings.read(part, api.get_list, api.get) for part in _ORDERED_PARTS]
-        failures = [error for error in errors if error is not None]
-        if len(failures) >= len(READ_SEQUENCES):
-            raise failures[0]
-        return bool(failures)
+    def _read_parts_via_host(self, sequences: Sequences, needs: ApiNeeds, api: HostApiClient) -> bool:
+        """Return whether a part has failed. Raises an error if the whole API has."""
+        parts = list(chain(*sequences))
+        if requests := self._readings.list_first_requests(parts, needs):
+            api.prefetch(requests)
+        results = [self._read_part(part, api.get_list, api.get, needs) for part in parts]
+        errors = [error for _, error in results if error is not None]
+        if errors and not any(was_answered for was_answered, _ in results):
+            if len(sequences) == len(READ_SEQUENCES):
+                raise errors[0]
+            return self._read_parts_via_host(READ_SEQUENCES, needs, api)  # the others tell what has failed
+        return bool(errors)
+
+    def _read_part(
+        self, part: ApiPart, get_list: Callable[..., Any], get: Callable[..., Any], needs: ApiNeeds
+    ) -> tuple[bool, EtcdTuiError | None]:
+        """Return whether the API has answered, which a remembered value does not show, and the error."""
+        sizes = []
+
+        def send(request: Callable[..., Any], *arguments: Any) -> Any:
+            sizes.append(0)
+            answer = request(*arguments)
+            sizes[-1] = len(json.dumps(answer))
+            return answer
+
+        error = self._readings.read(part, partial(send, get_list), partial(send, get), needs)
+        self._sizes[part] = sum(sizes)
+        return bool(sizes) and error is None, error
 
     # the login
 
@@ -215,8 +286,11 @@ class ApiWatcher(Watcher):
     def _query_api(self, api: ApiClient) -> None:
         """Read the API's facts if they are due, and otherwise only check that it responds."""
         self._router.identity.check_login(api)
-        is_due = time.monotonic() >= self._next_facts_at or self.poll_was_requested
-        if self._is_healthy and not is_due:
+        sequences: Sequences = READ_SEQUENCES
+        if self._is_healthy:
+            view = self.read_view()
+            sequences = self._select_sequences(view, partial(self._choose_interval, view))
+        if not sequences:
             # The cheapest request is enough to see that the API responds.
             seconds = max(PROBE_TIMEOUT, 2 * self._answer_seconds)
             api.get("/version", timeout=(PROBE_TIMEOUT, seconds))
@@ -226,30 +300,37 @@ class ApiWatcher(Watcher):
             listing = BackgroundCall("listing nodes", partial(self._list_nodes, api), PROMPT_ANSWER_SECONDS)
             if isinstance(outcome := listing.wait(), Failure):
                 raise outcome.error
-        self._next_facts_at = time.monotonic() + FACTS_INTERVAL
-        self._read_parts(api)
+        self._read_needed(sequences, partial(self._read_parts, api))
         self._is_healthy = True
         self._on_response()
 
+    def _choose_interval(self, view: ClusterView, part: ApiPart) -> float:
+        # The version is also what shows that the login still leads to this cluster.
+        is_large = self._sizes.get(part, 0) >= LARGE_PART_BYTES and part is not ApiPart.VERSION
+        if is_large and assess_cluster(view).health.level is HealthLevel.HEALTHY:
+            return max(FACTS_INTERVAL, LARGE_PART_INTERVAL - self._answer_seconds)
+        return FACTS_INTERVAL
+
     def _list_nodes(self, api: ApiClient) -> None:
         with suppress(Forbidden, NotFound):
-            nodes = parse_nodes(api.get_list(NODES_PATH, FROM_CACHE_QUERY))
+            nodes = fetch_cached_nodes(api.get_list)
             with self._publish_lock:
                 self._on_nodes(nodes)
         self._has_listed_nodes = True
 
-    def _read_parts(self, api: ApiClient) -> None:
-        """Read all parts side by side. Raises an error if none of them could be read."""
+    def _read_parts(self, api: ApiClient, sequences: Sequences, needs: ApiNeeds) -> None:
+        """Read parts side by side. Raises an error if the whole API has failed."""
         started_at = time.monotonic()
         self._is_collecting, self._has_answer = True, False
-        for sequence in READ_SEQUENCES:
+        for sequence in sequences:
             if sequence not in self._calls or not self._calls[sequence].is_running:
-                read = partial(self._read_sequence, api, sequence)
+                read = partial(self._read_sequence, api, sequence, needs)
                 self._calls[sequence] = BackgroundCall(f"reading {sequence[0].subject}", read)
                 self._calls[sequence].wait_at_most(started_at + ONE_CONNECTION_SECONDS - time.monotonic())
         for seconds in (PROMPT_ANSWER_SECONDS, PARTS_TIMEOUT):
             outcomes = [
-                call.wait_at_most(started_at + seconds - time.monotonic()) for call in self._calls.values()
+                self._calls[sequence].wait_at_most(started_at + seconds - time.monotonic())
+                for sequence in sequences
             ]
             self._is_collecting = False
             self._publish(api)
@@ -257,14 +338,18 @@ class ApiWatcher(Watcher):
                 break
         errors = [outcome.error for outcome in outcomes if isinstance(outcome, Failure)]
         is_login_lost = bool(errors) and isinstance(errors[0], AuthFailed)
-        if not self._has_answer or is_login_lost:
+        if not (self._has_answer or is_login_lost) and len(sequences) < len(READ_SEQUENCES):
+            if errors or Timeout() in outcomes:
+                self._read_parts(api, READ_SEQUENCES, needs)  # the others tell what has failed
+        elif not self._has_answer or is_login_lost:
             raise errors[0] if errors else TimedOut(f"The API {api.server} has not responded.")
 
-    def _read_sequence(self, api: ApiClient, sequence: tuple[ApiPart, ...]) -> None:
+    def _read_sequence(self, api: ApiClient, sequence: tuple[ApiPart, ...], needs: ApiNeeds) -> None:
+        get_list, get = partial(self._get, api.get_list), partial(self._get, api.get)
         for part in sequence:
             started_at = time.monotonic()
-            error = self._readings.read(part, partial(self._get, api.get_list), partial(self._get, api.get))
-            if error is None:
+            was_answered, error = self._read_part(part, get_list, get, needs)
+            if was_answered:
                 self._has_answer, self._answer_seconds = True, time.monotonic() - started_at
             if not self._is_collecting:
                 self._publish(api)
@@ -296,3 +381,13 @@ class ApiWatcher(Watcher):
     def release(self) -> None:
         if self._api is not None:
             self._api.close()
+
+
+def _list_sequences(parts: Collection[ApiPart]) -> Sequences:
+    return [sequence for sequence in READ_SEQUENCES if any(part in parts for part in sequence)]
+
+
+def _list_unmet_parts(view: ClusterView) -> list[ApiPart]:
+    """One that has failed waits for its turn."""
+    facts = view.last_platform
+    return [part for part in view.api_needs.list_unmet_parts(facts) if facts.readings[part].problem is None]

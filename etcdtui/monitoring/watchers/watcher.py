@@ -30,7 +30,7 @@ class Watcher(ABC):
         self.poll_was_requested = False  # True if the current poll was requested, not scheduled
         self._poll_requested = threading.Event()
         # Ensures that a request comes either before or after the start of a poll, never during it.
-        self._poll_start_lock = threading.Lock()
+        self._poll_start_lock = threading.RLock()
         self._thread = threading.Thread(target=self._poll_loop, name=name, daemon=True)
 
     def start(self) -> None:
@@ -53,6 +53,9 @@ class Watcher(ABC):
         """Return the view from which a poll decides what is due. A requested poll gets a new one."""
         return self.state.view() if self.poll_was_requested else self.state.get_shared_view()
 
+    def prepare_poll(self) -> None:  # noqa: B027 - most requests have no details
+        """Take over the details of the requests so far. No request can arrive meanwhile."""
+
     @abstractmethod
     def poll(self) -> None:
         """Query the source once. An EtcdTuiError is passed to ``record_error``."""
@@ -70,6 +73,7 @@ class Watcher(ABC):
             with self._poll_start_lock:
                 self.poll_was_requested = self._poll_requested.is_set()
                 self._poll_requested.clear()
+                self.prepare_poll()
                 started_at = time.monotonic()
             error = self._try_poll()
             if error is not None and not self.closed.is_set():

@@ -13,8 +13,9 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift import api_objects, machine_api, operator_activity
-from etcdtui.openshift.api_parts import READ_SEQUENCES, GetList, can_read_part, combine_parts, read_part
+from etcdtui.openshift.api_parts import READ_SEQUENCES, can_read_part, combine_parts, read_part
 from etcdtui.openshift.json_values import dict_at, dicts_at, text_at
+from etcdtui.openshift.node_lists import GetList
 from etcdtui.text import format_size
 
 SavedObject = Mapping[str, Any]

@@ -10,10 +10,11 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.membership.members import Member
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
-from etcdtui.model.sources.unknown import Unknown, list_unknown
+from etcdtui.model.sources.unknown import Unknown, UnknownReason, list_unknown
 from etcdtui.openshift import machine_api, quorum_guard
 from etcdtui.openshift.api_objects import ETCD_PATH
 from etcdtui.openshift.machine_api import Machine, MachinePhase
+from etcdtui.openshift.node_lists import fetch_nodes
 from etcdtui.procedures.cluster_checks import advise_new_plan, describe_api_wait
 from etcdtui.procedures.engine.conditions import CheckState, get_check_state, refuse_as_unknown
 from etcdtui.procedures.engine.deferred import deferred, precheck
@@ -125,6 +126,11 @@ def _check_powered_off(context: StepContext, decision: ReplaceDecision) -> Check
         is_certain = get_check_state(others) is CheckState.BROKEN
         return CheckResult(False, message, {OBSTACLES_FACT: ["another member"]} if is_certain else {})
     node = view.platform.find_node(decision.target.name)
+    if isinstance(node, Unknown) and node.reason is UnknownReason.NOT_NEEDED:  # its member is gone
+        nodes = fetch_nodes(context.get_api_client().get_list, [decision.target.name], is_large=True)
+        node = next(
+            (n for n in (*nodes.control_plane, *nodes.others) if n.name == decision.target.name), None
+        )
     if isinstance(node, Unknown):
         return CheckResult(False, describe_api_wait(node))
     if node and not node.is_kubelet_silent:

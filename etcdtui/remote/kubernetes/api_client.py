@@ -232,6 +232,8 @@ class ApiClient(BaseApiClient):
             headers["Content-Type"] = content_type
         if request.tail_bytes:
             headers["Range"] = f"bytes=-{request.tail_bytes}"
+        else:
+            headers["Accept-Encoding"] = "gzip"  # the server uses it from 128 KiB
         try:
             prepared = api.param_serialize(
                 method,

@@ -153,7 +153,11 @@ class BaseApiClient(ABC):
     def get_list(
         self, path: str, query: Query = (), timeout: tuple[float, float] = READ_TIMEOUTS
     ) -> list[dict[str, Any]]:
-        """Return all items of the list at ``path``. ``timeout`` applies to each page. Raises like ``get``."""
+        """Return all items of the list at ``path``. ``timeout`` applies to each page. Raises like ``get``.
+
+        With a limit in the query, it stops once it has that many, so only a shorter result is the whole list.
+        """
+        limit = float(dict(query).get("limit", "inf"))
         for _ in range(2):  # start over once if the list expires
             items: list[dict[str, Any]] = []
             continue_token, pages = "", 0
@@ -174,13 +178,14 @@ class BaseApiClient(ABC):
                     )
                 metadata = response.get("metadata")
                 continue_token = str(metadata.get("continue") or "") if isinstance(metadata, dict) else ""
-                if not continue_token:
+                if not continue_token or len(items) >= limit:
                     return items
         raise Unreachable(f"The API {self.server} could not finish listing {path}: it is changing too fast.")
 
     def _add_paging(self, query: Query, continue_token: str = "") -> Query:
         position = [("continue", continue_token)] if continue_token else []
-        return [*query, ("limit", str(self.list_page_size)), *position]
+        limit = [] if "limit" in dict(query) else [("limit", str(self.list_page_size))]
+        return [*query, *limit, *position]
 
     def _write(
         self, method: str, request: ApiRequest, content_type: str = "application/json"

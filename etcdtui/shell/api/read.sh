@@ -1,5 +1,5 @@
 # shellcheck shell=sh
-# Reads from this host's own API server, four paths at a time, and prints the answers in order.
+# Reads from this host's own API server, four paths at a time, and prints the answers in order, gzipped.
 # Arguments: those of common.sh, the path below which secrets lose their data, and the paths to read.
 . ./common.sh
 
@@ -18,4 +18,4 @@ fetch() {
 while [ $# -gt 0 ]; do
   fetch "$1" </dev/null | fetch "${2-}" | fetch "${3-}" | fetch "${4-}"
   shift $(($# < 4 ? $# : 4))
-done
+done | if command -v gzip >/dev/null 2>&1; then gzip -4; else cat; fi

@@ -33,5 +33,5 @@ def test_recent_pending_csr_is_counted_only_if_it_may_be_from_a_control_plane_no
         "metadata": {"creationTimestamp": created},
         "spec": {"signerName": CLIENT_SIGNER, "username": requestor},
     }
-    pending = list_pending_kubelet_requests(lambda path: [request])
+    pending = list_pending_kubelet_requests(lambda *_: [request]).items
     assert len(select_csr_nodes(pending, make_api_reading(replicas=replicas).value, NOW)) == count
