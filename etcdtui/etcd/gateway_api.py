@@ -13,6 +13,7 @@ from typing import Any
 
 from etcdtui.errors import EtcdTuiError, UnexpectedOutput
 from etcdtui.etcd import json_fields
+from etcdtui.etcd.gzip_body import unpack_if_gzip
 from etcdtui.etcd.http1 import HttpRequest, HttpResponse, NoGateway
 from etcdtui.model.membership.members import EndpointStatus, MemberList
 from etcdtui.model.sources.problems import Fault, Problem
@@ -84,7 +85,7 @@ def make_ping_request() -> HttpRequest:
 
 
 def make_metrics_request() -> HttpRequest:
-    return HttpRequest("GET", "/metrics")
+    return HttpRequest("GET", "/metrics", accepts_gzip=True)
 
 
 def parse_status(response: HttpResponse) -> EndpointStatus:
@@ -118,7 +119,7 @@ def parse_metrics(response: HttpResponse) -> bytes:
     """Return the body of the metrics page, for ``metrics.parse_scrape``."""
     if response.status != 200:
         raise _make_response_error(response, "the metrics page")
-    return response.body
+    return unpack_if_gzip(response.body)
 
 
 def _make_post_request(path: str, body: Mapping[str, Any]) -> HttpRequest:

@@ -31,6 +31,7 @@ class HttpRequest:
     path: str
     body: bytes | None = None
     closes_connection: bool = False
+    accepts_gzip: bool = False
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,6 +59,8 @@ def _encode_request(request: HttpRequest, host: str) -> bytes:
     head = [f"{request.method} {request.path} HTTP/1.1", f"Host: {host}"]
     if request.closes_connection:
         head.append("Connection: close")
+    if request.accepts_gzip:
+        head.append("Accept-Encoding: gzip")
     if request.body is not None:
         head += ["Content-Type: application/json", f"Content-Length: {len(request.body)}"]
     if any("\r" in line or "\n" in line for line in head):
