@@ -104,11 +104,21 @@ def read_cluster_version_on_host(runner: Runner, sudo: Sequence[str], path: str)
     The result is empty if it holds none, and None if that is unknown. The host reads the whole file. Raises
     the Runner's errors.
     """
+    try:
+        return search_cluster_version(runner, sudo, path, READ_TIMEOUT)
+    except ReadFailed:
+        return None
+
+
+def search_cluster_version(
+    runner: Runner, sudo: Sequence[str], path: str, timeout: float
+) -> ClusterVersion | None:
+    """Like ``read_cluster_version_on_host``, but raise ReadFailed if the file could not be searched."""
     args = ("sh", "-c", _FIND_KEY_SCRIPT, "etcdtui-find-key", path, CLUSTER_VERSION_KEY.decode())
-    result = runner.run((*sudo, *args), timeout=READ_TIMEOUT)
+    result = runner.run((*sudo, *args), timeout=timeout)
     output = result.stdout_text()
     if not result.ok or not output.endswith("end\n"):
-        return None
+        raise ReadFailed(f"{path} on {runner.host} could not be searched for its cluster: {result.reason}.")
     values = []
     for key_offset, following in _KEY_LINE_PATTERN.findall(output):
         if located := locate_value_after_key(bytes.fromhex(following)):

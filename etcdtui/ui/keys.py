@@ -206,6 +206,7 @@ PROCEDURE = [
     Binding("s", "choose('stop here')", show=False),  # the key of earlier releases
     Binding("a", "abandon", "Abandon…", show=True, tooltip="Abandon an interrupted run; asks why"),
     Binding("B,p", "undo", "Undo…", show=True, tooltip="Undo an interrupted restore; asks first"),
+    Binding("v", "verify_fully", "Full check", show=True, tooltip="Download the data to verify all of it"),
     Binding("l", "decide_later", show=False),  # the key of earlier releases
     Binding("d", "details", "Details", show=True, tooltip="Show a step's reason, command and output"),
     Binding("y", "copy", "Copy", show=True, tooltip="Copy the command"),

@@ -5,6 +5,7 @@ The procedures' modules are slow to import, so these functions are called in the
 
 from __future__ import annotations
 
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
@@ -113,6 +114,15 @@ def make_quorum_restore_request(survey: Survey, host: str | None = None) -> Plan
     from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 
     return QuorumRequest(survey, host)
+
+
+def add_full_verification(request: PlanRequest) -> PlanRequest:
+    from etcdtui.procedures.restore.plan import RestoreRequest
+    from etcdtui.procedures.restore.quorum_plan import QuorumRequest
+    from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
+
+    assert isinstance(request, RestoreRequest | QuorumRequest | UndoRequest)
+    return replace(request, verifies_fully=True)
 
 
 def make_recover_request(

@@ -20,6 +20,7 @@ from tests.sim import openshift_scripts
 from tests.sim.data import MemberData
 from tests.sim.etcd import read_raft_index
 from tests.sim.files import LAYOUT, OLD_DATA_DIRECTORY, STATIC_PODS, File, Manifest
+from tests.support.bbolt_pages import PAGE_BYTES
 
 COPY_SECONDS = 3.0  # for a member's data
 SCRIPTS = {}
@@ -276,12 +277,37 @@ def copy_database(shell, source, target):
     return 0
 
 
+@imitates("restore/check_database")
+def check_database(shell, path, length, timeout, *tools):
+    """etcd's check looks only at the pages, and waits for a file that a member has open."""
+    content, host = _read(shell, path), shell.host
+    if content is None or _is_unreadable(shell, path):
+        shell.print("unreadable")
+        return _fail_to_read(shell, path)
+    if host.disk.free:
+        shell.files.setdefault(openshift_scripts.ETCDCTL, File())
+    shell.sleep(COPY_SECONDS)
+    status, output = 0, '{"hash":1,"revision":1,"totalKey":1,"totalSize":1}'
+    if openshift_scripts.ETCDCTL not in shell.files:
+        status, output = 127, "timeout: failed to run command 'etcdctl': No such file or directory"
+    elif host.is_etcd_running and host.etcd.data is shell.files.get(path.removesuffix("/snap/db")):
+        shell.sleep(int(timeout))
+        status, output = 124, ""
+    elif any(content[number * PAGE_BYTES] != number for number in (2, 3)):
+        status, output = 2, "panic: assertion failed: Page expected to be: 3, but self identifies as 0"
+    database = content[: int(length)]
+    digest = hashlib.sha256(database).digest()
+    return shell.print(
+        f"checked {digest.hex()} {hashlib.sha256(database + digest).hexdigest()} {status}", output
+    )
+
+
 @imitates("restore/make_snapshot")
 def make_snapshot(shell, source, target, size, sha256):
     content = _read(shell, source)
     if content is None or _is_unreadable(shell, source):
         return _fail_to_read(shell, source)
-    content = content.ljust(int(size) - 32, b"\0")
+    content = content[: int(size) - 32].ljust(int(size) - 32, b"\0")
     content += hashlib.sha256(content).digest()
     if hashlib.sha256(content).hexdigest() != sha256:
         return shell.fail(f"{source} is not the verified database")
@@ -343,8 +369,8 @@ def print_sectors(shell, path, first, count):
 
 
 @imitates("restore/copy")
-def copy_into_directory(shell, source, directory):
-    target = f"{directory}/{posixpath.basename(source)}"
+def copy_into_directory(shell, source, directory, name):
+    target = f"{directory}/{name}"
     if not shell.files.exists(source):
         return _fail_to_read(shell, source)
     if not shell.files.exists(target):

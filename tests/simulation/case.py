@@ -59,6 +59,7 @@ class Trait(StrEnum):
     LEADER = "leader"  # is the member that the user chooses
     CHOOSES_HOST = "chooses-host"
     SKIPS = "skips"  # a step that has failed, wherever that is offered
+    SLOW_LINK = "slow-link"  # a restore without quorum verifies its data on the host
     IPV6 = "ipv6"
     LONG_NAMES = "long-names"
     MISLEADING_NAMES = "misleading-names"

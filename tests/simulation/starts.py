@@ -41,6 +41,7 @@ from tests.simulation.events import apply_event, commit_without, truncate_newest
 from tests.simulation.half_done_starts import abandon_manual_work
 from tests.simulation.member_faults import give_fault
 from tests.simulation.proposals import press_enter
+from tests.support.restore.simulated import SLOW_LINK_SPEEDS
 
 KIB, MIB = 1 << 10, 1 << 20
 RELEASES = ("4.16", "4.19")  # a restore stops all static pods; it stops only etcd
@@ -107,6 +108,8 @@ def restore_without_newest_hosts(world):
 def apply_traits(world, traits):
     """Arrange those that do not depend on the start."""
     cluster, world.traits = world.cluster, traits
+    if Trait.SLOW_LINK in traits:
+        cluster.link_speeds = SLOW_LINK_SPEEDS
     if Trait.SLOW_LEARNER in traits:
         cluster.etcd.catch_up_seconds = world.random.choice((60, 240, 600))
     if Trait.FAILING_INSTALLER in traits:

@@ -1,4 +1,4 @@
-"""How the clusters of replacements and exchanges differ from the usual one."""
+"""How the clusters of replacements, exchanges and restores differ from the usual one."""
 
 from __future__ import annotations
 
@@ -9,6 +9,7 @@ from tests.simulation.case import Trait
 from tests.simulation.starts import STARTS
 
 OTHER_RELEASE_SHARE = 0.5
+SLOW_LINK_SHARE = 0.5
 _RELEASES = ("4.12", "4.14", "4.22", "4.22")
 _RELEASES_WITHOUT_HOOKS = ("4.5", "4.10")
 _NAME_STYLES = {Trait.LONG_NAMES: "long", Trait.MISLEADING_NAMES: "misleading"}
@@ -17,6 +18,8 @@ _NAME_STYLES = {Trait.LONG_NAMES: "long", Trait.MISLEADING_NAMES: "misleading"}
 def vary_case(case):
     """Return the case on another cluster. Its seed decides, and leaves the rest of the case as it was."""
     start, chance = STARTS[case.start], random.Random(f"variation {case.seed}")
+    if case.start.startswith(("restore", "undo", "enter")) and chance.random() < SLOW_LINK_SHARE:
+        return replace(case, traits=(*case.traits, Trait.SLOW_LINK))
     if not case.start.startswith(("replace", "exchange")) or not start.cluster.get("has_operator", True):
         return case
     machines = start.cluster.get("machines", "api")

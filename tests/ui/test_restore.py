@@ -17,7 +17,8 @@ from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.events import Finished
 from etcdtui.procedures.journal.reader import JournalEntry, OperatorProcess, RunRecord
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
-from etcdtui.procedures.restore.plan import RestoreRequest
+from etcdtui.procedures.restore.decision import Transfers
+from etcdtui.procedures.restore.plan import RestoreRequest, build
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.surveying.survey_data import SurveyProgress
@@ -557,3 +558,23 @@ async def test_stopped_procedure_shows_its_changes_and_the_commands_to_undo_them
         )
         await driver.wait_for_text("What it changed")
         assert "back: sudo -n mv -n -- /etc/kubernetes/x" in driver.words
+
+
+async def test_plan_that_verifies_on_the_host_names_its_limits_and_offers_the_download(monkeypatch) -> None:
+    backup = make_backup_copy(Location(LocationKind.HOST, "masternode1"), manifest=False)
+    survey = make_restore_survey(backup, surviving=_make_survivors())
+    procedures = fakes.FakeProcedures(survey_result=survey)
+    plan_without_link = procedures.plan
+
+    def plan_over_slow_link(request):
+        plan = plan_without_link(request)
+        transfers = Transfers(200.0, 0.0, avoids_downloads=not request.verifies_fully)
+        return build(plan.id, plan.cluster, replace(plan.decision, transfers=transfers))
+
+    monkeypatch.setattr(procedures, "plan", plan_over_slow_link)
+    async with drive_app(size=(80, 24), procedures=procedures) as driver:
+        await open_plan(driver)
+        assert_frame(driver.app, "restore-plan-slow-link-80x24")
+        await driver.press("v")
+        await driver.wait_until(lambda: "Full check" not in driver.text)
+        assert not driver.app.controller.run.procedure.decision.verifies_on_host and procedures.started == []

@@ -7,7 +7,7 @@ from etcdtui.etcd.snapshot.position import read_members, read_position
 from etcdtui.model.backups.copy_readings import SnapshotContents
 
 
-class _CachedPages(PageReader):
+class CachedPages(PageReader):
     """A snapshot never changes, so no page has to cross the network twice."""
 
     def __init__(self, pages: PageReader) -> None:
@@ -22,6 +22,6 @@ class _CachedPages(PageReader):
 
 def read_snapshot_contents(pages: PageReader) -> SnapshotContents:
     """Return its revision, members and age. Raises DamagedDatabase and the errors of ``pages``."""
-    cached = _CachedPages(pages)
+    cached = CachedPages(pages)
     position = read_position(cached)
     return SnapshotContents(position.revision, read_members(cached), last_write_time=position.last_write_time)

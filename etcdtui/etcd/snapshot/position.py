@@ -17,21 +17,26 @@ from etcdtui.etcd.snapshot.bbolt_pages import (
     parse_inline_leaf,
     parse_leaf,
 )
+from etcdtui.etcd.snapshot.contents import LiveKey
 from etcdtui.etcd.snapshot.leases import find_last_renewal
 from etcdtui.etcd.snapshot.meta_buckets import (
     KEY_BUCKET,
+    parse_alarms,
     parse_compaction_revision,
     parse_members,
     parse_number,
     parse_raft_members,
+    parse_removed_ids,
     parse_text,
 )
-from etcdtui.etcd.snapshot.revisions import parse_revision
+from etcdtui.etcd.snapshot.revisions import TOMBSTONE_BYTES, parse_revision, parse_user_keys
+from etcdtui.model.backups.verification import SnapshotFacts
 from etcdtui.model.cluster.storage.surviving_data import DataPosition
 from etcdtui.model.membership.members import Member
 
 MAX_TREE_DEPTH = 16  # a database of 8 GiB has five levels
 MAX_SMALL_BUCKET_PAGES = 64
+MAX_PAGES_FOR_KEYS = 16
 MAX_PAGES_FOR_LEASE = 6  # each is a request to the host, and most writes renew a Lease
 
 
@@ -61,6 +66,45 @@ def read_members(pages: PageReader) -> tuple[Member, ...]:
     if not valid:
         raise DamagedDatabase(" ".join(problems))
     return parse_members(_read_bucket(pages, _read_entries(pages, valid[0].root, b""), b"members"))
+
+
+def read_facts(pages: PageReader, meta: MetaPage) -> SnapshotFacts:
+    """Return the revision, members and alarms, and 0 for all counts. Raises DamagedDatabase."""
+    buckets = _read_entries(pages, meta.root, b"")
+    members = parse_members(_read_bucket(pages, buckets, b"members"))
+    if not (members and KEY_BUCKET in buckets and b"meta" in buckets):
+        raise DamagedDatabase("It lacks etcd's keys, its raft position or its members.")
+    return SnapshotFacts(
+        revision=_parse_position(pages, meta.root).revision,
+        entries=0,
+        live_keys=0,
+        size=meta.size,
+        members=members,
+        removed=parse_removed_ids(_read_bucket(pages, buckets, b"members_removed")),
+        alarms=parse_alarms(_read_bucket(pages, buckets, b"alarm")),
+    )
+
+
+def read_newest_keys(pages: PageReader, count: int) -> list[LiveKey]:
+    """Return up to ``count`` live keys, the last written first. Raises DamagedDatabase.
+
+    Only at the end of the file can a few pages show that a key was not changed again.
+    """
+    valid, problems = read_meta_pages(pages)
+    if not valid:
+        raise DamagedDatabase(" ".join(problems))
+    bucket = _read_entries(pages, valid[0].root, b"").get(KEY_BUCKET)
+    live_keys: list[LiveKey] = []
+    seen_keys = {b""}  # the marker of a raised revision
+    for leaf in islice(_iter_leaves_backwards(pages, bucket), MAX_PAGES_FOR_KEYS):
+        entries = zip(leaf.keys, parse_user_keys(leaf), leaf.value_sizes, strict=True)
+        for name, key, size in reversed(list(entries)):
+            if key not in seen_keys and len(name) != TOMBSTONE_BYTES:
+                live_keys.append(LiveKey(key, parse_revision(name), size))
+            seen_keys.add(key)
+        if len(live_keys) >= count:
+            break
+    return live_keys[:count]
 
 
 def _parse_position(pages: PageReader, root: int) -> DataPosition:
@@ -131,12 +175,16 @@ def _iter_leaves(pages: PageReader, root: int, depth: int = 0, *, backwards: boo
         yield from _iter_leaves(pages, child, depth + 1, backwards=backwards)
 
 
+def _iter_leaves_backwards(pages: PageReader, bucket: bytes | None) -> Iterator[Leaf]:
+    if bucket is None:
+        return iter(())
+    root, _ = parse_bucket_header(bucket)
+    return _iter_leaves(pages, root, backwards=True) if root else iter((parse_inline_leaf(bucket),))
+
+
 def _read_last_write(pages: PageReader, value: bytes | None) -> tuple[int, float | None]:
     """Return the revision of the key bucket's last entry, or 0, and the time of its last Lease, or None."""
-    if value is None:
-        return 0, None
-    root, _ = parse_bucket_header(value)
-    leaves = _iter_leaves(pages, root, backwards=True) if root else iter((parse_inline_leaf(value),))
+    leaves = _iter_leaves_backwards(pages, value)
     last_leaf = next(leaves, None)
     if last_leaf is None or not last_leaf.keys:
         return 0, None

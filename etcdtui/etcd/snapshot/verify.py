@@ -23,6 +23,7 @@ from etcdtui.etcd.snapshot.bbolt import (
     DamagedDatabase,
     MetaPage,
     PagedFile,
+    PageReader,
     UnreadableDatabase,
     read_meta_pages,
 )
@@ -158,7 +159,7 @@ def verify_snapshot(
                 facts = replace(facts, etcd_hash=_compute_etcd_hash(file, structure, tracker))
         sha256, digest_check = _check_digest(file, meta, hasher, tracker)
         length_check = _check_length(file, meta)
-        kind = _classify_file(file, valid, digest_check.ok)
+        kind = _classify_file(file, path.name, valid, digest_check.ok)
         if kind is not FileKind.SNAPSHOT:  # a copy of a database file needs no exact length and no digest
             length_check = Check("length", CheckOutcome.OK, "All pages of the database are present.")
             if digest_check.ok:
@@ -180,7 +181,19 @@ def verify_snapshot(
         return SnapshotVerification(path.name, file.size, sha256, checks, facts, kind)
 
 
-def _check_length(file: PagedFile, meta: MetaPage | None) -> Check:
+def require_complete_file(file: PageReader, name: str, *, has_digest: bool) -> MetaPage:
+    """Check only the meta pages and the length, and return the newest meta page. Raises DamagedDatabase."""
+    valid, problems = read_meta_pages(file)
+    kind = _classify_file(file, name, valid, has_digest)
+    check = _check_meta_pages(valid, problems, kind)
+    if check.ok and kind is FileKind.SNAPSHOT:
+        check = _check_length(file, valid[0])
+    if not check.ok:
+        raise DamagedDatabase(check.message)
+    return valid[0]
+
+
+def _check_length(file: PageReader, meta: MetaPage | None) -> Check:
     """Check that the file is exactly as long as the database plus the digest."""
     name = "length"
     if file.size == 0:
@@ -208,7 +221,7 @@ def _check_length(file: PagedFile, meta: MetaPage | None) -> Check:
     return Check(name, CheckOutcome.FAILED, f"The file has {excess} more than its database and the digest.")
 
 
-def _classify_file(file: PagedFile, valid: list[MetaPage], has_digest: bool) -> FileKind:
+def _classify_file(file: PageReader, name: str, valid: list[MetaPage], has_digest: bool) -> FileKind:
     """Tell a snapshot from a copy of a database file, based on how bbolt writes each of them.
 
     ``valid`` are the valid meta pages, newest first. A damaged file counts as a snapshot, whose checks are
@@ -222,7 +235,7 @@ def _classify_file(file: PagedFile, valid: list[MetaPage], has_digest: bool) -> 
     if newer.page != 0 or not _is_snapshot_meta_pair(newer, older):
         return FileKind.COPY
     # A clean stop can leave the same meta pages, but a database file has its even transactions in page 0.
-    named_like_snapshot = file.path.name.endswith(".db") or "snapshot" in file.path.name.lower()
+    named_like_snapshot = name.endswith(".db") or "snapshot" in name.lower()
     if not has_digest and (newer.txid % 2 or named_like_snapshot):
         return FileKind.SNAPSHOT
     # bbolt's reserved space is empty, but a padded snapshot has its digest there

@@ -18,6 +18,7 @@ from etcdtui.remote.host_download import HostFileSpec, download_from_host
 
 COLLECTED_BACKUP_FACT: Final = "backup"
 COUNTED_FACT: Final = "counted"
+HOST_PATHS_FACT: Final = "host_paths"  # of an undo's database and archive; "" unless on the recovery host
 
 
 def get_backup(decision: RestoreDecision, context: StepContext) -> ChosenBackup:

@@ -154,6 +154,15 @@ class OldData:
     last_write_time: float | None = None  # of the best database
 
 
+@dataclass(frozen=True, slots=True)
+class Transfers:
+    """How long the data would take over the link, or None where that was not measured."""
+
+    download_seconds: float | None = None
+    upload_seconds: float | None = None
+    avoids_downloads: bool = False  # the cluster is down, and the link is too slow for its database
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class RestoreTargets:
     """The hosts and paths that every kind of restore needs.
@@ -187,6 +196,7 @@ class RestoreTargets:
     hosts_with_data: tuple[str, ...] = ()  # seen in etcd's directory at planning time
     merges_questions: bool = False  # older runs keep a question for each change
     stops_all_pods_first: bool = False  # older runs leave the recovery host's other pods to the script
+    was_down: bool = False  # it was seen to have no quorum at planning time
 
     @property
     def source(self) -> RestoreSource:
@@ -317,11 +327,6 @@ class RestoreTargets:
         return "the restore"
 
     @property
-    def upload_bytes(self) -> int:
-        """Bytes that are copied to the recovery host."""
-        return sum(self.file_sizes)
-
-    @property
     def cluster_label(self) -> str:
         """The cluster's name in titles and typed phrases.
 
@@ -385,6 +390,16 @@ class RestoreDecision(RestoreTargets):
     renames_unreadable_data: bool = False  # older runs fail if the current data cannot be copied
     identity: RunningCluster = field(default_factory=RunningCluster)  # as the survey found it
     newest_member_ids: tuple[int, ...] = ()  # of the data that the loss is counted against
+    transfers: Transfers = Transfers()
+
+    @property
+    def is_data_on_recovery_host(self) -> bool:
+        return self.backup.host == self.recovery.host or bool(self.backup.recovery_directory)
+
+    @property
+    def verifies_on_host(self) -> bool:
+        """Whether the recovery host checks its data. A copy on this machine is always verified in full."""
+        return self.transfers.avoids_downloads and self.backup.host == self.recovery.host
 
     @property
     def awaits_verification(self) -> bool:

@@ -76,15 +76,15 @@ def assess_hosts(
     newest_survivor = HostAssessment(tuple(suitable), unsuitable).newest_survivor
 
     def rank_candidate(candidate: RecoveryHostCandidate) -> tuple[bool, bool, bool, int, int, int, str]:
-        """Rank a host, lowest first: has a member, no arbiter, no fault, running, newest, has the backup."""
+        """Rank a host, lowest first: has a member, no arbiter, no fault, has the backup, running, newest."""
         survivor, facts = candidate.survivor, candidate.host.facts.value
         return (
             not find_client_url(survey.view, candidate.host),
             facts is not None and facts.is_arbiter,
             has_own_fault(survey.view, candidate),
+            0 if candidate.host.name in hosts_with_copy else 1,
             0 if survivor is not None and survivor.running else 1,
             0 if newest_survivor is not None and survivor is newest_survivor else 1,
-            0 if candidate.host.name in hosts_with_copy else 1,
             candidate.host.name,
         )
 

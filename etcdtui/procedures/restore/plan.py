@@ -10,8 +10,10 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.data_inventory import list_hosts
 from etcdtui.model.advice.restore_advice import RestoreAdvice, describe_missing_ssh
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.cluster.etcd_versions import supports_revision_bump
+from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.storage.surviving_data import has_comparable_revisions
 from etcdtui.model.cluster.topology import PACEMAKER, find_external_manager
@@ -42,6 +44,7 @@ from etcdtui.procedures.restore.steps.safety_backup import choose_fresh_backup_h
 from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.surveying.survey import Survey, find_client_url, find_node_name
 from etcdtui.procedures.restore.surveying.survey_data import is_host_reachable
+from etcdtui.procedures.restore.transfers import TransferPlanner, summarize_host_verification
 from etcdtui.text import format_number, join_with_and
 
 KIND = "restore"
@@ -62,6 +65,7 @@ class RestoreRequest:
     survey: Survey
     backup: str | None = None
     host: str | None = None
+    verifies_fully: bool = False
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
@@ -75,6 +79,7 @@ class RestoreRequest:
             host=self.host,
             stores=[store.name for store in context.cluster.backup_locations.stores],
             earlier_revision=find_highest_recorded_revision(context.list_runs()),
+            transfer_planner=TransferPlanner(context.cluster.runner, self.verifies_fully),
         )
 
 
@@ -88,6 +93,7 @@ def plan_restore(
     host: str | None = None,
     stores: Sequence[str] = (),
     earlier_revision: int = 0,
+    transfer_planner: TransferPlanner | None = None,
 ) -> Procedure:
     """Plan the restore of the backup with the time stamp ``backup`` on ``host``.
 
@@ -119,9 +125,17 @@ def plan_restore(
         backup_etcd_version=selected_backup.manifest.etcd_version if selected_backup.manifest else "",
     )
     require_client_url(decision.recovery)
+    if transfer_planner:
+        decision = transfer_planner.add_transfers(decision)
+    if decision.transfers.avoids_downloads and backup_files.source:
+        backup_files = selection.choose_backup_files(
+            view, selected_backup, candidate.host.name, prefers_host=True
+        )
+        backup_files = selection.name_other_backups(view, selected_backup, backup_files)
     newest = survey.data.newest_database
     decision = replace(
         decision,
+        backup=backup_files,
         lost=selection.describe_data_loss(selected_backup, survey),
         accept=(
             *list_restore_risks(survey.data, selected_backup, backup_files),
@@ -198,6 +212,7 @@ def make_restore_decision(
         stops_all_pods_first=True,
         accept=candidate.risks,
         renames_unreadable_data=True,
+        was_down=assess_cluster(view).health.level is HealthLevel.NO_QUORUM,
     )
 
 
@@ -327,4 +342,4 @@ def build(
     source_rows = (source_row, ("Skipped", backup.skipped)) if backup.skipped else (source_row,)
     procedure = make_restore_procedure(KIND, procedure_id, decision, title, source_rows, steps, reasons)
     restarts = (*summarize_ovn_restart(steps), *revision_bump.summarize_client_restarts(decision))
-    return replace(procedure, summary=(*procedure.summary, *restarts))
+    return replace(procedure, summary=(*procedure.summary, *summarize_host_verification(decision), *restarts))

@@ -53,6 +53,7 @@ from etcdtui.procedures.restore.step_order import make_quorum_restore_steps, mak
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.survivor_choice import require_no_later_restore
 from etcdtui.procedures.restore.survivor_route import SurvivorRoute, choose_survivor_route
+from etcdtui.procedures.restore.transfers import TransferPlanner
 from etcdtui.text import join_with_and
 
 KIND = QUORUM_RESTORE_KIND
@@ -64,6 +65,7 @@ class QuorumRequest:
 
     survey: Survey
     host: str | None = None
+    verifies_fully: bool = False
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
@@ -77,6 +79,7 @@ class QuorumRequest:
             host=self.host,
             stores=[store.name for store in context.cluster.backup_locations.stores],
             earlier_revision=find_highest_recorded_revision(context.list_runs()),
+            transfer_planner=TransferPlanner(context.cluster.runner, self.verifies_fully),
         )
 
 
@@ -89,6 +92,7 @@ def plan_quorum_restore(
     host: str | None = None,
     stores: Sequence[str] = (),
     earlier_revision: int = 0,
+    transfer_planner: TransferPlanner | None = None,
 ) -> Procedure:
     """Plan the quorum restore on ``host``, by default on the one with the newest data.
 
@@ -121,6 +125,8 @@ def plan_quorum_restore(
             accept=route.risks,
             moved_database=route.survivor.path if route.survivor.is_moved else "",
         )
+        if transfer_planner:
+            restore = transfer_planner.add_transfers(restore)
         procedure = restore_plan.build(procedure_id, view.name, restore, (*route.reasons, restore.raising))
     targets = procedure.get_decision(RestoreTargets)
     require_client_url(targets.recovery)
@@ -226,6 +232,7 @@ def _decide_quorum_script(
         revision=route.survivor.revision,
         beside=tuple(host_view.name for host_view in view.hosts if can_move_data_out(view, host_view.name)),
         merges_questions=True,
+        was_down=True,
     )
 
 

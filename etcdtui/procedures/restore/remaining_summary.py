@@ -11,6 +11,7 @@ from etcdtui.procedures.restore.script_output import may_have_started_etcd
 from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.procedures.restore.steps.checks.stale_watches import describe_current_loss, describe_loss
 from etcdtui.procedures.restore.steps.restart_ovn import make_ovn_restart_steps
+from etcdtui.procedures.restore.transfers import OFFER_LABEL
 from etcdtui.procedures.restore.undo.undo_decision import UndoDecision
 
 
@@ -22,7 +23,7 @@ def summarize_remaining(procedure: Procedure, context: StepContext) -> LabelledL
     if not isinstance(decision, RestoreTargets):
         return procedure.summary
     open_keys = {step.key for step in procedure.steps if not context.get_step_history(step.key).is_settled}
-    current = {"Down": _describe_remaining_outage(procedure, decision, context, open_keys)}
+    current = {"Down": _describe_remaining_outage(procedure, decision, context, open_keys), OFFER_LABEL: ""}
     if isinstance(decision, RestoreDecision):
         current["Backup"] = f"{decision.backup.when}, {add_verified_facts(decision, context).backup_state}"
         if decision.may_have_had_quorum and not decision.old_data:  # it has kept writing since the plan

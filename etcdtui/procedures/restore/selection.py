@@ -67,18 +67,23 @@ def find_backup(view: ClusterView, stamp: str | None) -> Backup:
     return find_best_backup(view, matches) or max(matches, key=lambda backup: backup.is_complete)
 
 
-def choose_backup_files(view: ClusterView, backup: Backup, recovery_host: str) -> ChosenBackup:
-    """Return the files to restore, from the nearest location.
+def choose_backup_files(
+    view: ClusterView, backup: Backup, recovery_host: str, *, prefers_host: bool = False
+) -> ChosenBackup:
+    """Return the files to restore, from the nearest location or, with ``prefers_host``, the recovery host.
 
     Raises NotAllowed if the backup must not be restored.
     """
+    recovery_location = Location(LocationKind.HOST, recovery_host)
     copy, *other_copies = sorted(
-        _require_usable_copies(view, backup), key=lambda copy: _rank_copy(copy, recovery_host)
+        _require_usable_copies(view, backup),
+        key=lambda copy: (
+            prefers_host and copy.location != recovery_location,
+            _rank_copy(copy, recovery_host),
+        ),
     )
     taken_at = backup.taken_at or 0.0
-    on_recovery_host = (
-        other for other in other_copies if other.location == Location(LocationKind.HOST, recovery_host)
-    )
+    on_recovery_host = (other for other in other_copies if other.location == recovery_location)
     snapshot, resources = _describe_files(copy)
     description = backup.description
     manifest = copy.manifest if copy.is_verified else None

@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 # Preparation
+CHECK_HOSTS: Final = "check"
 VERIFY: Final = "prove"
 DELIVER: Final = "deliver"
 FRESH_BACKUP: Final = "fresh"

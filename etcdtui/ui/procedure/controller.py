@@ -15,6 +15,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.measurements import history
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.ui import requests
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp, BaseScreen
 from etcdtui.ui.messages import ProcedureUpdated
@@ -113,10 +114,13 @@ class ProcedureController:
             self._planning = True
             self._update_screens()
             plan_again = partial(self.plan, make_request, adjust_plan, handle_error)
+            plan_fully = partial(
+                self.plan, lambda: requests.add_full_verification(make_request()), adjust_plan, handle_error
+            )
             run_in_background(
                 self.app,
                 lambda: adjust_plan(self.procedures.plan(make_request())),
-                self._show_new_plan,
+                partial(self._show_new_plan, plan_fully=plan_fully),
                 partial(self._handle_planning_error, plan_again=plan_again, handle_error=handle_error),
                 name="plan",
             )
@@ -182,8 +186,8 @@ class ProcedureController:
             self.app.pop_screen()
 
     def start(self, run: DisplayedRun) -> None:
-        """Start the run, if it is the one that was shown and has not started yet."""
-        if run is not self.run or run.has_started:
+        """Start the run, if it is the one that was shown, has not started, and is not being replaced."""
+        if run is not self.run or run.has_started or self._planning:
             return
         run.start()
         if run.resumed:
@@ -327,11 +331,14 @@ class ProcedureController:
         if asks_to_stop and run.cancel_confirmed_for == event.step:
             self.answer(UserAnswer(UserChoice.STOP, "", event.step))
 
-    def _show_new_plan(self, procedure: Procedure) -> None:
+    def _show_new_plan(self, procedure: Procedure, plan_fully: Callable[[], None]) -> None:
         from etcdtui.ui.procedure.run_state import DisplayedRun
 
         self._planning = False
-        self.show_plan(DisplayedRun(procedure, self.app.clock))
+        run = DisplayedRun(procedure, self.app.clock)
+        if getattr(procedure.decision, "verifies_on_host", False):  # a restore or an undo
+            run.plan_full_verification = plan_fully
+        self.show_plan(run)
 
     def show_plan(self, run: DisplayedRun) -> None:
         """Show a run that has not started, unless another one is running."""

@@ -101,6 +101,7 @@ class DisplayedRun:
         self.phases = group_into_phases(procedure.steps)
         self.earlier: EarlierDurations | None = None  # None until the journal is read
         self.confirmed_with_plan: Step | None = None  # the step whose command the user saw before starting
+        self.plan_full_verification: Callable[[], None] | None = None  # if its plan offers that
         self.previous_result: DisplayedRun | None = None  # the result from which this plan was opened
         self.short_names: dict[str, str] = {}  # set once, because nodes come and go during a run
         self._last_event_at = 0.0

@@ -331,6 +331,8 @@ class ProcedureScreen(BasePage):
         if action in ("resume", "abandon", "undo", "decide_later"):
             interruption = None if run.has_started else run.interruption
             return interruption is not None and (action != "undo" or interruption.can_undo)
+        if action == "verify_fully":
+            return not run.has_started and run.plan_full_verification is not None
         if action == "stop_run":
             return UserChoice.STOP in run.list_choices() or (run.is_running and not run.cancelling)
         return True
@@ -447,6 +449,10 @@ class ProcedureScreen(BasePage):
     def action_undo(self) -> None:
         if self.run.interruption is not None:
             self.app.controller.undo(self.run.interruption)
+
+    def action_verify_fully(self) -> None:
+        if self.run.plan_full_verification is not None:
+            self.run.plan_full_verification()
 
     def action_decide_later(self) -> None:
         self.action_leave()

@@ -1,11 +1,10 @@
-"""Makes a verified backup on this machine from the data that a restore replaced, so that it can be undone."""
+"""Makes a verified backup from the data that a restore replaced, so that it can be undone."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, replace
 from functools import partial
-from pathlib import Path
 from typing import Final, TypeVar
 
 from etcdtui.errors import NotAllowed, NotFound
@@ -14,12 +13,14 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.local_files import ensure_private_directory
 from etcdtui.model.backups.verification import SnapshotFacts
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
 from etcdtui.procedures.restore import step_keys
-from etcdtui.procedures.restore.chosen_backup import COLLECTED_BACKUP_FACT, locate_local_backup
+from etcdtui.procedures.restore.chosen_backup import (
+    COLLECTED_BACKUP_FACT,
+    HOST_PATHS_FACT,
+)
 from etcdtui.procedures.restore.decision import OldData, OldFile, RestoreDecision
 from etcdtui.procedures.restore.revision_bump import MIN_REVISION_MARGIN
 from etcdtui.procedures.restore.steps import database_copies
@@ -40,7 +41,7 @@ def make_collect_old_data_step(decision: RestoreDecision, old_data: OldData, est
     return Step(
         key=step_keys.VERIFY,
         local_until=step_keys.DELIVER,
-        title="Download and verify the old data",
+        title="Verify the old data" if decision.verifies_on_host else "Download and verify the old data",
         explanation="The newest intact database from before the restore becomes a snapshot.",
         action=LocalWork(_collect_old_data(decision, old_data)),
         skippable=False,
@@ -53,19 +54,18 @@ def make_collect_old_data_step(decision: RestoreDecision, old_data: OldData, est
 def _collect_old_data(
     context: StepContext, report: Reporter, decision: RestoreDecision, old_data: OldData
 ) -> CheckResult:
-    directory = locate_local_backup(decision, context)
-    ensure_private_directory(directory)
-    snapshot, archive = (directory / file.name for file in decision.backup.files)
     databases = [_follow_move(context, file) for file in old_data.databases]
-    source, facts = _use_first_intact(
-        context, report, databases, snapshot, partial(database_copies.make_snapshot, context, report)
+    source, (snapshot, facts) = _use_first_intact(
+        report, databases, partial(database_copies.collect_snapshot, context, report, decision)
     )
     save_resources(decision)(context, report)
     current_resources = OldFile(decision.recovery.host, decision.saved_resources)
-    resources, _ = _use_first_intact(
-        context, report, (*old_data.archives, current_resources), archive, database_copies.copy_archive
+    resources, archive = _use_first_intact(
+        report,
+        (*old_data.archives, current_resources),
+        partial(database_copies.collect_archive, context, report, decision),
     )
-    backup = database_copies.describe_collected_backup(decision.backup, facts, directory)
+    backup = database_copies.describe_collected_backup(decision.backup, facts, snapshot, archive)
     warnings = _list_data_warnings(context, facts, old_data.last_revision)
     if resources is current_resources:
         warnings.append(
@@ -74,10 +74,16 @@ def _collect_old_data(
         )
     result = pass_with_warnings(
         f"{source.path} on {source.host} is intact, at revision {format_number(facts.revision)}. "
-        f"It is saved in {directory}.",
+        f"{database_copies.describe_verification(context, decision, source)}",
         *warnings,
     )
-    collected = {COLLECTED_BACKUP_FACT: asdict(backup), SOURCE_FACT: databases.index(source)}
+    collected = {
+        COLLECTED_BACKUP_FACT: asdict(backup),
+        SOURCE_FACT: databases.index(source),
+        HOST_PATHS_FACT: [
+            file.path if file.host == decision.recovery.host else "" for file in (source, resources)
+        ],
+    }
     return replace(result, facts={**result.facts, **collected})
 
 
@@ -97,21 +103,15 @@ def _follow_move(context: StepContext, file: OldFile) -> OldFile:
 
 
 def _use_first_intact(
-    context: StepContext,
-    report: Reporter,
-    files: Sequence[OldFile],
-    target: Path,
-    convert: Callable[[Path, Path], T],
+    report: Reporter, files: Sequence[OldFile], collect: Callable[[OldFile, str], T]
 ) -> tuple[OldFile, T]:
-    """Download the files in turn, until ``convert`` makes ``target`` from one without a DamagedDatabase."""
+    """Return the first file that exists and is not damaged, and what ``collect`` has made of it."""
     for number, file in enumerate(files):
         if not file.path:
             report.log(f"The old data in etcd's directory on {file.host} is gone.")
             continue
         try:
-            result = database_copies.download_and_convert(
-                context, report, file, target, convert, download_name=str(number)
-            )
+            result = collect(file, str(number))
         except NotFound as error:
             report.log(error.message)
         except DamagedDatabase as damage:

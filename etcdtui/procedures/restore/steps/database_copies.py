@@ -4,22 +4,28 @@ from __future__ import annotations
 
 import shutil
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
+from functools import partial
 from pathlib import Path
 from typing import TypeVar
 
-from etcdtui.errors import NotFound
-from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
+from etcdtui.errors import NotAllowed, NotFound
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
 from etcdtui.etcd.snapshot.resources_archive import verify_resources
 from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.guidance.current_hints import get_hint_style
-from etcdtui.local_files import TransferProgress, compute_sha256
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.local_files import TransferProgress, compute_sha256, ensure_private_directory
 from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.model.backups.origin import RunningCluster, identify_origin
 from etcdtui.model.backups.verification import FileKind, SnapshotFacts
 from etcdtui.procedures.backup.adopt import copy_backup_file
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
+from etcdtui.procedures.restore.chosen_backup import locate_local_backup
 from etcdtui.procedures.restore.decision import ChosenBackup, OldFile, RestoreDecision
+from etcdtui.procedures.restore.transfers import describe_full_verification
+from etcdtui.remote.database_check import CheckedDatabase, CheckNotRun, check_database_on_host
 from etcdtui.remote.etcd_data import stat_file
 from etcdtui.remote.host_download import HostFileSpec, download_from_host
 from etcdtui.remote.runner import CommandResult
@@ -29,13 +35,72 @@ T = TypeVar("T")
 HOST_COPY_TIMEOUT = 900.0  # seconds
 
 
-def download_and_convert(
+def collect_snapshot(
+    context: StepContext, report: Reporter, decision: RestoreDecision, file: OldFile, download_name: str
+) -> tuple[ManifestFile, SnapshotFacts]:
+    """Verify a database, and describe the snapshot that it becomes. Raises NotFound and DamagedDatabase.
+
+    That snapshot is saved on this machine, unless the database is verified on its host.
+    """
+    target = locate_local_backup(decision, context) / decision.backup.snapshot.name
+    if is_verified_in_place(decision, file):
+        checked = check_on_recovery_host(context, report, decision, file.path)
+        _require_own_cluster(context, checked.facts)
+        return ManifestFile(target.name, checked.size, checked.sha256), checked.facts
+    convert = partial(_make_snapshot, context, report)
+    facts = _download_and_convert(context, report, file, target, convert, download_name)
+    return ManifestFile(target.name, target.stat().st_size, compute_sha256(target)), facts
+
+
+def collect_archive(
+    context: StepContext, report: Reporter, decision: RestoreDecision, file: OldFile, download_name: str
+) -> ManifestFile:
+    """Download and verify a resources archive, which is small. Raises NotFound and DamagedDatabase."""
+
+    def verify_and_save(archive: Path, target: Path) -> ManifestFile:
+        verification = verify_resources(archive)
+        if not verification.is_good:
+            raise DamagedDatabase(verification.verdict)
+        if not is_verified_in_place(decision, file):  # alone, it would be listed as an incomplete backup
+            _replace_with_copy(archive, target)
+        return ManifestFile(target.name, verification.size, verification.sha256)
+
+    target = locate_local_backup(decision, context) / decision.backup.resources.name
+    return _download_and_convert(context, report, file, target, verify_and_save, download_name)
+
+
+def is_verified_in_place(decision: RestoreDecision, file: OldFile) -> bool:
+    return decision.verifies_on_host and file.host == decision.recovery.host
+
+
+def describe_verification(context: StepContext, decision: RestoreDecision, file: OldFile) -> str:
+    if is_verified_in_place(decision, file):
+        return "Its structure and cluster were checked on the host, but not its entries."
+    return f"It is saved in {locate_local_backup(decision, context)}."
+
+
+def check_on_recovery_host(
+    context: StepContext, report: Reporter, decision: RestoreDecision, path: str
+) -> CheckedDatabase:
+    """Raises like ``check_database_on_host``, but NotAllowed if a check gave no result."""
+    node = decision.recovery
+    report.log(f"Checking {path} on {node.host}")
+    try:
+        return check_database_on_host(context.runner(node.host), node.layout, path)
+    except (CheckNotRun, UnreadableDatabase) as error:
+        raise NotAllowed(
+            f"The data is not verified. {error.message}",
+            f"Try again. Or abandon this run, plan again, and {describe_full_verification(decision)}.",
+            code=Refusal.STALE_DATA,
+        ) from error
+
+
+def _download_and_convert(
     context: StepContext,
     report: Reporter,
     file: OldFile,
     target: Path,
     convert: Callable[[Path, Path], T],
-    *,
     download_name: str,
 ) -> T:
     """Let ``convert`` make ``target`` from the file, and return its result.
@@ -47,6 +112,7 @@ def download_and_convert(
     size_and_mtime = stat_file(runner, sudo, file.path)
     if size_and_mtime is None:
         raise NotFound(f"{file.path} on {file.host} is gone.")
+    ensure_private_directory(target.parent)
     download_directory = locate_download(target, download_name)
     (downloaded,) = download_from_host(
         runner,
@@ -61,13 +127,15 @@ def download_and_convert(
         return convert(downloaded.path, target)
     finally:
         shutil.rmtree(download_directory, ignore_errors=True)
+        with suppress(OSError):
+            target.parent.rmdir()  # if nothing was saved
 
 
 def locate_download(target: Path, download_name: str) -> Path:
     return target.with_name(f".{target.name}.{download_name}")
 
 
-def make_snapshot(context: StepContext, report: Reporter, database: Path, target: Path) -> SnapshotFacts:
+def _make_snapshot(context: StepContext, report: Reporter, database: Path, target: Path) -> SnapshotFacts:
     """Verify a database, and copy it with the digest that etcd requires. Raises DamagedDatabase."""
     verification = verify_snapshot(
         database,
@@ -79,12 +147,16 @@ def make_snapshot(context: StepContext, report: Reporter, database: Path, target
     facts = verification.facts
     if facts is None or not (verification.is_good or verification.lacks_only_digest):
         raise DamagedDatabase(replace(verification, name="the database").format_verdict(get_hint_style()))
-    origin = identify_origin(facts, RunningCluster(openshift=context.view().openshift))
-    if origin.is_foreign:
-        raise DamagedDatabase(origin.evidence)
+    _require_own_cluster(context, facts)
     padding = facts.page_size if verification.kind is FileKind.COPY_OR_TRUNCATED else 0
     _replace_with_copy(database, target, append_digest=verification.lacks_only_digest, padding=padding)
     return facts
+
+
+def _require_own_cluster(context: StepContext, facts: SnapshotFacts) -> None:
+    origin = identify_origin(facts, RunningCluster(openshift=context.view().openshift))
+    if origin.is_foreign:
+        raise DamagedDatabase(origin.evidence)
 
 
 def make_snapshot_on_host(
@@ -97,14 +169,6 @@ def make_snapshot_on_host(
     return context.runner(node.host).run(argv, timeout=HOST_COPY_TIMEOUT)
 
 
-def copy_archive(archive: Path, target: Path) -> None:
-    """Verify a resources archive, and copy it. Raises DamagedDatabase."""
-    verification = verify_resources(archive)
-    if not verification.is_good:
-        raise DamagedDatabase(verification.verdict)
-    _replace_with_copy(archive, target)
-
-
 def _replace_with_copy(source: Path, target: Path, *, append_digest: bool = False, padding: int = 0) -> None:
     """Keep an earlier ``target`` until the copy is complete, because it may be the only verified one."""
     new_file = target.with_name(f".{target.name}.new")
@@ -113,16 +177,12 @@ def _replace_with_copy(source: Path, target: Path, *, append_digest: bool = Fals
     new_file.replace(target)
 
 
-def describe_collected_backup(planned: ChosenBackup, facts: SnapshotFacts, directory: Path) -> ChosenBackup:
-    """Return the planned backup with the facts and digests of its files in ``directory``."""
-    snapshot, archive = (_describe_file(directory / file.name) for file in planned.files)
+def describe_collected_backup(
+    planned: ChosenBackup, facts: SnapshotFacts, snapshot: ManifestFile, archive: ManifestFile
+) -> ChosenBackup:
     return replace(
         planned, revision=facts.revision, live_keys=facts.live_keys, snapshot=snapshot, resources=archive
     )
-
-
-def _describe_file(path: Path) -> ManifestFile:
-    return ManifestFile(path.name, path.stat().st_size, compute_sha256(path))
 
 
 def list_alarm_warnings(facts: SnapshotFacts) -> list[str]:

@@ -9,6 +9,7 @@ from dataclasses import replace
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.current_hints import format_download_hint
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.decision import BackupDecision
@@ -28,7 +29,7 @@ from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepte
 from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_watches, describe_current_loss
 from etcdtui.procedures.restore.steps.checks.verify_backup import list_accepted_risks
 from etcdtui.procedures.restore.steps.rollout import REFRESH_TIMEOUT
-from etcdtui.procedures.restore.steps.run_script import READ_BYTES_PER_SECOND, UPLOAD_BYTES_PER_SECOND
+from etcdtui.procedures.restore.transfers import estimate_reading_seconds
 from etcdtui.procedures.states import StepState
 from etcdtui.text import format_number, join_with_and, sanitize
 
@@ -72,30 +73,25 @@ def _make_new_backup_steps(procedure_id: str, decision: RestoreDecision) -> tupl
     steps = backup_steps.make_optional_backup_steps(
         procedure_id, decision.cluster, backup_decision, prompt, has_backup=None
     )
+    if decision.transfers.avoids_downloads:  # the result asks for the download
+        steps = tuple(step for step in steps if step.key in ("take", "verify"))
     return tuple(_adapt_backup_step(step, decision) for step in steps)
 
 
 def _adapt_backup_step(step: Step, decision: RestoreDecision) -> Step:
     """Return the backup step with the changes and the time estimate that apply in a restore."""
     recovery = decision.recovery
-    upload_seconds = decision.upload_bytes / UPLOAD_BYTES_PER_SECOND
+    reading_seconds = estimate_reading_seconds(decision)
     match step.key:
         case "take":
             directory = recovery.layout.resolve(recovery.layout.backups)
             change = StepChange(f"a new backup is in {directory}", host=recovery.host)
-            return replace(step, estimate=20.0 + upload_seconds, changes=(change,))
+            return replace(step, estimate=15.0 + reading_seconds, changes=(change,))
         case "bring":
-            return replace(step, estimate=5.0 + upload_seconds, changes=())
+            return replace(step, estimate=5.0 + (decision.transfers.download_seconds or 0.0), changes=())
         case "prove":  # The step that verifies the restored backup already has this key.
-            return replace(
-                step,
-                key="prove anew",
-                estimate=5.0 + decision.upload_bytes / READ_BYTES_PER_SECOND,
-                changes=(),
-            )
-        case "verify" | "manifest":
-            return replace(step, estimate=5.0, changes=())
-    return replace(step, estimate=5.0 + upload_seconds, changes=())
+            return replace(step, key="prove anew", estimate=reading_seconds, changes=())
+    return replace(step, estimate=5.0, changes=())
 
 
 def _make_report_step(decision: RestoreDecision) -> Step:
@@ -135,8 +131,12 @@ def _write_report(context: StepContext, report: Reporter, decision: RestoreDecis
     message = f"{decision.cluster} {result}. {assess_cluster(view).health.summary}"
     message = f"{message} {describe_measured_outage(decision, context)}".strip()
     advice = [owner_advice]
-    if decision.makes_backup:
-        directory = locate_local_backup(decision, context)
+    if decision.transfers.avoids_downloads and context.get_step_history("take").succeeded:
+        advice.insert(
+            0, f"The new backup is only on {decision.recovery.host}. Download it: {format_download_hint()}."
+        )
+    directory = locate_local_backup(decision, context)
+    if decision.makes_backup and directory.exists():
         advice.append(f"Once you have a new backup, delete the downloaded old data: {directory}")
     return CheckResult(True, message, report_remaining_tasks(decision, context, *advice))
 
@@ -161,7 +161,10 @@ def _format_report_lines(decision: RestoreDecision, view: ClusterView, context: 
         yield f"- from the database of {recovery.host}, as it was when its etcd had stopped"
     else:
         yield f"- from the backup {backup.stamp}, taken {_format_time_with_zone(backup.taken)}"
-    yield f"- with revision {format_number(backup.revision)} and {backup.live_keys} keys"
+    keys = f" and {backup.live_keys} keys" if backup.live_keys else "; its keys were not counted"
+    yield f"- with revision {format_number(backup.revision)}{keys}"
+    if decision.verifies_on_host:
+        yield f"- {context.get_step_message(step_keys.VERIFY)}"
     yield f"- on {recovery.host}, using its own cluster-restore.sh"
     describe_loss = describe_accepted_loss if decision.source.is_survivor else describe_current_loss
     yield f"- lost: {describe_loss(decision, context)}"

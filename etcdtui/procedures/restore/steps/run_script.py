@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 
 from etcdtui.errors import CommandFailed, NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, UnreadableDatabase
@@ -10,6 +10,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.model.backups.time_taken import compute_backup_age
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
@@ -32,7 +33,12 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.host_query import describe_unreadable_host
 from etcdtui.procedures.restore import step_keys
-from etcdtui.procedures.restore.chosen_backup import add_verified_facts, get_backup, locate_local_backup
+from etcdtui.procedures.restore.chosen_backup import (
+    HOST_PATHS_FACT,
+    add_verified_facts,
+    get_backup,
+    locate_local_backup,
+)
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.questions import LossQuestion
 from etcdtui.procedures.restore.revision_bump import build_restore_command
@@ -66,6 +72,7 @@ from etcdtui.procedures.restore.surveying.host_state import (
     make_host_identity_check,
     read_restore_host_state,
 )
+from etcdtui.procedures.restore.transfers import estimate_delivery_seconds, estimate_verification_seconds
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.remote.etcd_data import read_database_position
@@ -74,8 +81,6 @@ from etcdtui.shell import load_script
 from etcdtui.text import format_duration, format_number, format_size, join_with_and, sanitize
 
 HOST_COMMAND_TIMEOUT = 60.0  # seconds
-UPLOAD_BYTES_PER_SECOND = 20 << 20  # for time estimates
-READ_BYTES_PER_SECOND = 200 << 20
 
 _COPY_FILE_SCRIPT = load_script("restore/copy")
 _LIST_DIRECTORY_SCRIPT = '[ ! -e "$1" ] || ls -A -- "$1"'
@@ -91,12 +96,6 @@ def make_copy_to_host_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     return (*make_verify_backup_steps(decision, estimate), make_deliver_step(decision))
 
 
-def estimate_verification_seconds(decision: RestoreDecision) -> float:
-    """Return how long it usually takes to download and verify what is restored."""
-    size = decision.upload_bytes
-    return 5.0 + size / UPLOAD_BYTES_PER_SECOND + size / READ_BYTES_PER_SECOND
-
-
 def make_deliver_step(decision: RestoreDecision) -> Step:
     host, noun = decision.recovery.host, decision.source_noun
     return Step(
@@ -108,7 +107,7 @@ def make_deliver_step(decision: RestoreDecision) -> Step:
         prechecks=(make_host_identity_check(decision.recovery),),
         cancel_note=f"What was copied stays in {decision.restore_directory} on {host}.",
         skippable=False,
-        estimate=5.0 + decision.upload_bytes / UPLOAD_BYTES_PER_SECOND,
+        estimate=estimate_delivery_seconds(decision),
         changes=(StepChange(f"the two files of the {noun} are in {decision.restore_directory}", host=host),),
     )
 
@@ -255,27 +254,49 @@ def _copy_backup_to_recovery_host(
     runner = context.runner(recovery.host)
     sudo = recovery.layout.sudo
     directory = locate_local_backup(decision, context)
-    report.check_before_change()
-    host_directory = backup.directory if backup.host == recovery.host else backup.recovery_directory
-    if host_directory and not decision.makes_backup:  # the files need not cross the network
-        for file in backup.files:
-            if not _has_file(context, decision, f"{host_directory}/{file.name}", file.sha256):
-                continue
-            args = (
-                "sh",
-                "-c",
-                _COPY_FILE_SCRIPT,
-                "etcdtui-copy",
-                f"{host_directory}/{file.name}",
-                decision.restore_directory,
+    for file, source in zip(backup.files, _list_sources_on_host(context, decision), strict=True):
+        report.check_before_change()
+        problem = _copy_within_host(context, decision, source, file) if source else ""
+        if problem and not (directory / file.name).exists():
+            return CheckResult(
+                False,
+                f"{file.name} could not be written on {recovery.host}: {problem}. "
+                "Fix that and try again, or abandon this run and plan again.",
+                code=Refusal.FILE_CHANGED,
             )
-            runner.run((*sudo, *args), timeout=HOST_COPY_TIMEOUT)
-    if decision.source.is_survivor:  # if that fails, the verified copy is uploaded
-        database = decision.moved_database or decision.first_database_copy
-        make_snapshot_on_host(context, decision, database, backup.snapshot)
+        if problem or not source:
+            copy_to_host(runner, sudo, [file], directory, decision.restore_directory, report)
+    if decision.source.is_survivor:
         runner.run((*sudo, "rm", "-f", "--", decision.first_database_copy), timeout=HOST_COMMAND_TIMEOUT)
-    copy_to_host(runner, sudo, backup.files, directory, decision.restore_directory, report)
     return check_backup_digests(decision)(context)
+
+
+def _list_sources_on_host(context: StepContext, decision: RestoreDecision) -> Sequence[str]:
+    """Return the recovery host's own paths of the data and the archive, with "" for one that it lacks."""
+    backup = decision.backup
+    if decision.source.is_survivor:
+        return decision.moved_database or decision.first_database_copy, decision.saved_resources
+    if decision.old_data:
+        return context.get_fact(step_keys.VERIFY, HOST_PATHS_FACT) or ("", "")
+    directory = backup.directory if backup.host == decision.recovery.host else backup.recovery_directory
+    return [f"{directory}/{file.name}" if directory else "" for file in backup.files]
+
+
+def _copy_within_host(
+    context: StepContext, decision: RestoreDecision, source: str, file: ManifestFile
+) -> str:
+    """Return why ``file`` could not be made from ``source``, or "" once it is in the restore directory."""
+    recovery, directory = decision.recovery, decision.restore_directory
+    if _has_file(context, decision, f"{directory}/{file.name}", file.sha256):
+        return ""
+    if decision.makes_backup and file.name == decision.backup.snapshot.name:
+        result = make_snapshot_on_host(context, decision, source, file)
+    elif _has_file(context, decision, source, file.sha256):
+        args = ("sh", "-c", _COPY_FILE_SCRIPT, "etcdtui-copy", source, directory, file.name)
+        result = context.runner(recovery.host).run((*recovery.layout.sudo, *args), timeout=HOST_COPY_TIMEOUT)
+    else:
+        return f"{source} is no longer the verified file"
+    return "" if result.ok else result.reason
 
 
 def _has_file(context: StepContext, decision: RestoreDecision, path: str, sha256: str) -> bool:

@@ -1,6 +1,6 @@
 """The steps that restore a surviving member's own database with cluster-restore.sh.
 
-The database is copied on its host before anything is stopped. That copy is downloaded to verify it, and
+The database is copied on its host before anything is stopped. That copy is verified, here or there, and
 becomes the snapshot where it is. Only if the member applies more until it stops is that done again.
 """
 
@@ -8,8 +8,6 @@ from __future__ import annotations
 
 import shutil
 from dataclasses import asdict, replace
-from functools import partial
-from pathlib import Path
 from typing import Final
 
 from etcdtui.errors import NotAllowed, NotFound
@@ -18,7 +16,6 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
-from etcdtui.local_files import ensure_private_directory
 from etcdtui.model.backups.verification import SnapshotFacts
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
@@ -45,13 +42,13 @@ from etcdtui.procedures.restore.script_output import advise_new_plan
 from etcdtui.procedures.restore.steps import database_copies
 from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepted_loss
 from etcdtui.procedures.restore.steps.run_script import (
-    estimate_verification_seconds,
     make_deliver_step,
     make_restore_script_steps,
 )
 from etcdtui.procedures.restore.steps.save_resources import save_resources
 from etcdtui.procedures.restore.surveying.databases import get_database_path, read_database
 from etcdtui.procedures.restore.surveying.host_state import make_host_identity_check
+from etcdtui.procedures.restore.transfers import estimate_verification_seconds
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.typed_command import format_typed_command
 from etcdtui.shell import load_script
@@ -65,10 +62,11 @@ STILL_WRITING_EXIT_CODE = 3  # of copy_database.sh
 def make_verify_survivor_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps before the stop."""
     host = decision.recovery.host
+    method = "checked there" if decision.verifies_on_host else "downloaded"
     verify_step = Step(
         key=step_keys.VERIFY,
         title=f"Verify the data of {host}",
-        explanation="A copy of its database is downloaded. Nothing is stopped unless every page is intact.",
+        explanation=f"A copy of its database is {method}. Nothing is stopped unless every page is intact.",
         action=LocalWork(_verify_current_data(decision)),
         host=host,
         prechecks=(make_host_identity_check(decision.recovery),),
@@ -90,7 +88,7 @@ def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     verify_step = Step(
         key=step_keys.VERIFY_STOPPED,
         title="Verify the stopped member's data",
-        explanation="If it has new writes since the first copy, it is downloaded and verified again.",
+        explanation="If it has new writes since the first copy, it is verified again.",
         action=LocalWork(_verify_stopped_data(decision)),
         host=decision.recovery.host,
         prechecks=(make_host_identity_check(decision.recovery),),
@@ -134,8 +132,7 @@ def _make_current_gate(context: StepContext, decision: RestoreDecision) -> Gate:
 
 @deferred_work
 def _verify_current_data(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
-    host, directory = decision.recovery.host, locate_local_backup(decision, context)
-    ensure_private_directory(directory)
+    host = decision.recovery.host
     other_member = format_cli_command("restore --dry-run --quorum --host NAME")
     advice = (
         "Nothing was stopped. Try again, or abandon this run. Then choose another member or a backup: "
@@ -143,24 +140,22 @@ def _verify_current_data(context: StepContext, report: Reporter, decision: Resto
     )
     try:
         path = decision.moved_database or _copy_database(context, report, decision)
-        facts = _download_database(context, report, decision, path, "current")
+        snapshot, facts = database_copies.collect_snapshot(
+            context, report, decision, OldFile(host, path), "current"
+        )
     except (NotFound, DamagedDatabase) as error:
         return CheckResult(False, f"The data of {host} cannot be used. {error.message} {advice}")
     packing = save_resources(decision)(context, report)
     try:
-        database_copies.download_and_convert(
-            context,
-            report,
-            OldFile(host, decision.saved_resources),
-            directory / decision.backup.resources.name,
-            database_copies.copy_archive,
-            download_name="current",
+        archive = database_copies.collect_archive(
+            context, report, decision, OldFile(host, decision.saved_resources), "current"
         )
     except (NotFound, DamagedDatabase) as error:
         problem = packing.facts.get(WARNING_FACT) or error.message
         return CheckResult(False, f"The restore needs the static pods' files of {host}. {problem} {advice}")
-    backup = database_copies.describe_collected_backup(decision.backup, facts, directory)
-    result = _report_snapshot(backup, directory, facts, decision.planned_revision, advice)
+    backup = database_copies.describe_collected_backup(decision.backup, facts, snapshot, archive)
+    note = database_copies.describe_verification(context, decision, OldFile(host, path))
+    result = _report_snapshot(backup, note, facts, decision.planned_revision, advice)
     return replace(result, facts={**result.facts, POSITION_FACT: _read_position(context, host, path)})
 
 
@@ -190,17 +185,6 @@ def _copy_database(context: StepContext, report: Reporter, decision: RestoreDeci
     return copy
 
 
-def _download_database(
-    context: StepContext, report: Reporter, decision: RestoreDecision, path: str, download_name: str
-) -> SnapshotFacts:
-    file = OldFile(decision.recovery.host, path)
-    snapshot = locate_local_backup(decision, context) / decision.backup.snapshot.name
-    convert = partial(database_copies.make_snapshot, context, report)
-    return database_copies.download_and_convert(
-        context, report, file, snapshot, convert, download_name=download_name
-    )
-
-
 def _read_position(context: StepContext, host: str, path: str) -> list[int | None] | None:
     position = read_database(context, host, path).position
     return [position.revision, position.index, *sorted(position.members)] if position else None
@@ -209,22 +193,25 @@ def _read_position(context: StepContext, host: str, path: str) -> list[int | Non
 @deferred_work
 def _verify_stopped_data(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
     recovery, first = decision.recovery, get_backup(decision, context)
-    path, directory = get_database_path(decision.copied_data), locate_local_backup(decision, context)
+    path = get_database_path(decision.copied_data)
     position = _read_position(context, recovery.host, path)
     if position and position == context.get_fact(step_keys.VERIFY, POSITION_FACT):
         return CheckResult(True, f"The data of {recovery.host} has not changed since it was verified.")
-    fetch_delivered_files(decision, context, report, [first.resources])
+    if not decision.verifies_on_host:
+        fetch_delivered_files(decision, context, report, [first.resources])
+    database = OldFile(recovery.host, path)
     try:
-        facts = _download_database(context, report, decision, path, "stopped")
+        snapshot, facts = database_copies.collect_snapshot(context, report, decision, database, "stopped")
     except (NotFound, DamagedDatabase) as error:
         return CheckResult(
             False,
             f"The data of {recovery.host} cannot be used since it was stopped. {error.message} Its first "
-            f"copy is intact, at revision {format_number(first.revision)}. To restore that, abandon this "
-            f"run, then run: {format_cli_command('restore --dry-run --backup', str(directory))}",
+            f"copy is intact, at revision {format_number(first.revision)}. "
+            f"{_advise_first_copy(context, decision)}",
         )
-    backup = database_copies.describe_collected_backup(decision.backup, facts, directory)
-    result = _report_snapshot(backup, directory, facts, first.revision, advise_new_plan())
+    backup = database_copies.describe_collected_backup(decision.backup, facts, snapshot, first.resources)
+    note = database_copies.describe_verification(context, decision, database)
+    result = _report_snapshot(backup, note, facts, first.revision, advise_new_plan())
     if not result.allowed:
         return result
     report.check_before_change()
@@ -235,8 +222,17 @@ def _verify_stopped_data(context: StepContext, report: Reporter, decision: Resto
     return result
 
 
+def _advise_first_copy(context: StepContext, decision: RestoreDecision) -> str:
+    directory = locate_local_backup(decision, context)
+    download = ""
+    if not (directory / decision.backup.snapshot.name).exists():
+        download = f"copy {decision.restore_directory} from that host to {directory}, "
+    command = format_cli_command("restore --dry-run --backup", str(directory))
+    return f"To restore that, abandon this run, {download}then run: {command}"
+
+
 def _report_snapshot(
-    backup: ChosenBackup, directory: Path, facts: SnapshotFacts, expected_revision: int, advice: str
+    backup: ChosenBackup, note: str, facts: SnapshotFacts, expected_revision: int, advice: str
 ) -> CheckResult:
     """Record the snapshot as the one to restore, unless it lacks writes that the member had before."""
     host, revision = backup.host, format_number(facts.revision)
@@ -247,7 +243,7 @@ def _report_snapshot(
             f"{format_number(expected_revision)}. {advice}",
         )
     result = pass_with_warnings(
-        f"The data of {host} is intact, at revision {revision}. It is saved in {directory}.",
+        f"The data of {host} is intact, at revision {revision}. {note}",
         *database_copies.list_alarm_warnings(facts),
     )
     return replace(result, facts={**result.facts, COLLECTED_BACKUP_FACT: asdict(backup)})

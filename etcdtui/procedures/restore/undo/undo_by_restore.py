@@ -220,7 +220,9 @@ def decide_second_restore(
     survey = add_former_client_urls(survey, context.list_runs())
     stamp = format_name_timestamp(context.now)
     backup = _describe_planned_backup(old_data.databases[0], restored_at, stamp)
-    candidate, reasons = host_choice.choose_recovery_host(survey, (backup.size, 0), frozenset(), None)
+    candidate, reasons = host_choice.choose_recovery_host(
+        survey, (backup.size, 0), frozenset({backup.host}), None
+    )
     decision = make_restore_decision(
         survey,
         context.cluster.get_layout,

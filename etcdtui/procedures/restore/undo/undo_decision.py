@@ -61,6 +61,10 @@ class UndoDecision:
     data_origin: DataOrigin = field(default_factory=DataOrigin)
 
     @property
+    def verifies_on_host(self) -> bool:
+        return self.second_restore is not None and self.second_restore.verifies_on_host
+
+    @property
     def undone_restore(self) -> RestoreTargets:
         decision = self.restore or self.quorum
         if decision is None:

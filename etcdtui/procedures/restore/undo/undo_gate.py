@@ -21,6 +21,11 @@ from etcdtui.procedures.restore.decision import QUORUM_ACCEPTED, OldFile, Restor
 from etcdtui.procedures.restore.steps.collect_old_data import SOURCE_FACT
 from etcdtui.procedures.restore.steps.script_changes import estimate_script_seconds
 from etcdtui.procedures.restore.steps.stop_hosts import estimate_stop_seconds, format_affected_hosts
+from etcdtui.procedures.restore.transfers import (
+    describe_unmeasured_transfer,
+    estimate_delivery_seconds,
+    estimate_verification_seconds,
+)
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration, format_number, join_with_and, sanitize
 
@@ -59,6 +64,10 @@ def describe_move_back(
 def describe_undo_by_restore(decision: RestoreDecision, source: OldFile | None = None) -> UndoOutlook:
     """Describe the undo. ``source`` is the database that was verified, once that is known."""
     assert decision.old_data is not None
+    seconds, unmeasured = estimate_stop_seconds(decision) + estimate_script_seconds(decision), ""
+    if decision.was_down and source is None:  # the preparation is still to come
+        seconds += estimate_verification_seconds(decision) + estimate_delivery_seconds(decision)
+        unmeasured = describe_unmeasured_transfer(decision)
     source = source or decision.old_data.databases[0]
     origin = "the pre-restore backup on" if source.is_backup else "the old data of"
     warning = ""
@@ -74,12 +83,7 @@ def describe_undo_by_restore(decision: RestoreDecision, source: OldFile | None =
     result = f"new members with {origin} {source.host}, revision {format_number(source.revision)}"
     if off_hosts := join_with_and([node.host for node in decision.powered_off_others]):
         result += f"; they have quorum without {off_hosts}, which must stay off"
-    return UndoOutlook(
-        decision.lost,
-        _describe_downtime(estimate_stop_seconds(decision) + estimate_script_seconds(decision)),
-        result,
-        warning,
-    )
+    return UndoOutlook(decision.lost, _describe_downtime(seconds) + unmeasured, result, warning)
 
 
 def _describe_downtime(seconds_until_start: float) -> str:

@@ -57,6 +57,7 @@ from etcdtui.procedures.restore.steps.move_back import check_manifest_usable
 from etcdtui.procedures.restore.steps.restart_ovn import summarize_ovn_restart
 from etcdtui.procedures.restore.surveying.foreign_pods import warn_about_foreign_pods
 from etcdtui.procedures.restore.surveying.survey import survey_hosts
+from etcdtui.procedures.restore.transfers import TransferPlanner, summarize_host_verification
 from etcdtui.procedures.restore.undo.data_origin import (
     check_not_restored_again,
     has_been_idle,
@@ -95,6 +96,7 @@ class UndoRequest:
 
     run_id: str
     abandon: bool = False
+    verifies_fully: bool = False
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
@@ -103,7 +105,7 @@ class UndoRequest:
         require_undoable_restore(run, context.list_runs(), context.now)
         must_abandon = self.abandon and (run.is_resumable or run.is_retriable)
         _require_ended_restore(run, will_be_abandoned=must_abandon)
-        procedure = _plan_undo(context, run)
+        procedure = _plan_undo(context, run, TransferPlanner(context.cluster.runner, self.verifies_fully))
         # Only now, because a refused plan must not abandon the run. It keeps its lock until the undo takes
         # that over, so that nobody else can get in between.
         if must_abandon:
@@ -133,7 +135,7 @@ def _require_ended_restore(run: RunRecord, *, will_be_abandoned: bool) -> None:
         )
 
 
-def _plan_undo(context: PlanContext, run: RunRecord) -> Procedure:
+def _plan_undo(context: PlanContext, run: RunRecord, transfer_planner: TransferPlanner) -> Procedure:
     cluster, procedure_id = context.cluster, context.make_run_id(KIND)
     restore = rebuild_procedure(run).decision
     assert isinstance(restore, RestoreDecision | QuorumDecision)
@@ -170,6 +172,7 @@ def _plan_undo(context: PlanContext, run: RunRecord) -> Procedure:
     other_locations = _list_other_data_locations(context, run, restore, undo, earlier_undos)
     old_data = find_old_data(cluster, survey, restore, history, other_locations)
     second_restore, reasons = decide_second_restore(context, survey, old_data, undo.since or run.started_at)
+    second_restore = transfer_planner.add_transfers(second_restore)
     procedure = build(procedure_id, run.cluster_label, replace(decision, second_restore=second_restore))
     warning = f"{procedure.warning} {warn_about_foreign_pods(survey, second_restore)}".strip()
     return replace(
@@ -286,7 +289,7 @@ def build(procedure_id: str, cluster: str, decision: UndoDecision) -> Procedure:
         outlook = describe_undo_by_restore(second_restore)
         steps = _make_second_restore_steps(procedure_id, second_restore, outlook)
         restarts = (*summarize_ovn_restart(steps), *summarize_client_restarts(second_restore))
-        summary = (*outlook.summary, *restarts)
+        summary = (*outlook.summary, *summarize_host_verification(second_restore), *restarts)
         conditions = tuple(iter_restore_conditions(second_restore, steps))
         reason = "The old data is restored like a backup, so that etcd's revision does not go backwards."
     undo, origin = decision.undo, decision.data_origin

@@ -59,7 +59,8 @@ def find_recovery_etcd_access(decision: RestoreTargets, context: StepContext) ->
 def check_backup_restored(context: StepContext, decision: RestoreDecision) -> CheckResult:
     """Check that the host's etcd is the only member, has a leader, and holds the backup's keys.
 
-    The number of keys at the backup's revision, or at the raised one, must match the verified backup.
+    The number of keys at the backup's revision, or at the raised one, must match the verified backup. A
+    verification on the host gives no such number.
     """
     host, backup = decision.recovery.host, get_backup(decision, context)
     access = find_recovery_etcd_access(decision, context)
@@ -72,7 +73,8 @@ def check_backup_restored(context: StepContext, decision: RestoreDecision) -> Ch
             f"etcd on {host} is at revision {format_number(status.revision)}, but the backup is at "
             f"{format_number(backup.revision)}. This is not the backup's data.",
         )
-    key_count = count_restored_keys(decision, context, access)
+    is_counted = backup.live_keys > 0 or not decision.verifies_on_host
+    key_count = count_restored_keys(decision, context, access) if is_counted else None
     keys_match = key_count is not None and key_count.keys == backup.live_keys
     if key_count is not None and key_count.is_conclusive and not keys_match:
         return CheckResult(

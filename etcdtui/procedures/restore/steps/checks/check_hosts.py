@@ -26,7 +26,7 @@ from etcdtui.text import join_with_and
 def make_host_check_step(decision: RestoreTargets) -> Step:
     hosts = join_with_and([node.host for node in (decision.recovery, *decision.reachable_others)])
     return Step(
-        key="check",
+        key=step_keys.CHECK_HOSTS,
         title="Check hosts and scripts",
         explanation=f"While the API is down, {hosts} must be reachable by SSH.",
         host=decision.recovery.host,

@@ -1,19 +1,21 @@
-"""Compares sample keys, spread across the verified snapshot, with the restored etcd."""
+"""Compares sample keys of the verified snapshot with the restored etcd."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
 from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
+from etcdtui.etcd.snapshot.position import read_newest_keys
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.procedures.engine.deferred import deferred_work
-from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
-from etcdtui.procedures.restore.chosen_backup import fetch_delivered_files, get_backup, locate_local_backup
+from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
+from etcdtui.procedures.restore.chosen_backup import get_backup, locate_local_backup
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps.checks.check_etcd import (
     count_restored_keys,
     find_recovery_etcd_access,
 )
+from etcdtui.remote.etcd_data import RemotePages
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_number, sanitize
 
@@ -57,11 +59,15 @@ def pick_sample_entries(
 def _compare_sample_keys(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
     """Check that sample keys have the same revision in the restored etcd as in the backup."""
     backup, host = get_backup(decision, context), decision.recovery.host
-    directory = locate_local_backup(decision, context)
-    if not (directory / backup.snapshot.name).exists():
-        fetch_delivered_files(decision, context, report, backup.files)
-    with SnapshotReader(directory / backup.snapshot.name, cancelled=report.cancelled.is_set) as contents:
-        sample_entries = pick_sample_entries(contents.iter_live_keys(), total=backup.live_keys)
+    snapshot = locate_local_backup(decision, context) / backup.snapshot.name
+    is_spread = not decision.verifies_on_host and snapshot.exists()  # a takeover has no copy either
+    if is_spread:
+        with SnapshotReader(snapshot, cancelled=report.cancelled.is_set) as contents:
+            sample_entries = pick_sample_entries(contents.iter_live_keys(), total=backup.live_keys)
+    else:
+        path, sudo = f"{decision.restore_directory}/{snapshot.name}", decision.recovery.layout.sudo
+        pages = RemotePages(context.runner(host), sudo, path, backup.snapshot.size)
+        sample_entries = pick_sample_entries(read_newest_keys(pages, SAMPLE_KEY_COUNT))
     if not sample_entries:
         return CheckResult(True, "The backup has no key that can be looked up.")
     access = find_recovery_etcd_access(decision, context)
@@ -89,6 +95,10 @@ def _compare_sample_keys(context: StepContext, report: Reporter, decision: Resto
         backup_revision, _ = entry.revision
         report.log(difference or f"{name}  revision {backup_revision}")
     if len(differences) == len(sample_entries):
+        if not is_spread:  # the newest keys are mostly Leases, which are all renewed within a minute
+            return pass_with_warnings(
+                "", "Not compared: all sampled keys may have changed since the restore."
+            )
         return CheckResult(False, f"None of the sampled keys matches the backup. {differences[0]}")
     changed_note = f"; {len(differences)} may have changed since the restore" if differences else ""
     matching_text = (

@@ -1,4 +1,4 @@
-"""Fetches and verifies the backup before a restore stops anything. A damaged copy is never proposed again."""
+"""Verifies the backup before a restore stops anything. A damaged copy is never proposed again."""
 
 from __future__ import annotations
 
@@ -9,7 +9,8 @@ from pathlib import Path
 
 import msgspec
 
-from etcdtui.errors import UnexpectedOutput
+from etcdtui.errors import NotFound, UnexpectedOutput
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, get_hint_style
 from etcdtui.guidance.refusals import Refusal
@@ -37,7 +38,14 @@ from etcdtui.procedures.engine.procedure import Gate, LocalWork, Reporter, Step,
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.acceptance import find_identity_risk, find_release_risk
 from etcdtui.procedures.restore.chosen_backup import COLLECTED_BACKUP_FACT, COUNTED_FACT, locate_local_backup
-from etcdtui.procedures.restore.decision import IDENTITY_RISK, RELEASE_RISK, ChosenBackup, RestoreDecision
+from etcdtui.procedures.restore.decision import (
+    IDENTITY_RISK,
+    RELEASE_RISK,
+    ChosenBackup,
+    OldFile,
+    RestoreDecision,
+)
+from etcdtui.procedures.restore.steps.database_copies import check_on_recovery_host, collect_archive
 from etcdtui.procedures.states import GateKind, StepState
 from etcdtui.remote.host_download import HostFileSpec, compute_digest_on_host, download_from_host
 from etcdtui.stores.base import DigestMismatch
@@ -58,7 +66,10 @@ def make_verify_backup_steps(decision: RestoreDecision, estimate: float) -> tupl
         "Verify the backup",
         "Every byte of both files is checked, before anything is stopped.",
     )
-    if backup.source:
+    if decision.verifies_on_host:
+        title = f"Verify the backup on {backup.host}"
+        explanation = "Its checksum, structure, cluster and revision are checked there, without a download."
+    elif backup.source:
         title = f"Fetch the backup from {backup.source} and verify it"
     elif backup.is_verified:
         title, explanation = f"{title} again", "Its files may have changed since they were last verified."
@@ -67,7 +78,9 @@ def make_verify_backup_steps(decision: RestoreDecision, estimate: float) -> tupl
         local_until=step_keys.DELIVER,
         title=title,
         explanation=explanation,
-        action=LocalWork(_fetch_and_verify(decision)),
+        action=LocalWork(
+            _verify_on_host(decision) if decision.verifies_on_host else _fetch_and_verify(decision)
+        ),
         skippable=False,
         estimate=estimate,
         changes=(),
@@ -132,22 +145,51 @@ def _fetch_and_verify(context: StepContext, report: Reporter, decision: RestoreD
         return _reject_copy(context, report, backup, damage)
     if backup.source and not backup.is_verified:
         record_verification(backup.listed_files, result, download=snapshot)
-    return _compare_with_plan(context, decision, result)
+    assert result.snapshot.facts is not None and result.resources is not None
+    verdict = f"{result.snapshot.format_verdict(get_hint_style())} {result.resources.verdict}"
+    return _compare_with_plan(context, decision, result.snapshot.facts, _describe_files(result), verdict)
+
+
+@deferred_work
+def _verify_on_host(context: StepContext, report: Reporter, decision: RestoreDecision) -> CheckResult:
+    """Only damage is recorded, because a backup is listed as verified only after the full verification."""
+    backup = decision.backup
+    snapshot_path, archive_path = (f"{backup.directory}/{file.name}" for file in backup.files)
+    try:
+        archive = collect_archive(context, report, decision, OldFile(backup.host, archive_path), "check")
+        checked = check_on_recovery_host(context, report, decision, snapshot_path)
+        if not checked.has_digest:
+            raise DamagedDatabase("The sha256 at the end of the snapshot is missing.")
+        files = (ManifestFile(backup.snapshot.name, checked.size, checked.sha256), archive)
+        if backup.is_verified and files != backup.files:
+            raise DamagedDatabase("It has changed since it was verified.")
+    except NotFound as error:
+        return CheckResult(False, f"{error.message} {_advise_next(backup)}", code=Refusal.NO_BACKUP)
+    except DamagedDatabase as error:
+        damage = f"The backup on {backup.host} is NOT good. {error.message}"
+        return _reject_copy(context, report, backup, damage)
+    verdict = (
+        f"{backup.snapshot.name} on {backup.host} has a valid checksum and structure, at revision "
+        f"{format_number(checked.facts.revision)}. Its entries were not checked."
+    )
+    return _compare_with_plan(context, decision, checked.facts, files, verdict)
 
 
 def _compare_with_plan(
-    context: StepContext, decision: RestoreDecision, result: BackupVerification
+    context: StepContext,
+    decision: RestoreDecision,
+    facts: SnapshotFacts,
+    files: tuple[ManifestFile, ...],
+    verdict: str,
 ) -> CheckResult:
     """Check an intact backup against the cluster, and pass on its facts if the plan had to do without."""
-    backup, facts = decision.backup, result.snapshot.facts
-    assert facts is not None and result.resources is not None
+    backup = decision.backup
     cluster = _identify_cluster(context, decision)
     origin = identify_origin(facts, cluster)
     if origin.is_foreign:
         advice = _advise_next_backup(backup)
         message = f"{backup.snapshot.name} will not be restored. {origin.evidence} {advice}"
         return CheckResult(False, message, code=Refusal.OTHER_CLUSTER)
-    verdict = f"{result.snapshot.format_verdict(get_hint_style())} {result.resources.verdict}"
     if backup.is_verified:
         return CheckResult(True, verdict)
     if backup.revision not in (0, facts.revision, facts.last_revision):
@@ -157,7 +199,7 @@ def _compare_with_plan(
             f"revision {format_number(backup.revision)}. {_advise_new_plan()}.",
             code=Refusal.FILE_CHANGED,
         )
-    snapshot, resources = _describe_files(result)
+    snapshot, resources = files
     verified = replace(
         backup,
         revision=facts.revision,

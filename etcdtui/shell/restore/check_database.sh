@@ -1,0 +1,19 @@
+# shellcheck shell=sh
+# Arguments: database or snapshot, its length without a digest, seconds for etcd's check, directory of etcd's
+# tools, etcd.env, etcd-common-tools. Prints the digest of the database, that of the snapshot with this digest,
+# and the exit code and output of etcd's check, which never ends on some damaged files.
+
+. ./append_digest.sh
+
+file=$1 length=$2
+PATH=$4:$PATH
+# As cluster-restore.sh does, take the tools out of etcd's image. That needs no running container.
+command -v etcdutl >/dev/null || timeout 120 bash -e -c '. "$1"; . "$2"; dl_etcdctl' bash "$5" "$6" >&2
+tool=$(command -v etcdutl || echo etcdctl)
+exec 3>&1
+read_database() { head -c "$length" -- "$file" || echo unreadable >&3; }
+database=$(read_database | sum)
+output=$(ETCDCTL_API=3 timeout "$3" "$tool" snapshot status "$file" -w json 2>&1)
+status=$?
+snapshot=$({ read_database; print_digest "$database"; } | sum)
+printf 'checked %.64s %.64s %s\n%.2000s\n' "$database" "$snapshot" "$status" "$output"
