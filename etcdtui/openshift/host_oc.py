@@ -1,4 +1,4 @@
-"""Requests with a host's own oc and kubeconfig: the commands, and what their output means. No I/O.
+"""Requests with a host's oc or curl and its kubeconfig: the commands, and what their output means. No I/O.
 
 remote/README.md says which kubeconfig is used, and why.
 """
@@ -18,6 +18,7 @@ from etcdtui.shell import load_script
 PARALLEL_READS = 4  # as in the script
 NOT_STARTED_EXIT_CODE = 127
 
+_CURL_RESPONSE_PATTERN = re.compile(r"HTTP (\d{3})\b\s*(.*)", re.S)  # as the script prints it
 # The forms of kubectl's checkErr and StandardErrorMessage. It does not print the HTTP status itself.
 _SERVER_ERROR_PATTERN = re.compile(
     r"^Error from server(?: \((?P<reason>.*?)\))?: (?P<message>.*)", re.M | re.S
@@ -47,7 +48,7 @@ _CODE_BY_REASON = {
 
 @dataclass(frozen=True, slots=True)
 class OcAnswer:
-    """The exit code and output of one run of oc."""
+    """The exit code and output of one run of oc or curl."""
 
     status: int
     body: bytes
@@ -93,6 +94,8 @@ def parse_answers(output: bytes, marker: str) -> list[OcAnswer]:
 
 def rebuild_response(errors: str) -> tuple[int, bytes] | None:
     """Return the HTTP status and the Status object that oc reports, or None if the server sent none."""
+    if match := _CURL_RESPONSE_PATTERN.match(errors):
+        return int(match[1]), match[2].encode()
     if match := _SERVER_ERROR_PATTERN.search(errors):
         reason, message = match["reason"] or "", match["message"]
         # A webhook may give any reason or none, and so do the errors of etcd.
@@ -111,11 +114,12 @@ def rebuild_response(errors: str) -> tuple[int, bytes] | None:
 
 def classify_connection_fault(errors: str) -> ConnectionFault:
     """Return why oc got no response. After REFUSED and TLS, the server has not seen the request."""
-    if re.search(r"^The connection to the server \S+ was refused|connect: connection refused", errors, re.M):
+    refused = r"^The connection to the server \S+ was refused|connect: connection refused|^curl: \(7\)"
+    if re.search(refused, errors, re.M):
         return ConnectionFault.REFUSED
     if "x509: " in errors:
         return ConnectionFault.TLS
-    if re.search(r"Client\.Timeout|deadline exceeded|i/o timeout|handshake timeout", errors):
+    if re.search(r"Client\.Timeout|deadline exceeded|i/o timeout|handshake timeout|curl: \(28\)", errors):
         return ConnectionFault.TIMEOUT
     return ConnectionFault.OTHER
 
@@ -130,4 +134,5 @@ def has_etcd_check_failed(errors: str) -> bool:
 
     Any other error, such as a denied request, says nothing about etcd.
     """
-    return "(InternalError)" in errors or classify_connection_fault(errors) is ConnectionFault.TIMEOUT
+    is_internal_error = "(InternalError)" in errors or errors.startswith("HTTP 500")
+    return is_internal_error or classify_connection_fault(errors) is ConnectionFault.TIMEOUT

@@ -100,6 +100,16 @@ def test_cluster_information_takes_one_command_and_equals_that_of_the_direct_cli
     direct.close()
 
 
+@pytest.mark.skipif(not shutil.which("curl"), reason="needs curl")
+def test_reads_do_not_start_oc(host, tmp_path):
+    (tmp_path / "oc").unlink()
+    (tmp_path / "oc").symlink_to(shutil.which("false"))
+    host.api.require_ready()
+    assert host.api.get("/api/v1/namespaces/default")["metadata"]["name"] == "default"
+    with pytest.raises(errors.NotFound):
+        host.api.get(f"{MAPS}/absent")
+
+
 def test_merge_patch_removes_nulls_and_respects_subresources(open_api):
     api = open_api()
     path, _ = create_map(api, data={"a": "1", "b": "2"})

@@ -2,13 +2,14 @@
 # Reads from this host's own API server, four paths at a time, and prints the answers in order, gzipped.
 # Arguments: those of common.sh, the path below which secrets lose their data, and the paths to read.
 . ./common.sh
+. ./curl.sh
 
 secrets=$1
 shift
 # Passes on the answers before its own, so a pipeline of these runs side by side and prints in order.
 fetch() {
   [ -n "$1" ] || { cat; return; }
-  answer=$(request get --raw="$1" </dev/null)
+  answer=$(get "$1" </dev/null)
   cat
   case $1 in
     "$secrets"/*) printf '%s\n' "$answer" | sed 's/"data": *{[^}]*}/"data":{}/g';;
