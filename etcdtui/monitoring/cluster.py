@@ -12,6 +12,7 @@ from etcdtui.config.clusters import ClusterConfig
 from etcdtui.errors import ConfigError, HostKeyUnknown
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.lock import Lock
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.model.sources.wait_limits import SOURCES_TIMEOUT
@@ -159,15 +160,24 @@ class Cluster:
         self._trigger_polls(lambda watcher: True)
         self._prometheus.request_poll()
 
-    def _trigger_polls(self, should_poll: Callable[[Watcher], bool]) -> Mapping[object, float]:
+    def _trigger_polls(
+        self, should_poll: Callable[[Watcher], bool], api_parts: frozenset[ApiPart] | None = None
+    ) -> Mapping[object, float]:
         """Make the watchers that ``should_poll`` selects poll now.
 
         Return the watchers that are worth waiting for, each with the time of the request.
         """
+        from etcdtui.monitoring.watchers.api_watcher import ApiWatcher
+
+        def request_poll(watcher: Watcher) -> float:
+            if api_parts is not None and isinstance(watcher, ApiWatcher):
+                return watcher.request_parts(api_parts)
+            return watcher.request_poll()
+
         for transport in self._transports.list_transports():
             transport.reconnect()
         requested_at = {
-            watcher: watcher.request_poll()
+            watcher: request_poll(watcher)
             for watcher in self._watchers.list_watchers()
             if should_poll(watcher)
         }
@@ -184,7 +194,9 @@ class Cluster:
             if watcher.name not in unreachable_watchers
         }
 
-    def refresh_view(self, timeout: float, scope: PollScope = PollScope.EVERYTHING) -> ClusterView:
+    def refresh_view(
+        self, timeout: float, scope: PollScope | frozenset[ApiPart] = PollScope.EVERYTHING
+    ) -> ClusterView:
         """Poll the sources, never the backup locations, and wait up to ``timeout`` seconds for them.
 
         The API is not waited for if it is already failing and the members have just confirmed that there is
@@ -197,9 +209,15 @@ class Cluster:
         deadline = time.monotonic() + timeout
         self._watchers.wait_for_host_names(min(HOST_NAMES_TIMEOUT, timeout / 2))
         self.wait(is_startup_finished, timeout / 2)
-        types = (Watcher,) if scope is PollScope.EVERYTHING else (EndpointWatcher, LinkWatcher)
+        api_parts = scope if isinstance(scope, frozenset) else None
+        types = (
+            (Watcher,)
+            if scope is PollScope.EVERYTHING or api_parts is not None
+            else (EndpointWatcher, LinkWatcher)
+        )
         requested_at = self._trigger_polls(
-            lambda watcher: isinstance(watcher, types) and not self._backup_watchers.includes(watcher)
+            lambda watcher: isinstance(watcher, types) and not self._backup_watchers.includes(watcher),
+            api_parts,
         )
         without_api = {
             source: at for source, at in requested_at.items() if not isinstance(source, ApiWatcher)

@@ -94,6 +94,7 @@ class Monitor:
         self._due_at = {}  # by the method that reads a source
         self._api_readings = ApiReadings(self.now)
         self._api_source = self._api_facts = self._view = None
+        self._published_facts, self._unpolled_parts = None, ()
         self._discovery = None
         if first_hosts is None:
             self._start_from_saved_inventory()
@@ -148,9 +149,15 @@ class Monitor:
         ):
             self.runtime.sleep(1.0)
         self._due_at.pop(self._read_endpoints, None)
-        if scope is PollScope.EVERYTHING:
+        api_due_at = self._due_at.get(self._read_api, 0.0)
+        if scope not in (PollScope.NOTHING, PollScope.MEMBERS):
             self._due_at.clear()
-        return self.view()
+        if isinstance(scope, PollScope) or self.now() >= api_due_at:
+            return self.view()
+        self._unpolled_parts, self._view = set(ApiPart) - scope, None
+        view = self.view()
+        self._unpolled_parts, self._due_at[self._read_api] = (), api_due_at
+        return view
 
     def refresh_backup_listings(self, timeout=0.0):
         self.refresh_view(timeout or CONNECT_TIMEOUT)
@@ -320,7 +327,11 @@ class Monitor:
             part: reading if reading.problem else replace(reading, read_at=self.now())
             for part, reading in self._api_facts.readings.items()
         }
-        facts = replace(self._api_facts, readings=readings)
+        old, old_values = self._published_facts, {}
+        for part in self._unpolled_parts if old else ():
+            readings[part] = old.readings[part]
+            old_values[part.name.lower()] = getattr(old, part.name.lower())
+        facts = self._published_facts = replace(self._api_facts, readings=readings, **old_values)
         if reader.host is None:
             self._identity.check_login_facts(reader.server, facts)
         self._state.set_api_facts(facts)

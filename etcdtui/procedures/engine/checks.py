@@ -7,10 +7,12 @@ from typing import Any
 
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.sources.poll_scope import PollScope
 from etcdtui.procedures.engine.conditions import CheckState, evaluate_check, get_check_state
 from etcdtui.procedures.engine.history import RunHistory, StepHistory
 from etcdtui.procedures.engine.invariant_watch import InvariantWatch
+from etcdtui.procedures.engine.part_usage import RecordingContext
 from etcdtui.procedures.engine.procedure import (
     OBSTACLES_FACT,
     ApiWrites,
@@ -208,7 +210,9 @@ class Checker:
             return None
         return _GoalWaiter(self, self._session, step, step.goal).wait()
 
-    def refresh_view(self, step: Step, scope: PollScope, awaiting: str = READING_CLUSTER_MESSAGE) -> None:
+    def refresh_view(
+        self, step: Step, scope: PollScope | frozenset[ApiPart], awaiting: str = READING_CLUSTER_MESSAGE
+    ) -> None:
         """Poll the sources while showing ``awaiting``. An error is recorded in the journal, not raised."""
         session = self._session
         timeout = session.intervals.refresh_timeout
@@ -257,6 +261,7 @@ class _GoalWaiter:
         self._state = StepState.VERIFYING
         self._last_reason = ""
         self._known_obstacles: set[str] = set()
+        self._used_parts = frozenset(ApiPart)  # by the last check
         self._wait_started = self._session.runtime.monotonic()
 
     def wait(self) -> CheckResult:
@@ -264,9 +269,7 @@ class _GoalWaiter:
         self._session.start_step_clock()
         self._start_waiting()
         while True:
-            # The last result stays on the screen during the next query.
-            self._checker.refresh_view(self._step, self._goal.polls, self._describe_progress())
-            result = self._checker.run_check(self._step, self._goal.check, self._describe_progress())
+            result = self._poll_and_check()
             if not result.allowed:
                 result = self._checker.invariants.refusal or result
             if result.allowed or result.reason != self._last_reason:
@@ -278,6 +281,26 @@ class _GoalWaiter:
                 return result
             self._prompt_if_stuck(result)
             self._wait_for_next_poll()
+
+    def _poll_and_check(self) -> CheckResult:
+        """Through a host, poll only the parts of the API that the check used last time.
+
+        If it now uses another one, its result is discarded, and it is repeated after a poll of all parts.
+        """
+        checker, step, goal = self._checker, self._step, self._goal
+        progress = self._describe_progress()  # the last result stays on the screen during the next query
+        if goal.polls is not PollScope.EVERYTHING or not checker.context.view().api_route.host:
+            checker.refresh_view(step, goal.polls, progress)
+            return checker.run_check(step, goal.check, progress)
+
+        def check_after_polling(parts: frozenset[ApiPart]) -> CheckResult:
+            checker.refresh_view(step, goal.polls if parts == frozenset(ApiPart) else parts, progress)
+            context = RecordingContext(checker.context)
+            result = checker.run_check(step, lambda _: goal.check(context), progress)
+            self._used_parts = frozenset(context.used_parts)
+            return result if self._used_parts <= parts else check_after_polling(frozenset(ApiPart))
+
+        return check_after_polling(self._used_parts)
 
     def _start_waiting(self) -> None:
         """Restart the timeout, and show that the step is waiting for the user or for its goal."""

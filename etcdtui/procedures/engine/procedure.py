@@ -16,6 +16,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import CancelEvent, TransferProgress
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.api_route import ApiRoute
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.unread_sources import SourceKind
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.poll_scope import PollScope
@@ -73,8 +74,13 @@ class ClusterAccess(Protocol):
     def view(self) -> ClusterView:
         """Return the newest view. Never blocks."""
 
-    def refresh_view(self, timeout: float, scope: PollScope = PollScope.EVERYTHING) -> ClusterView:
-        """Poll the sources, wait at most ``timeout`` seconds for the answers, and return the new view."""
+    def refresh_view(
+        self, timeout: float, scope: PollScope | frozenset[ApiPart] = PollScope.EVERYTHING
+    ) -> ClusterView:
+        """Poll the sources, wait at most ``timeout`` seconds for the answers, and return the new view.
+
+        A set of parts means every source, but only these parts of the API.
+        """
 
     @property
     def backup_locations(self) -> BackupLocations:

@@ -33,7 +33,7 @@ class Intervals:
     job_poll_interval: float = 0.4  # between two polls of a running job
     goal_poll_interval: float = 1.0  # between two checks of a step's goal
     max_goal_poll_interval: float = 3.0  # the same in a long wait, because each check probes every host
-    max_host_api_poll_interval: float = 10.0  # the same while each check also starts oc a dozen times
+    max_host_api_poll_interval: float = 10.0  # the same while each check also reads the API via a host
     max_backoff: float = 5.0  # longest pause between retries over a dropped connection
     request_timeout: float = 15.0  # for one request to a host
     refresh_timeout: float = 10.0  # for polling every source again

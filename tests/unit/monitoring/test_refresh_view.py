@@ -9,6 +9,7 @@ from unittest.mock import Mock
 import pytest
 
 from etcdtui.config.clusters import ClusterConfig
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.monitoring import Cluster
@@ -61,3 +62,7 @@ def test_refresh_skips_the_wait_for_the_api_only_if_the_members_confirm_that_it_
     cluster.refresh_view(WAIT_TIMEOUT)
     api.request_poll.assert_called_once()
     assert awaited == ({endpoint, api} if waits_for_api else {endpoint})
+
+    cluster.refresh_view(WAIT_TIMEOUT, frozenset({ApiPart.PODS}))
+    api.request_parts.assert_called_once_with({ApiPart.PODS})
+    assert (api.request_poll.call_count, endpoint.request_poll.call_count) == (1, 2)

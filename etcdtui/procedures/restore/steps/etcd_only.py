@@ -19,6 +19,7 @@ from etcdtui.openshift.api_objects import ETCD_PATH, OPERATORS_PATH, parse_opera
 from etcdtui.openshift.operator_activity import LOG_COMMAND
 from etcdtui.openshift.permissions import list_write_permissions, make_permission
 from etcdtui.procedures.engine.api_writes import send_writes
+from etcdtui.procedures.engine.checks import choose_goal_pause
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import (
     LocalWork,
@@ -26,6 +27,7 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.joining_pods import watch_joining_pods
 from etcdtui.procedures.operator.wait import ROLLOUT_TIMEOUT, OperatorWait
@@ -51,7 +53,7 @@ from etcdtui.text import format_duration, join_with_and, sanitize
 
 # A redeployment is requested after this long without a new revision.
 ROLLOUT_STALL_SECONDS = 300.0
-POLL_INTERVAL_SECONDS = 2.0
+POLL_INTERVALS = Intervals(goal_poll_interval=2.0, max_goal_poll_interval=2.0)
 MAX_REPORTED_OPERATORS = 4
 
 
@@ -157,7 +159,9 @@ def _wait_for_revision(context: StepContext, report: Reporter, decision: Restore
             stalled_since, requested = now, True
         if now - started > ROLLOUT_TIMEOUT:
             return CheckResult(False, f"{last_reason} Read the operator's log: {LOG_COMMAND}")
-        if report.cancelled.wait(POLL_INTERVAL_SECONDS):
+        uses_host_api = bool(context.view().api_route.host)
+        pause = choose_goal_pause(POLL_INTERVALS, now - started, uses_host_api=uses_host_api)
+        if report.cancelled.wait(pause):
             return CheckResult(False, f"Stopped watching. {last_reason}")
     return result
 
