@@ -1,106 +1,172 @@
-"""Unpack the backups in a tar archive into a private directory, within limits."""
+"""Unpack an archive of backups or a compressed snapshot into a private directory, within limits."""
 
 from __future__ import annotations
 
-import gzip
 import os
 import posixpath
-import tarfile
+import re
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import Final
+from typing import IO, Final
 
 from etcdtui.child_processes.reaper import Reaper
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
-from etcdtui.etcd.snapshot.resources_archive import (
-    ARCHIVE_ERRORS,
-    MAX_ARCHIVE_FILES,
-    SizeLimitedStream,
-    is_outside_target,
-    read_members,
-)
+from etcdtui.etcd.snapshot.resources_archive import MAX_ARCHIVE_FILES, is_outside_target
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.local_files import BLOCK_BYTES, PartialFile, require_free_space, translate_os_errors
+from etcdtui.local_files import LocalFileError, PartialFile, require_free_space, translate_os_errors
+from etcdtui.packing.archives import ArchiveReader, Entry, LimitExceeded
+from etcdtui.packing.streams import (
+    DAMAGED,
+    STREAM_ERRORS,
+    Blocks,
+    Packing,
+    UnsupportedContent,
+    decompress,
+    identify_packing,
+    iter_blocks,
+    peek_head,
+)
 from etcdtui.temporary_space import choose_temporary_directory
-from etcdtui.text import format_number, format_size, sanitize
+from etcdtui.text import format_size, sanitize
 
 MAX_UNPACKED_BYTES: Final = 32 << 30  # etcd's largest recommended database is 8 GiB
 MAX_PATH_DEPTH: Final = 12
+_HIGH_COMPRESSION_RATIO: Final = 8  # of real snapshots
+_SUFFIX_PATTERN = re.compile(r"\.(?:gz|xz|zst|bz2|zip)\Z")
+_TAR_NAME_PATTERN = re.compile(r"\.(?:tar(?:\.\w+)?|tgz|txz|tzst)\Z")
+_COMPRESSED_FILE_PATTERN = re.compile(r"(?:\bdb|\.tar\.gz)\.(?:gz|xz|zst|bz2)\Z")
 
 
 @contextmanager
-def unpack_archive(archive: Path, is_wanted: Callable[[str], bool]) -> Iterator[Path]:
+def unpack_archive(
+    archive: Path, is_wanted: Callable[[str], bool], companions: Sequence[Path] = ()
+) -> Iterator[Path]:
     """Yield a temporary directory with the files (mode 0600) whose names pass ``is_wanted``.
 
-    The directory is removed no matter how etcdtui exits. Raises DamagedDatabase, LocalFileError, or
-    NotAllowed if the archive is unsafe or exceeds a limit.
+    ``companions`` are copied next to them. The directory is removed no matter how etcdtui exits. Raises
+    DamagedDatabase, LocalFileError, or NotAllowed if the archive is unsafe or exceeds a limit.
     """
     reaper = Reaper()
     try:
         with translate_os_errors(f"{archive} cannot be unpacked"):
-            parent = choose_temporary_directory(archive.stat().st_size)
-            directory = Path(tempfile.mkdtemp(prefix="etcdtui-", dir=parent))
+            directory = Path(tempfile.mkdtemp(prefix="etcdtui-", dir=_choose_parent(archive.stat().st_size)))
             reaper.register_for_removal(directory)
-            with archive.open("rb") as file:
-                is_gzipped = file.peek(2).startswith(b"\x1f\x8b")
-                stream = SizeLimitedStream(gzip.GzipFile(fileobj=file) if is_gzipped else file)
-                _extract_members(archive, stream, directory, is_wanted)
+            extraction = _Extraction(archive, directory, is_wanted)
+            with archive.open("rb") as file, _translate_errors(archive):
+                extraction.add_archive(file)
+        for path in companions:
+            with (
+                translate_os_errors(f"{path} cannot be read"),
+                path.open("rb") as file,
+                _translate_errors(path),
+            ):
+                extraction.add_companion(path, file)
         yield directory
     finally:
         reaper.finish()
 
 
-def _extract_members(
-    archive: Path, stream: SizeLimitedStream, directory: Path, is_wanted: Callable[[str], bool]
-) -> None:
-    """Extract the wanted files into ``directory``, refusing unsafe paths and archives that exceed a limit."""
+def _choose_parent(packed_bytes: int) -> str:
+    """The unpacked size is not known yet, so a directory with plenty of space is preferred."""
+    with suppress(LocalFileError):
+        return choose_temporary_directory(packed_bytes * _HIGH_COMPRESSION_RATIO)
+    return choose_temporary_directory(packed_bytes)
 
-    def make_refusal(reason: str, code: Refusal) -> NotAllowed:
-        hint = "Inspect it with tar -tvf, unpack the backup yourself, and specify its directory."
-        return NotAllowed(f"{archive} was not unpacked: {reason}.", hint, code=code)
 
-    total_bytes = 0
+@contextmanager
+def _translate_errors(path: Path) -> Iterator[None]:
     try:
-        for count, (tar, member) in enumerate(read_members(stream), 1):
-            name = posixpath.normpath(member.name)
-            total_bytes += max(0, member.size)
-            is_too_deep = name.count("/") >= MAX_PATH_DEPTH
-            if count > MAX_ARCHIVE_FILES or total_bytes > MAX_UNPACKED_BYTES or is_too_deep:
-                limits = (
-                    f"{format_number(MAX_ARCHIVE_FILES)} entries, "
-                    f"{format_size(MAX_UNPACKED_BYTES)} or {MAX_PATH_DEPTH} levels"
-                )
-                raise make_refusal(f"it has more than {limits}", Refusal.OVER_LIMIT)
-            if is_outside_target(member.name):
-                reason = f"{sanitize(member.name, 120)} points outside the target directory"
-                raise make_refusal(reason, Refusal.UNSAFE_ARCHIVE)
-            # Raise the limit by this member's content, so that only headers count against it.
-            stream.limit += tar.offset - member.offset_data
-            if is_wanted(posixpath.basename(name)) and not member.isdir():
-                if not member.isreg() or os.path.lexists(directory / name):
-                    reason = f"{sanitize(name, 120)} is not a regular file, or appears twice"
-                    raise make_refusal(reason, Refusal.UNSAFE_ARCHIVE)
-                _extract_file(tar, member, directory / name)
-    except ARCHIVE_ERRORS as exc:
-        reason = sanitize(str(exc), 120).rstrip(".")
+        yield
+    except LimitExceeded as exc:
+        raise _make_refusal(path, str(exc), Refusal.OVER_LIMIT) from exc
+    except UnsupportedContent as exc:
+        raise _make_refusal(path, str(exc), Refusal.BAD_BACKUP) from exc
+    except STREAM_ERRORS as exc:
+        if isinstance(exc, OSError) and exc.errno:
+            raise  # a fault of the disk says nothing about the backup
+        reason = DAMAGED if isinstance(exc, EOFError) else sanitize(str(exc), 120).rstrip(".")
         raise DamagedDatabase(
-            f"The archive {archive.name} is damaged: {reason}.", "Take another backup."
+            f"{sanitize(path.name)} cannot be unpacked: {reason}.", "Copy it again, or use another backup."
         ) from exc
 
 
-def _extract_file(tar: tarfile.TarFile, member: tarfile.TarInfo, target: Path) -> None:
-    with translate_os_errors(f"{target} cannot be written"):
+def _make_refusal(archive: Path, reason: str, code: Refusal) -> NotAllowed:
+    hint = "If you trust it, unpack the backup yourself and specify its directory."
+    return NotAllowed(f"{archive} was not unpacked: {reason}.", hint, code=code)
+
+
+class _Extraction:
+    """Writes the files of one archive."""
+
+    def __init__(self, archive: Path, directory: Path, is_wanted: Callable[[str], bool]) -> None:
+        self._archive, self._directory, self._is_wanted = archive, directory, is_wanted
+        self._last_directory = directory
+        self._names: set[str] = set()
+        self._unpacked_bytes = 0
+
+    def add_archive(self, file: IO[bytes]) -> None:
+        reader, name = ArchiveReader(MAX_ARCHIVE_FILES, MAX_UNPACKED_BYTES), self._archive.name
+        head, blocks = peek_head(iter_blocks(file))
+        if identify_packing(head) is Packing.ZIP or (name.endswith(".zip") and not identify_packing(head)):
+            for entry in reader.iter_zip_entries(file):
+                self._add_entry(entry)
+            return
+        head, blocks = peek_head(decompress(blocks))
+        if identify_packing(head) is Packing.TAR or _TAR_NAME_PATTERN.search(name):
+            for entry in reader.iter_tar_entries(blocks):
+                self._add_entry(entry)
+            for block in blocks:  # the compression's checksum follows any padding
+                self._count_bytes(block)
+            return
+        name = _SUFFIX_PATTERN.sub("", name).lstrip(".")
+        target = self._directory / (name if self._is_wanted(name) else f"{name}.db")
+        self._write_file(target, blocks, self._archive.stat().st_mtime)
+
+    def add_companion(self, path: Path, file: IO[bytes]) -> None:
+        if not (target := self._last_directory / path.name).exists():
+            self._write_file(target, iter_blocks(file), path.stat().st_mtime)
+
+    def _add_entry(self, entry: Entry) -> None:
+        name = posixpath.normpath(entry.name.replace("\\", "/"))
+        if name.count("/") >= MAX_PATH_DEPTH:
+            raise LimitExceeded(f"it has more than {MAX_PATH_DEPTH} levels")
+        if is_outside_target(entry.name):
+            reason = f"{sanitize(entry.name, 120)} points outside the target directory"
+            raise _make_refusal(self._archive, reason, Refusal.UNSAFE_ARCHIVE)
+        file_name = posixpath.basename(name)
+        if file_name.startswith(".") or not self._is_wanted(file_name):
+            return
+        if not entry.is_regular or name in self._names:
+            reason = f"{sanitize(name, 120)} is not a regular file, or appears twice"
+            raise _make_refusal(self._archive, reason, Refusal.UNSAFE_ARCHIVE)
+        self._names.add(name)
+        require_free_space(
+            self._directory, entry.size, "Free up space there, or set TMPDIR to another directory."
+        )
+        self._write_file(self._directory / name, entry.content, entry.modified_at)
+
+    def _write_file(self, target: Path, content: Blocks, modified_at: float) -> None:
+        """A plain file takes precedence over a compressed copy of it, as it does in a directory."""
+        if _COMPRESSED_FILE_PATTERN.search(target.name):
+            target, content = target.with_suffix(""), decompress(content)
+            if target.exists():
+                return
+        self._last_directory = target.parent
         target.parent.mkdir(parents=True, exist_ok=True)
-    require_free_space(target.parent, member.size, "Free up space there, or set TMPDIR to another directory.")
-    content = tar.extractfile(member)
-    assert content is not None
-    with PartialFile(target) as partial_file:
-        while block := content.read(BLOCK_BYTES):
-            partial_file.write(block)
-        partial_file.commit()
-    # The mtime reveals the time zone of the backup's stamp.
-    with suppress(OSError, OverflowError, ValueError):
-        os.utime(target, (member.mtime, member.mtime))
+        target.unlink(missing_ok=True)
+        with PartialFile(target) as partial_file:
+            for block in content:
+                self._count_bytes(block)
+                partial_file.write(block)
+            partial_file.commit()
+        # The mtime reveals the time zone of the backup's stamp.
+        with suppress(OSError, OverflowError, ValueError):
+            os.utime(target, (modified_at, modified_at))
+
+    def _count_bytes(self, block: bytes) -> None:
+        self._unpacked_bytes += len(block)
+        if self._unpacked_bytes > MAX_UNPACKED_BYTES:
+            raise LimitExceeded(f"it exceeds the limit of {format_size(MAX_UNPACKED_BYTES)}")

@@ -21,9 +21,8 @@ from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
 from etcdtui.text import format_number, sanitize
 
 STAMP_PATTERN: Final = re.compile(r"\d{4}-\d\d-\d\d_\d{6}")
-ARCHIVE_SUFFIXES: Final = (".tar.gz", ".tgz", ".tar")
-# These files are reported, but never unpacked.
-COMPRESSED_SUFFIXES: Final = (".zip", ".tar.zst", ".tar.xz", ".db.gz", ".db.zst", ".db.xz")
+_PACKED_NAME_PATTERN = re.compile(r"(?:\.(?:tar|tgz|txz|tzst|zip)|(?:\.tar|\bdb)\.(?:gz|xz|zst|bz2))\Z")
+_SNAPSHOT_NAME_PATTERN = re.compile(r"\bdb(?:\.(?:gz|xz|zst|bz2|zip))?\Z")
 DATABASE_FILE_NAME: Final = "db"
 MAX_SEARCH_DEPTH: Final = 32  # levels below the given directory
 MAX_SEARCHED_DIRECTORIES: Final = 20_000
@@ -55,7 +54,19 @@ class LocalBackupMatch:
 
     @property
     def is_archive(self) -> bool:
-        return self.backup is None and self.file.endswith(ARCHIVE_SUFFIXES)
+        """Whether it must be unpacked, by its name or by its first bytes."""
+        from etcdtui.packing.streams import HEAD_BYTES, identify_packing
+
+        path = self.snapshot_path
+        if path is None or (self.backup and path.name.endswith(".tar.gz")):
+            return False
+        if _PACKED_NAME_PATTERN.search(path.name):
+            return True
+        with suppress(OSError):  # whoever reads the file reports that
+            if path.is_file():
+                with path.open("rb") as file:
+                    return identify_packing(file.read(HEAD_BYTES)) is not None
+        return False
 
     @property
     def snapshot_path(self) -> Path | None:
@@ -99,7 +110,7 @@ class LocalBackupMatch:
                 code=Refusal.ENCRYPTED,
             )
         is_inside_archive = self.display_path != self.directory
-        if self.is_archive and is_inside_archive:
+        if is_inside_archive and self.is_archive:
             return NotAllowed(
                 f"{path} is an archive inside an archive, and is not read.",
                 "Unpack the outer one, and specify its directory.",
@@ -148,9 +159,7 @@ def find_local_backups(
     if STAMP_PATTERN.fullmatch(reference):
         raise ConfigError(
             f"The files of {reference} are not on this machine.",
-            f"{format_cli_command('backups')} shows where it is. If it is on a host, "
-            "press b in its details in the dashboard. If it is in a store, copy and verify it with "
-            f"{format_cli_command('fetch', reference)}",
+            f"To download it, select its cluster and run: {format_cli_command('fetch', reference)}",
         )
     raise make_not_found_error(reference)
 
@@ -190,13 +199,34 @@ def open_archive(match: LocalBackupMatch) -> Iterator[list[LocalBackupMatch]]:
         return
     from etcdtui.stores import archive
 
-    with archive.unpack_archive(match.directory / match.file, _is_backup_related) as top:
-        archive_path = match.display_path / match.file
+    path = match.snapshot_path
+    assert path is not None
+    is_snapshot = bool(_SNAPSHOT_NAME_PATTERN.search(path.name))
+    companions = _list_companions(match) if is_snapshot else []
+    with archive.unpack_archive(path, _is_backup_related, companions) as top:
         inner_matches = _search_directory_tree(top)
+        if is_snapshot:  # it stands for the same files as a plain snapshot would
+            inner_matches = [
+                replace(inner, file=inner.snapshot_path.name) if match.file else inner
+                for inner in inner_matches
+                if inner.snapshot_path
+            ]
+            if not inner_matches:
+                message = f"{sanitize(str(path))} contains no snapshot."
+                raise NotAllowed(message, "Use another backup.", code=Refusal.NO_BACKUP)
         yield [
-            replace(inner, display_path=archive_path / inner.directory.relative_to(top))
+            replace(inner, display_path=match.display_path / path.name / inner.directory.relative_to(top))
             for inner in inner_matches
         ]
+
+
+def _list_companions(match: LocalBackupMatch) -> list[Path]:
+    """Return the resources archive and the manifest that lie beside a compressed snapshot."""
+    stamp = match.backup.stamp if match.backup else ""
+    resources = sorted(match.directory.glob(f"static_kuberesources_{stamp}*.tar.gz*"))
+    if not stamp and len(resources) > 1:
+        return []
+    return [path for path in (*resources[:1], match.manifest_path) if path and os.path.isfile(path)]
 
 
 @contextmanager
@@ -210,6 +240,8 @@ def open_backup(
     candidates = find_local_backups(reference, get_directories)
     if STAMP_PATTERN.fullmatch(reference):
         candidates = candidates[:1]  # for a stamp, any copy will do
+    # Refuse a directory of nightly backups before all of them are unpacked.
+    _refuse_several(reference, sum(bool(match.backup and match.snapshot_path) for match in candidates))
     with ExitStack() as archives:
         matches = [
             (match, match.snapshot_path)
@@ -219,16 +251,20 @@ def open_backup(
         ]
         if not matches:
             raise make_not_found_error(reference)
-        if len(matches) > 1:
-            raise NotAllowed(
-                f"{sanitize(reference)} holds {len(matches)} backups.",
-                "Specify the snapshot of one of them. If they are in an archive, unpack it first.",
-                code=Refusal.SEVERAL_BACKUPS,
-            )
+        _refuse_several(reference, len(matches))
         only_match, snapshot_path = matches[0]
         if refusal := only_match.refusal:
             raise refusal
         yield only_match, snapshot_path
+
+
+def _refuse_several(reference: str, count: int) -> None:
+    if count > 1:
+        raise NotAllowed(
+            f"{sanitize(reference)} holds {count} backups.",
+            "Specify the snapshot of one of them. If they are in an archive, unpack it first.",
+            code=Refusal.SEVERAL_BACKUPS,
+        )
 
 
 def _is_backup_related(name: str) -> bool:
@@ -236,9 +272,8 @@ def _is_backup_related(name: str) -> bool:
 
 
 def _may_contain_backup(name: str) -> bool:
-    return name == DATABASE_FILE_NAME or name.endswith(
-        (".db", ENCRYPTED_SUFFIX, *ARCHIVE_SUFFIXES, *COMPRESSED_SUFFIXES)
-    )
+    is_packed = bool(_PACKED_NAME_PATTERN.search(name))
+    return is_packed or name == DATABASE_FILE_NAME or name.endswith((".db", ENCRYPTED_SUFFIX))
 
 
 def _has_backup_file_name(name: str) -> bool:

@@ -173,6 +173,8 @@ def _verify_match(
             # An archive that holds no backup may be a renamed resources file, if the user named it. If it was
             # only found in a directory, it is unrelated.
             fallback = [match] if named_explicitly else []
+            if fallback and not backups and not match.file.endswith(".tar.gz"):
+                raise EtcdTuiError(f"{sanitize(match.file)} contains no backup.", "Specify another file.")
             for backup_files in backups or fallback:
                 if backup_files.refusal:
                     yield FileVerification(

@@ -23,12 +23,18 @@ from tarfile import HeaderError
 from typing import IO, Any, Final, cast
 
 from etcdtui.errors import Cancelled
-from etcdtui.etcd.snapshot.bbolt import COMPRESSION_FORMATS, DamagedDatabase, PagedFile
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase, PagedFile
 from etcdtui.etcd.snapshot.verify import check_unchanged
 from etcdtui.model.backups.verification import Check, CheckOutcome, ResourcesVerification
 from etcdtui.text import format_count, format_size, join_with_and, sanitize
 
 STATIC_PODS: Final = ("etcd", "kube-apiserver", "kube-controller-manager", "kube-scheduler")
+_OTHER_FORMATS: Final = {
+    b"PK\x03\x04": "zip",
+    b"\x28\xb5\x2f\xfd": "zstd",
+    b"\xfd7zXZ\x00": "xz",
+    b"BZh": "bzip2",
+}
 MAX_UNPACKED_BYTES: Final = 100 << 20  # real archives have a few hundred kilobytes
 MAX_ARCHIVE_FILES: Final = 20_000
 _POD_DIRECTORY_PATTERN = re.compile(
@@ -150,8 +156,8 @@ def _describe_other_format(path: Path) -> str:
     # The magic of a plain tar: browsers and proxies may decompress what they transfer.
     if start[257:262] == b"ustar":
         return "it was decompressed in transit; compress it again with gzip"
-    for format_magic, (format_name, _) in COMPRESSION_FORMATS.items():
-        if format_name != "gzip" and start.startswith(format_magic):
+    for format_magic, format_name in _OTHER_FORMATS.items():
+        if start.startswith(format_magic):
             return f"it is compressed with {format_name}; compress it with gzip instead"
     return ""
 

@@ -18,6 +18,7 @@ from etcdtui.etcd.logs.parser import LogParser, backdate_leading_entries
 from etcdtui.model.logs.entries import LogEntry
 from etcdtui.monitoring.logs.line_splitter import LineSplitter
 from etcdtui.openshift.logs.saved_layout import SavedLog
+from etcdtui.packing.streams import UnreadableContent
 from etcdtui.text import format_large_count, format_size, sanitize
 
 MAX_FILE_BYTES = 1024**3  # after decompression
@@ -33,10 +34,6 @@ _MAX_SAMPLED_LINES = 300
 _COLOURS = r"(?:\x1b\[[\d;]*m)*"
 # What oc logs --prefix adds
 _POD_PREFIX_PATTERN = re.compile(rf"^{_COLOURS}\[pod/(?:etcd-)?([\w.-]+/[\w.-]+)\]{_COLOURS}(?:\s|$)")
-
-
-class UnreadableContent(OSError):
-    """A file that is not read, or not to its end. The text says why."""
 
 
 class SavedFileParser:

@@ -9,10 +9,11 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
-from etcdtui.monitoring.logs.saved_file import GZIP_MAGIC, UnreadableContent
+from etcdtui.monitoring.logs.saved_file import GZIP_MAGIC
 from etcdtui.monitoring.saved.kinds import FileKind
 from etcdtui.openshift.logs.saved_layout import PackedFile
 from etcdtui.openshift.must_gather.layout import FileRole, GatherFile
+from etcdtui.packing.streams import UnreadableContent
 from etcdtui.text import format_size, sanitize
 
 MAX_OBJECT_FILE_BYTES = 64 * 1024**2

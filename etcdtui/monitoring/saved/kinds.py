@@ -7,8 +7,8 @@ from enum import Enum
 
 from etcdtui.etcd.logs.line_formats import COLOUR_PATTERN
 from etcdtui.monitoring.logs.saved_file import count_log_lines, detect_encoding
+from etcdtui.packing.streams import identify_packing
 
-HEAD_BYTES = 64 * 1024
 _MAX_WARNINGS_IN_PASTE = 20  # etcdctl and oc log their errors above their output
 
 
@@ -20,7 +20,7 @@ class FileKind(Enum):
     GZIP = "compressed with gzip", ""
     XZ = "compressed with xz", ""
     BZIP2 = "compressed with bzip2", ""
-    ZSTD = "compressed with zstd", "Unpack it first, with unzstd."
+    ZSTD = "compressed with zstd", ""
     SEVEN_ZIP = "a 7z archive", "Unpack it first, with 7z x."
     RAR = "a RAR archive", "Unpack it first, with unrar x."
     DATABASE = "an etcd database or snapshot", "Pass it to the verify command."
@@ -40,7 +40,7 @@ class FileKind(Enum):
         return f"is {noun}. {step}".rstrip()
 
 
-COMPRESSIONS = (FileKind.GZIP, FileKind.XZ, FileKind.BZIP2)
+COMPRESSIONS = (FileKind.GZIP, FileKind.XZ, FileKind.BZIP2, FileKind.ZSTD)
 CONTAINERS = (FileKind.TAR, FileKind.ZIP, *COMPRESSIONS)
 TEXTS = (
     FileKind.DOCUMENTS,
@@ -52,14 +52,8 @@ TEXTS = (
 )
 
 _MAGICS = {
-    FileKind.GZIP: rb"\x1f\x8b",
-    FileKind.ZIP: rb"PK(?:\x03\x04|\x05\x06)",
-    FileKind.XZ: rb"\xfd7zXZ",
-    FileKind.BZIP2: rb"BZh\d1AY",
-    FileKind.ZSTD: rb"\x28\xb5\x2f\xfd",
     FileKind.SEVEN_ZIP: rb"7z\xbc\xaf",
     FileKind.RAR: rb"Rar!\x1a",
-    FileKind.TAR: rb".{257}ustar(?:  )?\0",
     FileKind.DATABASE: rb".{16}\xed\xda\x0c\xed",
     FileKind.PICTURE: rb"\x89PNG|\xff\xd8\xff|GIF8[79]a|%PDF-",
 }
@@ -78,6 +72,8 @@ _CONTROL_PATTERN = re.compile(r"[\x00-\x06\x0e-\x1a]")
 
 
 def identify_kind(head: bytes) -> FileKind:
+    if packing := identify_packing(head):
+        return FileKind[packing.name]
     for kind, magic in _MAGICS.items():
         if re.match(magic, head, re.DOTALL):
             return kind

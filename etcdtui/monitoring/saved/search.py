@@ -10,13 +10,20 @@ from collections.abc import Sequence
 from pathlib import Path
 
 from etcdtui.errors import ConfigError, EtcdTuiError
-from etcdtui.monitoring.logs.saved_file import UnreadableContent
-from etcdtui.monitoring.saved.archives import Entries, LimitExceeded, Unpacker
+from etcdtui.monitoring.saved.archives import Entries, Unpacker
 from etcdtui.monitoring.saved.files import SavedFiles, format_path
 from etcdtui.monitoring.saved.kinds import COMPRESSIONS, CONTAINERS, TEXTS, FileKind, identify_kind
-from etcdtui.monitoring.saved.streams import STREAM_ERRORS, Blocks, decompress, iter_blocks, peek_head
 from etcdtui.openshift.logs.saved_layout import is_known_log
 from etcdtui.openshift.must_gather.layout import FileRole, is_in_layout, may_hold_secrets, recognize_file
+from etcdtui.packing.archives import LimitExceeded
+from etcdtui.packing.streams import (
+    STREAM_ERRORS,
+    Blocks,
+    UnreadableContent,
+    decompress,
+    iter_blocks,
+    peek_head,
+)
 from etcdtui.text import describe_exception
 
 MAX_LOOSE_FILES = 2000
@@ -137,7 +144,7 @@ class _Search:
             head, blocks = peek_head(blocks)
             kind = identify_kind(head or next(blocks, b""))
             if kind is FileKind.GZIP:  # A gzipped text can stay as it is.
-                inner_kind = identify_kind(peek_head(decompress(kind, iter([head])))[0])
+                inner_kind = identify_kind(peek_head(decompress(iter([head])))[0])
                 kind = kind if inner_kind in (*CONTAINERS, FileKind.EMPTY) else inner_kind
             if kind in CONTAINERS:
                 self._open_container(path, kind, blocks, layer + 1, is_on_disk=is_on_disk)
@@ -160,7 +167,7 @@ class _Search:
             if layer > MAX_LAYERS:
                 raise UnreadableContent(f"it exceeds {MAX_LAYERS} layers of archives and compression")
             if kind in COMPRESSIONS:
-                self._add_file(path, decompress(kind, blocks), layer)
+                self._add_file(path, decompress(blocks), layer)
             elif kind is FileKind.TAR:
                 self._add_entries(path, self._unpacker.iter_tar_files(blocks), layer)
             else:

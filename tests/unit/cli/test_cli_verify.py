@@ -143,25 +143,6 @@ def test_progress_is_shown_on_a_terminal(tmp_path, monkeypatch):
     assert f" of 96K  {SNAPSHOT}" in screen.getvalue() and screen.getvalue().endswith("\r\x1b[K")
 
 
-@pytest.mark.parametrize(
-    ("start", "kind"),
-    [
-        (gzip.compress(REAL_SNAPSHOTS[OLD]), "gzip"),
-        (b"PK\x03\x04rest", "zip"),
-        (b"\x28\xb5\x2f\xfdrest", "zstd"),
-        (b"\xfd7zXZ\x00rest", "xz"),
-    ],
-)
-def test_compressed_snapshot_is_reported_as_compressed_rather_than_bad(tmp_path, capsys, start, kind):
-    directory = Path(write_local_copy(tmp_path, STAMP, OLD).file_set.directory)
-    (directory / SNAPSHOT).unlink()
-    (directory / f"{SNAPSHOT}.gz").write_bytes(start)
-    for target in (str(directory / f"{SNAPSHOT}.gz"), str(directory)):
-        assert main.main(["verify", target]) == 2
-        output = capsys.readouterr().out
-        assert f"is compressed with {kind}" in output and "NOT good" not in output
-
-
 def test_backup_is_found_by_timestamp_without_a_configured_cluster(tmp_path, monkeypatch, capsys):
     for name in ("XDG_DATA_HOME", "XDG_CONFIG_HOME", "HOME"):
         monkeypatch.setenv(name, str(tmp_path))

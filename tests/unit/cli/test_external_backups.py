@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import bz2
+import gzip
 import io
 import json
+import lzma
 import os
 import stat
 import tarfile
+import zipfile
 from collections.abc import Iterator
 from dataclasses import replace
 from pathlib import Path
@@ -26,6 +30,7 @@ from etcdtui.model.backups.origin import Origin, identify_origin
 from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.watchers.backup_watchers import list_backup_directory
+from etcdtui.packing.streams import zstd
 from etcdtui.procedures.backup.adopt import adopt_backup
 from etcdtui.procedures.backup.local_backups import ReadProgress, require_local_snapshot, reverify_backup
 from etcdtui.procedures.restore import selection
@@ -111,7 +116,6 @@ def test_volume_with_an_encrypted_backup_is_not_reported_as_good(tmp_path, capsy
 
 @pytest.mark.tier("ci")
 def test_archive_with_oversized_headers_fails_verification(tmp_path, monkeypatch, capsys):
-    monkeypatch.setattr("etcdtui.etcd.snapshot.resources_archive.MAX_UNPACKED_BYTES", 1 << 20)
     assert run_verify(capsys, write_archive(tmp_path / "large.tgz", {**PAIR, "wal": bytes(2 << 20)}))[0] == 0
     assert (
         run_verify(capsys, write_archive(tmp_path / "long.tgz", PAIR, make_tar_entry("n" * (2 << 20))))[0]
@@ -330,7 +334,7 @@ def test_good_backup_at_the_top_of_a_volume_does_not_hide_a_damaged_backup(name,
     assert (code, {file["file"]: file["good"] for file in report["files"]}[str(damaged)]) == (1, False)
 
 
-@parametrize_by_tier("name", [f"snapshot_{LATER}.db.age", "inner.tar.gz", "etcd.db.gz"], quick=[0])
+@parametrize_by_tier("name", [f"snapshot_{LATER}.db.age", "inner.tar.gz", "etcd.db.zip"], quick=[0])
 def test_unreadable_file_in_an_archive_is_reported_as_neither_good_nor_bad(name, tmp_path, capsys):
     path = write_archive(
         write_files(tmp_path / "volume", PAIR) / "n.tar.gz", {name: make_reproducible_resources_archive()}
@@ -419,3 +423,57 @@ def test_importing_a_backup_on_a_full_disk_leaves_no_copy(tmp_path, monkeypatch)
     with pytest.raises(LocalFileError) as fault:
         adopt_backup(str(night), view, tmp_path / "home")
     assert fault.value.disk_full and list(tmp_path.glob("home/*")) == []
+
+
+COMPRESSORS = {"gz": gzip.compress, "xz": lzma.compress, "zst": zstd.compress, "bz2": bz2.compress}
+PACKED_FORMS = ["db.zst", "zip", "db.gz", "db.xz", "db.bz2", "db.zip", "tar.xz", "tar.zst"]
+
+
+def write_packed_backup(directory: Path, form: str) -> Path:
+    is_single = form.startswith("db.")
+    write_files(directory, {RESOURCES: PAIR[RESOURCES]} if is_single else {})
+    path = directory / (f"snapshot_{STAMP}.{form}" if is_single else f"night.{form}")
+    if form.endswith("zip"):
+        with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as packed:
+            for name in [SNAPSHOT] if is_single else PAIR:
+                packed.writestr(f"backup/{name}", PAIR[name])
+    else:
+        content = GOOD if is_single else gzip.decompress(write_archive(path, PAIR).read_bytes())
+        path.write_bytes(COMPRESSORS[path.suffix[1:]](content))
+    return path
+
+
+@parametrize_by_tier("form", PACKED_FORMS, quick=[0, 1])
+def test_packed_backup_is_verified_and_adopted_as_its_plain_files(form, tmp_path, capsys):
+    path = write_packed_backup(tmp_path / "night", form)
+    code, report = run_verify(capsys, path.parent)
+    assert (code, [Path(file["file"]).name for file in report["files"]]) == (0, list(PAIR))
+    backup = adopt_and_check(path, tmp_path)
+    assert (backup.stamp, backup.dirty, require_local_snapshot(backup).read_bytes()) == (STAMP, False, GOOD)
+
+
+@parametrize_by_tier("form", PACKED_FORMS, quick=[0])
+def test_oversized_truncated_or_damaged_packed_backup_is_reported(form, tmp_path, monkeypatch, capsys):
+    path = write_packed_backup(tmp_path / "night", form)
+    with monkeypatch.context() as patch, pytest.raises(NotAllowed, match="64K") as refused:
+        patch.setattr(archive, "MAX_UNPACKED_BYTES", 64 << 10)
+        adopt_and_check(path, tmp_path)
+    assert refused.value.code is Refusal.OVER_LIMIT and not (tmp_path / "home").exists()
+    whole = path.read_bytes()
+    path.write_bytes(whole[:-3])
+    code, report = run_verify(capsys, path)
+    assert code == 1 and "truncated or damaged" in report["files"][0]["verdict"]
+    path.write_bytes(whole[:500] + bytes(50) + whole[550:])
+    assert run_verify(capsys, path)[0] == 1
+
+
+@parametrize_by_tier("name", [SNAPSHOT, "download", "etcd.db.xz"], quick=[0])
+def test_compression_is_recognised_by_content(name, tmp_path, capsys):
+    assert run_verify(capsys, write_snapshot_file(tmp_path, gzip.compress(GOOD), name))[0] == 0
+
+
+@parametrize_by_tier("plain", [{}, PAIR], quick=[0])
+def test_compressed_files_inside_an_archive_are_read_once(plain, tmp_path, capsys):
+    files = {f"{name}.xz": lzma.compress(content) for name, content in PAIR.items()}
+    code, report = run_verify(capsys, write_archive(tmp_path / "n.tar", files | plain))
+    assert (code, len(report["files"])) == (0, 2)

@@ -11,10 +11,10 @@ import zipfile
 import pytest
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.monitoring.logs.saved_file import UnreadableContent
-from etcdtui.monitoring.saved import archives, streams
-from etcdtui.monitoring.saved.kinds import FileKind
+from etcdtui.monitoring.saved import archives
 from etcdtui.monitoring.saved.search import search_paths
+from etcdtui.packing import streams
+from etcdtui.packing.streams import UnreadableContent
 from tests.support.must_gather import add_to_archive
 
 
@@ -76,12 +76,14 @@ def test_huge_extended_header_is_refused_unread(kind):
 def test_xz_that_needs_too_much_memory_is_refused(monkeypatch):
     monkeypatch.setattr(streams, "MAX_XZ_MEMORY_BYTES", 100_000)
     with pytest.raises(lzma.LZMAError):
-        list(streams.decompress(FileKind.XZ, iter([lzma.compress(b"text", preset=0)])))
+        list(streams.decompress(iter([lzma.compress(b"text", preset=0)])))
 
 
-@pytest.mark.parametrize("limit", ["MAX_ENTRIES", "MAX_ZIP_ENTRIES"])
+@pytest.mark.parametrize(
+    "limit", ["monitoring.saved.archives.MAX_ENTRIES", "packing.archives.MAX_ZIP_ENTRIES"]
+)
 def test_nested_archives_share_their_limits(limit, tmp_path, monkeypatch):
-    monkeypatch.setattr(archives, limit, 15)
+    monkeypatch.setattr(f"etcdtui.{limit}", 15)
     with zipfile.ZipFile(inner := io.BytesIO(), "w") as archive:
         for number in range(10):
             archive.writestr(f"namespaces/{number}", "")

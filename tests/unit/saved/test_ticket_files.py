@@ -21,6 +21,7 @@ from etcdtui.errors import EtcdTuiError, UnexpectedOutput
 from etcdtui.monitoring.saved import log_review, search
 from etcdtui.openshift.must_gather import saved_api
 from etcdtui.openshift.must_gather.documents import parse_documents
+from etcdtui.packing.streams import zstd
 from tests.support.logs.sample_lines import make_line, make_slow_read
 from tests.support.must_gather import DAY, NOW, ROOT, MustGather, make_condition, make_list, make_object
 
@@ -162,6 +163,11 @@ def test_pipe_is_read(read):
         assert read(f"/dev/fd/{reader}")["verdict"] == "DEGRADED"
 
 
+def test_must_gather_packed_with_zstd_is_read(gather, read):
+    content = gzip.decompress(gather.pack(Path("packed")).read_bytes())
+    assert read(write("case.tar.zst", zstd.compress(content)))["headline"] == "HEALTHY"
+
+
 def test_damaged_inner_archive_does_not_hide_the_next_one(gather, read):
     content = gather.pack(Path("packed")).read_bytes()
     status = read(write("case.zip", make_zip({"cut.tgz": content[:40], "whole.tgz": content})))
@@ -181,14 +187,14 @@ def test_archive_with_too_many_layers_is_refused():
 @pytest.mark.parametrize(
     ("content", "step"),
     [
-        (b"\x28\xb5\x2f\xfd\0", "unzstd"),
+        (b"Rar!\x1a\0", "unrar"),
         (make_zip({"inner": b"7z\xbc\xaf\0"}), "file/inner is a 7z archive"),
         (gzip.compress(bytes(16) + b"\xed\xda\x0c\xed"), "verify command"),
         (b"\x89PNG\r\n", "as text"),
         (b"+----+\n|  ENDPOINT  |  ID |\n", "again with -w json"),
         (b"NAME   VERSION\netcd   4.18.1\n", "oc get -o yaml instead"),
     ],
-    ids=["zstd", "7z", "snapshot", "screenshot", "etcdctl table", "oc table"],
+    ids=["rar", "7z", "snapshot", "screenshot", "etcdctl table", "oc table"],
 )
 def test_unreadable_kind_is_refused_with_what_to_do(read_refusal, command, content, step):
     assert step in read_refusal(write("file", content), command=command)

@@ -7,20 +7,31 @@ import gzip
 import io
 import lzma
 import math
+import re
 import struct
+import sys
 import zipfile
+import zlib
 from collections.abc import Iterator
+from enum import Enum
 from functools import partial
 from typing import Any
 
-from etcdtui.monitoring.logs.saved_file import BLOCK_BYTES, READ_ERRORS, UnreadableContent
-from etcdtui.monitoring.saved.kinds import HEAD_BYTES, FileKind
+if sys.version_info >= (3, 14):
+    from compression import zstd
+else:
+    from backports import zstd
 
+BLOCK_BYTES = 256 * 1024
+HEAD_BYTES = 64 * 1024
 MAX_XZ_MEMORY_BYTES = 80 * 1024**2  # xz -9 needs 65 MiB
 DAMAGED = "it is truncated or damaged"
 # tarfile and zipfile let the errors of their own parsing through.
 STREAM_ERRORS: tuple[type[Exception], ...] = (
-    *READ_ERRORS,
+    OSError,
+    EOFError,
+    zlib.error,
+    zstd.ZstdError,
     ValueError,
     LookupError,
     ArithmeticError,
@@ -31,6 +42,29 @@ STREAM_ERRORS: tuple[type[Exception], ...] = (
 )
 
 Blocks = Iterator[bytes]
+
+
+class UnreadableContent(OSError):
+    """A file that is not read, or not to its end. The text says why."""
+
+
+class UnsupportedContent(UnreadableContent):
+    """The file may well be intact."""
+
+
+class Packing(Enum):
+    """Each value is the pattern of a file's first bytes."""
+
+    GZIP = rb"\x1f\x8b"
+    ZIP = rb"PK(?:\x03\x04|\x05\x06)"
+    XZ = rb"\xfd7zXZ"
+    BZIP2 = rb"BZh\d1AY"
+    ZSTD = rb"\x28\xb5\x2f\xfd|\x50\x2a\x4d\x18"  # pzstd starts with a skippable frame
+    TAR = rb".{257}ustar(?:  )?\0"
+
+
+def identify_packing(head: bytes) -> Packing | None:
+    return next((packing for packing in Packing if re.match(packing.value, head, re.DOTALL)), None)
 
 
 class ForwardFile:
@@ -89,11 +123,21 @@ def peek_head(blocks: Blocks) -> tuple[bytes, Blocks]:
     return head[:HEAD_BYTES], replay()
 
 
-def decompress(kind: FileKind, blocks: Blocks) -> Blocks:
-    if kind is FileKind.XZ:
-        return _decompress_xz(blocks)
+def decompress(blocks: Blocks) -> Blocks:
+    """Remove one layer of compression, if there is any."""
+    head, blocks = peek_head(blocks)
     file: Any = ForwardFile(blocks)
-    return iter_blocks(gzip.open(file) if kind is FileKind.GZIP else bz2.open(file))
+    match identify_packing(head):
+        case Packing.GZIP:
+            return iter_blocks(gzip.open(file))
+        case Packing.BZIP2:
+            return iter_blocks(bz2.open(file))
+        case Packing.ZSTD:
+            return iter_blocks(zstd.open(file))  # it refuses a window of over 128 MiB
+        case Packing.XZ:
+            return _decompress_xz(blocks)
+        case _:
+            return blocks
 
 
 def _decompress_xz(blocks: Blocks) -> Blocks:

@@ -1,0 +1,1 @@
+"""Reads compressed data and archives as streams, within limits."""
