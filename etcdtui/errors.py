@@ -209,6 +209,14 @@ class NotAllowed(EtcdTuiError):
         self.next_step = next_step
 
 
+class NeedsFetch(NotAllowed):
+    """The same request can be planned once the backup with this stamp has been fetched."""
+
+    def __init__(self, stamp: str, message: str, hint: str) -> None:
+        super().__init__(message, hint, code=Refusal.NO_BACKUP)
+        self.stamp = stamp
+
+
 class NothingToDo(NotAllowed):
     """Nothing was done because the goal is already reached."""
 

@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from etcdtui.cli.backup.automatic_fetch import fetch_if_missing
 from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_path
 from etcdtui.cli.backup.verify import show_progress
 from etcdtui.cli.cluster import list_backup_directories
@@ -78,6 +79,7 @@ def _run_extract_command(options: argparse.Namespace) -> int:
     request = ExtractionRequest(
         options.what, options.namespace, options.output, options.with_secrets, options.with_status
     )
+    fetch_if_missing(options.backup, options)
     source = resolve_last_to_path(options.backup, options)
     with (
         _unwind_on_termination(),

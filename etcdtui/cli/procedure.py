@@ -8,6 +8,7 @@ import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 
+from etcdtui.cli.backup.automatic_fetch import plan_after_fetch
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.cli.runs.plan_text import print_plan
@@ -130,7 +131,8 @@ def plan_and_run(
         if needs_metrics:
             cluster.wait(has_enough_metrics, METRICS_WAIT_TIMEOUT)
         try:
-            procedure = operations.plan(make_request(cluster))
+            request = make_request(cluster)
+            procedure = plan_after_fetch(cluster, operations, lambda: operations.plan(request))
         except NothingToDo as outcome:
             _print_nothing_to_do(outcome, cluster.view(), as_json)
             return EXIT_OK

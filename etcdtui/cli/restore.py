@@ -8,6 +8,7 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.cli.backup.automatic_fetch import fetch_if_packed
 from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_stamp
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
@@ -121,6 +122,8 @@ def show_restore_plan(
                     f"Copied to {directory} and verified. In the dashboard, :restore offers it as {backup}."
                 )
                 print_wrapped(message, sys.stderr)
+            elif backup:
+                fetch_if_packed(backup, cluster, operations)
         except EtcdTuiError as error:
             code = error.code if isinstance(error, NotAllowed) else Refusal.BAD_BACKUP
             if isinstance(error, LocalFileError) and error.disk_full:

@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from dataclasses import asdict
 from typing import Any
 
+from etcdtui.cli.backup.automatic_fetch import fetch_if_missing
 from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_path
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
@@ -106,6 +107,7 @@ def _measure_backup(
     source: str, options: argparse.Namespace, progress: ReadProgress
 ) -> tuple[str, SpaceUsage]:
     """Return the display path of the backup's snapshot and its space usage."""
+    fetch_if_missing(source, options)
     source = resolve_last_to_path(source, options)
     with open_backup(source, lambda: list_backup_directories(options)) as (backup, snapshot):
         return str(backup.display_path / snapshot.name), measure_snapshot_file(snapshot, progress)

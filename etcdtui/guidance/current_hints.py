@@ -53,8 +53,7 @@ def format_key_hint(key: str, command: str) -> str:
 
 
 def format_download_hint() -> str:
-    """Say how to download a backup from a host, which only the dashboard can do."""
-    return format_key_hint("in :backups, press Enter, then b", ":backups")
+    return choose_wording("in :backups, press Enter, then b", format_cli_command("fetch", "STAMP"))
 
 
 def format_key(key: ReadKey | WriteKey) -> str:

@@ -1,4 +1,4 @@
-"""Downloads a backup from a store without the user interface."""
+"""Downloads a backup from a host or a store without the user interface."""
 
 from __future__ import annotations
 
@@ -30,13 +30,15 @@ def register(commands: Commands, shared: SharedOptions) -> None:
     command = commands.add_parser(
         "fetch",
         parents=[shared.cluster, shared.events],
-        description="Download a backup from a store to this machine, decrypt it, compare it with its "
-        "manifest and verify it again.",
+        description="Download a backup from a host or a store to this machine, decrypt or unpack it, "
+        "and verify it.",
         examples=("etcdtui fetch 2025-03-14_020000",),
         codes={0: "the backup is on this machine and verified", 2: "it could not be fetched or verified"},
     )
     command.add_argument("stamp", metavar="STAMP", help="the backup's time stamp, from etcdtui backups")
-    command.add_argument("--store", metavar="NAME", help="download from this store (default: the best one)")
+    command.add_argument(
+        "--store", metavar="NAME", help="download from this store (default: the best location)"
+    )
     command.add_argument(
         "--identity",
         type=parse_local_path,

@@ -13,6 +13,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.cli.backup.automatic_fetch import fetch_if_missing
 from etcdtui.cli.backup.last_backup import LAST_BACKUP, find_last_reliable_backup, find_search_scope
 from etcdtui.cli.backup.verify_text import OUTCOME_SYMBOLS, format_check
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
@@ -61,6 +62,7 @@ def _run_rehearse_command(options: argparse.Namespace) -> int:
 
     failure_metrics = prometheus_metrics.format_failed_rehearsal_metrics(vars(options).get("cluster", ""))
     with prometheus_metrics.MetricsFile(options.metrics_file, failure_metrics) as metrics:
+        fetch_if_missing(options.what, options)
         return rehearse_backups(
             options.what, lambda: find_search_scope(options), options.etcd_dir, metrics, as_json=options.json
         )

@@ -13,6 +13,7 @@ from pathlib import Path
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.backup import verify_text
+from etcdtui.cli.backup.automatic_fetch import fetch_if_missing
 from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_search
 from etcdtui.cli.backup.verify_text import FileVerification
 from etcdtui.cli.cluster import load_cluster_config, load_saved_inventory
@@ -65,6 +66,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 
 def _run_verify_command(options: argparse.Namespace) -> int:
+    fetch_if_missing(options.what, options)
     return verify_backups(
         *resolve_last_to_search(options.what, options),
         as_json=options.json,

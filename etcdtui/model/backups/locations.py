@@ -15,7 +15,13 @@ from typing import Final
 
 from etcdtui.model.backups.copy_readings import SnapshotContents
 from etcdtui.model.backups.file_names import ENCRYPTED_SUFFIX
-from etcdtui.model.backups.host_files import PRE_RESTORE_PREFIX, PRE_UPDATE_PREFIX, BackupSet, ListedFile
+from etcdtui.model.backups.host_files import (
+    PRE_RESTORE_PREFIX,
+    PRE_UPDATE_PREFIX,
+    BackupSet,
+    Completeness,
+    ListedFile,
+)
 from etcdtui.model.backups.manifest import Manifest, ManifestFile
 from etcdtui.model.backups.origin import RunningCluster, identify_origin
 from etcdtui.model.backups.time_taken import BackupTime, compute_backup_age
@@ -99,6 +105,11 @@ class BackupCopy:
             and all(file.size for file in file_set.files)
             and not (file_set.has_partial_file or file_set.writing)
         )
+
+    @property
+    def is_packed(self) -> bool:
+        """Whether it would be complete once its snapshot is unpacked."""
+        return self.file_set.completeness is Completeness.COMPRESSED and self.file_set.resources is not None
 
     @property
     def matches_manifest(self) -> bool:
@@ -214,6 +225,10 @@ class Backup:
     @property
     def is_complete(self) -> bool:
         return any(copy.is_complete for copy in self.copies)
+
+    @property
+    def is_packed(self) -> bool:
+        return any(copy.is_packed for copy in self.copies)
 
     @cached_property
     def is_verified(self) -> bool:

@@ -9,20 +9,20 @@ from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import (
-    choose_wording,
     format_cli_command,
     format_download_hint,
     format_key,
 )
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.advice.backup_proposal import find_best_backup
+from etcdtui.model.advice.backup_proposal import find_best_backup, find_proposed_backup
 from etcdtui.model.backups.locations import LOCAL_MACHINE
 from etcdtui.model.backups.origin import identify_origin
 from etcdtui.model.cluster.storage.backup_inventory import get_cluster_identity, is_from_other_cluster
 from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import describe_unknown, list_unknown
+from etcdtui.procedures.backup.downloads.fetch_plan import find_backup_by_stamp, make_fetch_refusal
 from etcdtui.procedures.backup.verification import verify_backup
 from etcdtui.procedures.engine.item_groups import NoItemToChange
 from etcdtui.procedures.engine.procedure import KubernetesApi, Procedure
@@ -95,6 +95,9 @@ class RecoverRequest:
     def _search_backups(self, view: ClusterView) -> tuple[RecoverySource, RecoveryScope]:
         """Return the first backup that has the selected objects, and those objects. Raises NotAllowed."""
         stamps = [self.backup] if self.backup else _list_usable_local_stamps(view)
+        newest = None if self.backup else find_proposed_backup(view)
+        if newest and newest.find_copy(LOCAL_MACHINE) is None:
+            stamps.append(newest.stamp)  # it is fetched if no local backup has the objects
         if not stamps:
             if gap := list_unknown(find_unlisted_locations(view).get(LOCAL_MACHINE)):
                 message = f"Could not list the backups on {describe_unknown(gap)}."
@@ -130,7 +133,7 @@ def _list_usable_local_stamps(view: ClusterView) -> list[str]:
 def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:
     """Return the verified local files of a backup of this cluster. Raises NotAllowed."""
     local = [known for known in view.known_backups if known.stamp == stamp and known.find_copy(LOCAL_MACHINE)]
-    backup = find_best_backup(view, local) or next(iter(local), None) or selection.find_backup(view, stamp)
+    backup = find_best_backup(view, local) or find_backup_by_stamp(view, stamp)
     if is_from_other_cluster(view, backup):
         raise NotAllowed(
             f"The backup {backup.stamp} is from another cluster, so its volumes and accounts do not "
@@ -138,17 +141,9 @@ def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:
             f"Use a backup of this cluster. {_suggest_extract()}",
             code=Refusal.OTHER_CLUSTER,
         )
-    if backup.find_copy(LOCAL_MACHINE) is None:
-        on_host = any(copy.location.is_host for copy in backup.copies)
-        fetch_hint = choose_wording(format_download_hint(), format_cli_command("fetch", backup.stamp))
-        download_hint = format_download_hint() if on_host else fetch_hint
-        raise NotAllowed(
-            f"The backup {backup.stamp} is not on this machine.",
-            f"Download it: {download_hint}.",
-            code=Refusal.NO_BACKUP,
-        )
     local_copy = backup.find_copy(LOCAL_MACHINE)
-    assert local_copy is not None
+    if local_copy is None or local_copy.is_packed:
+        raise make_fetch_refusal(backup)
     backup = replace(backup, copies=(local_copy,))
     backup_files = selection.add_snapshot_version(
         view, backup, selection.choose_backup_files(view, backup, "")

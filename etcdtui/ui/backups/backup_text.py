@@ -189,6 +189,8 @@ def _render_warnings(view: ClusterView, backup: Backup, verify_hint: str) -> Ite
     is_verified = False
     if any(copy.file_set.writing for copy in backup.copies):
         yield make_warning("This backup is still being written and cannot be used yet.")
+    elif backup.is_packed:
+        yield make_warning("Its snapshot is packed. Press b to make a plain copy here and verify it.")
     elif not backup.is_complete:
         yield make_warning("This backup is incomplete: a restore needs both files in full.", Role.BAD)
     elif backup.is_damaged:

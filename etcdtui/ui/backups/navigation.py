@@ -9,6 +9,7 @@ from textual import on
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.advice.backup_proposal import find_proposed_backup
 from etcdtui.model.backups.locations import Backup
 from etcdtui.model.cluster.storage.backup_inventory import choose_download_source
 from etcdtui.ui import requests
@@ -41,8 +42,8 @@ class BackupActions(BaseApp):
         """Plan the download of the backup with this stamp from a host."""
         self.controller.plan(lambda: requests.make_download_request(stamp, host))
 
-    def action_fetch(self, stamp: str, store: str) -> None:
-        """Plan the download of the backup with this stamp from a store."""
+    def action_fetch(self, stamp: str, store: str | None) -> None:
+        """Plan the download of the backup with this stamp from that store, or from the best location."""
         self.controller.plan(lambda: requests.make_fetch_request(stamp, store))
 
     def require_local_copy(self, backup: Backup, verb: str) -> bool:
@@ -109,6 +110,8 @@ class BackupActions(BaseApp):
         elif backups := list_own_local_backups(self.cluster.view()):
             newest_backup = backups[0]
             self._compare_with_cluster(newest_backup, OLDER_BACKUPS_NOTE, only_removed=True)
+        elif proposed := find_proposed_backup(self.cluster.view()):
+            self.controller.fetch_backup(proposed.stamp, then=self.action_recover)
         else:
             self.show_error(
                 NotAllowed(

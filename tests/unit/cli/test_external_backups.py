@@ -202,7 +202,7 @@ def test_only_requested_files_are_unpacked_with_private_permissions(tmp_path):
     assert modes == {directory.name: 0o700, SNAPSHOT: 0o600}
 
 
-def test_verify_finds_a_backup_by_timestamp_in_a_directory_of_any_name(tmp_path, capsys):
+def test_verify_finds_a_backup_by_timestamp_in_a_directory_of_any_name(tmp_path, monkeypatch, capsys):
     host = '[[clusters.prod.hosts]]\nname = "m1"\naddress = "h"\n'
     config = write_snapshot_file(
         tmp_path, f'[clusters.prod.backups]\ndirectory = "{tmp_path}"\n{host}'.encode(), "c.toml"
@@ -210,6 +210,7 @@ def test_verify_finds_a_backup_by_timestamp_in_a_directory_of_any_name(tmp_path,
     write_files(tmp_path / "night-1", {**PAIR, f"snapshot_{LATER}.db": b"another one"})
     code, report = run_verify(capsys, "--config", config, STAMP)
     assert (code, len(report["files"])) == (0, 2)
+    monkeypatch.setattr("etcdtui.cli.backup.verify.fetch_if_missing", lambda *_: None)
     assert main.main(["verify", "--config", str(config), "2026-01-01_000000"]) == 64
     assert "fetch 2026-01-01_000000" in " ".join(capsys.readouterr().err.split())
 
@@ -455,8 +456,8 @@ def test_packed_backup_is_verified_and_adopted_as_its_plain_files(form, tmp_path
 @parametrize_by_tier("form", PACKED_FORMS, quick=[0])
 def test_oversized_truncated_or_damaged_packed_backup_is_reported(form, tmp_path, monkeypatch, capsys):
     path = write_packed_backup(tmp_path / "night", form)
-    with monkeypatch.context() as patch, pytest.raises(NotAllowed, match="64K") as refused:
-        patch.setattr(archive, "MAX_UNPACKED_BYTES", 64 << 10)
+    with monkeypatch.context() as patch, pytest.raises(NotAllowed, match="32K") as refused:
+        patch.setattr(archive, "MAX_UNPACKED_BYTES", 32 << 10)
         adopt_and_check(path, tmp_path)
     assert refused.value.code is Refusal.OVER_LIMIT and not (tmp_path / "home").exists()
     whole = path.read_bytes()

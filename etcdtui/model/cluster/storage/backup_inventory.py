@@ -148,7 +148,7 @@ def find_pending_uploads(view: ClusterView, stores: Iterable[str]) -> tuple[tupl
 
 
 def choose_download_source(view: ClusterView, backup: Backup, *, from_hosts: bool) -> BackupCopy | None:
-    """Return the best complete remote copy to download the backup from.
+    """Return the best complete remote copy to download the backup from, or a packed one.
 
     Copies on hosts are considered only with ``from_hosts``, because downloading one writes a manifest to the
     host.
@@ -156,7 +156,8 @@ def choose_download_source(view: ClusterView, backup: Backup, *, from_hosts: boo
     copies = [
         copy
         for copy in backup.copies
-        if copy.is_complete and copy.location != LOCAL_MACHINE and (from_hosts or not copy.location.is_host)
+        if copy.is_packed
+        or (copy.is_complete and copy.location != LOCAL_MACHINE and (from_hosts or not copy.location.is_host))
     ]
     unavailable_locations = find_unavailable_locations(view)
 

@@ -1,4 +1,4 @@
-"""Steps that fetch a backup from a store: download, decrypt, compare with the manifest, and verify.
+"""Steps that fetch a backup from a store or a host: download, decrypt, unpack and verify.
 
 The store's manifest is saved next to the files (``FETCHED_MANIFEST_FILE``), so that later steps do not need
 the store.
@@ -7,12 +7,14 @@ the store.
 from __future__ import annotations
 
 import shutil
+from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from etcdtui import __version__
 from etcdtui.errors import NotAllowed
+from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.guidance.refusals import Refusal
@@ -36,6 +38,7 @@ from etcdtui.model.backups.verification import IDENTITY_CHECK, REHEARSAL_CHECK
 from etcdtui.model.cluster.storage import backup_inventory
 from etcdtui.monitoring.state_directory.verification_records import remove_record
 from etcdtui.procedures.backup import manifests
+from etcdtui.procedures.backup.adopt import copy_backup_file
 from etcdtui.procedures.backup.downloads.verify_download import (
     make_progress_callback,
     verify_downloaded_files,
@@ -43,12 +46,15 @@ from etcdtui.procedures.backup.downloads.verify_download import (
 from etcdtui.procedures.backup.verification import record_verification, verify_backup
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with_warnings
+from etcdtui.remote.host_download import HostFileSpec, download_from_host
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.base import BackupStore, DigestMismatch
 from etcdtui.stores.download import download_from_store
+from etcdtui.stores.search import open_backup
 from etcdtui.text import format_size, sanitize
 
 FETCHED_MANIFEST_FILE = ".fetched.json"
+PACKED_DIRECTORY = ".packed"  # holds a download until it is unpacked
 INHERITED_CHECKS = frozenset({IDENTITY_CHECK, REHEARSAL_CHECK})
 """Checks whose results cannot be reproduced from the files alone."""
 
@@ -60,6 +66,7 @@ class FetchDecision:
     ``directory`` and ``manifest`` are object names in ``store``. ``folder`` is the name of the local
     directory. ``identity`` is the requested identity file; if it is empty, the one configured when the step
     runs is used. ``manifest`` is empty if the store has none; ``files`` are those of its listing.
+    Without a ``store`` they are on ``host``, and without that on this machine, packed.
     """
 
     stamp: str
@@ -70,6 +77,9 @@ class FetchDecision:
     encrypted: bool
     identity: str
     files: tuple[ListedFile, ...] = ()
+    host: str = ""
+    digests: Mapping[str, str] = field(default_factory=dict, hash=False)  # from the host's manifest, by name
+    packed_snapshot: str = ""  # the name of the file that must be unpacked
 
 
 @dataclass(frozen=True, slots=True)
@@ -96,7 +106,70 @@ def resolve_identity_file(store: ConfiguredStore, requested_path: str) -> Path:
 
 @deferred_work
 def fetch_backup_files(context: StepContext, report: Reporter, decision: FetchDecision) -> CheckResult:
+    directory = context.backup_locations.get_backup_directory(decision.folder)
+    if decision.packed_snapshot:
+        return _fetch_packed_copy(context, report, decision, directory)
+    if decision.host:
+        return _download_host_copy(context, report, decision, directory)
     return download_store_copy(context, report, decision)
+
+
+def _download_host_copy(
+    context: StepContext, report: Reporter, decision: FetchDecision, directory: Path
+) -> CheckResult:
+    sources = [
+        HostFileSpec(f"{file.directory}/{file.name}", file.size, decision.digests.get(file.name))
+        for file in decision.files
+    ]
+    download_from_host(
+        context.runner(decision.host),
+        sources,
+        directory,
+        sudo=context.get_layout(decision.host).sudo,
+        progress=report.report_progress,
+        cancelled=report.cancelled,
+        clock=context.runtime.monotonic,
+    )
+    return CheckResult(True, f"Both files are in {directory}, and their SHA-256 digests match.")
+
+
+def _fetch_packed_copy(
+    context: StepContext, report: Reporter, decision: FetchDecision, directory: Path
+) -> CheckResult:
+    """Leave the two plain files in ``directory``, or nothing if they cannot be unpacked."""
+    source = downloads = directory / PACKED_DIRECTORY
+    ensure_private_directory(directory)
+    with lock_directory(directory):
+        ensure_private_directory(downloads)
+        if decision.host:
+            _download_host_copy(context, report, decision, downloads)
+        elif decision.store:
+            _download_from_store(
+                context.backup_locations.get_store(decision.store), decision, downloads, report
+            )
+        else:
+            source = Path(decision.directory)
+        report.log(f"Unpacking {decision.packed_snapshot}")
+        snapshot_name, resources_name = _list_plain_names(decision)
+        try:
+            with (
+                open_backup(str(source / decision.packed_snapshot), lambda: ()) as (_, snapshot),
+                translate_os_errors(f"{source} cannot be copied"),
+            ):
+                copy_backup_file(source / resources_name, directory / resources_name)
+                copy_backup_file(snapshot, directory / snapshot_name)
+        except (DamagedDatabase, NotAllowed):
+            shutil.rmtree(directory, ignore_errors=True)
+            raise
+        shutil.rmtree(downloads, ignore_errors=True)
+    return CheckResult(True, f"Both files are unpacked in {directory}.")
+
+
+def _list_plain_names(decision: FetchDecision) -> list[str]:
+    """Return the local names of the snapshot and the resources archive."""
+    names = (file.name for file in decision.files)
+    plain_names = (Path(name).stem if name == decision.packed_snapshot else name for name in names)
+    return sorted(name for name in plain_names if name.endswith((".db", ".tar.gz")))
 
 
 def download_store_copy(context: StepContext, report: Reporter, decision: FetchDecision) -> CheckResult:
@@ -223,11 +296,12 @@ def verify_fetched_backup(context: StepContext, report: Reporter, decision: Fetc
 def _verify_without_manifest(
     context: StepContext, decision: FetchDecision, directory: Path, report: Reporter
 ) -> CheckResult:
-    snapshot, archive = (directory / name for name in sorted(file.name for file in decision.files))
+    snapshot, archive = (directory / name for name in _list_plain_names(decision))
     result = verify_backup(
         snapshot, archive, make_progress_callback(report, snapshot), report.cancelled.is_set
     )
-    record_verification(decision.files, result, download=snapshot)
+    if not decision.packed_snapshot:
+        record_verification(decision.files, result, download=snapshot)
     if result.damage:
         shutil.rmtree(directory, ignore_errors=True)  # the next fetch would reuse the files
         advice = "The download was removed. Abandon this run, then fetch it again or use another backup."

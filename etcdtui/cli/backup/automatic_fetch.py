@@ -1,0 +1,85 @@
+"""Fetches the backup that a command was given, if it is on a host or in a store."""
+
+from __future__ import annotations
+
+import argparse
+import sys
+from contextlib import suppress
+from typing import TYPE_CHECKING
+
+from etcdtui.cli.cluster import list_backup_directories, load_cluster_config
+from etcdtui.cli.session import LIST_LOCATIONS_TIMEOUT, open_cluster
+from etcdtui.errors import ConfigError, NeedsFetch, NotAllowed
+from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.guidance.refusals import Refusal
+
+if TYPE_CHECKING:
+    from collections.abc import Callable
+
+    from etcdtui.monitoring import Cluster
+    from etcdtui.procedures.engine.procedure import Procedure
+    from etcdtui.procedures.service import Operations
+
+
+def fetch_if_missing(reference: str, options: argparse.Namespace) -> None:
+    """Connect to the cluster only if ``reference`` is a time stamp that this machine lacks."""
+    from etcdtui.local_files import PART_SUFFIX
+    from etcdtui.stores.search import STAMP_PATTERN, find_local_backups
+
+    if not STAMP_PATTERN.fullmatch(reference):
+        return
+    with suppress(ConfigError):
+        matches = find_local_backups(reference, lambda: list_backup_directories(options))
+        if not all(any(match.directory.glob(f"*{reference}*{PART_SUFFIX}")) for match in matches):
+            return  # otherwise, a download was interrupted
+    try:
+        config = load_cluster_config(options)
+    except ConfigError:
+        return  # the command's own search says what is missing
+    with open_cluster(config) as (cluster, operations):
+        cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
+        try:
+            _run_fetch(reference, operations)
+        except NotAllowed as refusal:
+            if refusal.code is Refusal.NO_BACKUP:
+                raise ConfigError(refusal.message, refusal.hint) from refusal
+            raise
+
+
+def fetch_if_packed(stamp: str, cluster: Cluster, operations: Operations) -> None:
+    """A restore moves its backup itself, but is planned from plain files. Raises NotAllowed."""
+    matches = [backup for backup in cluster.view().known_backups if backup.stamp == stamp]
+    if any(backup.is_packed for backup in matches) and not any(backup.is_usable for backup in matches):
+        _run_fetch(stamp, operations)
+
+
+def plan_after_fetch(cluster: Cluster, operations: Operations, plan: Callable[[], Procedure]) -> Procedure:
+    """Make a plan, and first fetch its backup if it asks for that. Raises NotAllowed."""
+    try:
+        return plan()
+    except NeedsFetch as refusal:
+        _run_fetch(refusal.stamp, operations)
+    cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
+    return plan()
+
+
+def _run_fetch(stamp: str, operations: Operations) -> None:
+    """Progress goes to standard error, because standard output belongs to the command."""
+    from etcdtui.cli.runs.headless import Console, run_headless
+    from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
+    from etcdtui.procedures.states import Ending
+
+    procedure = operations.plan(FetchRequest(stamp))
+    if procedure.debug_pods:  # a dry run or a command that only reads must not create one
+        raise NotAllowed(
+            f"Without SSH, downloading the backup {stamp} needs a debug pod.",
+            f"To start one and download it, run: {format_cli_command('fetch', stamp)}",
+            code=Refusal.NO_ACCESS,
+        )
+    finished = run_headless(Console(procedure, out=sys.stderr), operations.run)
+    if finished.ending is not Ending.DONE:
+        raise NotAllowed(
+            f"The backup {stamp} was not fetched.",
+            "Try again, or use another backup.",
+            code=finished.code or Refusal.UNSPECIFIED,
+        )
