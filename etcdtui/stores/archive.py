@@ -89,13 +89,14 @@ def _translate_errors(path: Path) -> Iterator[None]:
             raise  # a fault of the disk says nothing about the backup
         reason = DAMAGED if isinstance(exc, EOFError) else sanitize(str(exc), 120).rstrip(".")
         raise DamagedDatabase(
-            f"{sanitize(path.name)} cannot be unpacked: {reason}.", "Copy it again, or use another backup."
+            f"Cannot unpack {sanitize(path.name)}: {reason}.",
+            "Copy it again, try to unpack it yourself, or use another backup.",
         ) from exc
 
 
 def _make_refusal(archive: Path, reason: str, code: Refusal) -> NotAllowed:
     hint = "If you trust it, unpack the backup yourself and specify its directory."
-    return NotAllowed(f"{archive} was not unpacked: {reason}.", hint, code=code)
+    return NotAllowed(f"The archive {archive} was not unpacked: {reason}.", hint, code=code)
 
 
 class _Extraction:

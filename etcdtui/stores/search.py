@@ -212,7 +212,7 @@ def open_archive(match: LocalBackupMatch) -> Iterator[list[LocalBackupMatch]]:
                 if inner.snapshot_path
             ]
             if not inner_matches:
-                message = f"{sanitize(str(path))} contains no snapshot."
+                message = f"There is no snapshot in {sanitize(str(path))}."
                 raise NotAllowed(message, "Use another backup.", code=Refusal.NO_BACKUP)
         yield [
             replace(inner, display_path=match.display_path / path.name / inner.directory.relative_to(top))

@@ -7,8 +7,10 @@ import pytest
 
 from etcdtui.errors import NotAllowed
 from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.procedures.backup import second_node
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup
+from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.repair.disk_steps import find_superseded_data
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from tests.sim.faults import inject
@@ -129,3 +131,41 @@ def test_backup_fails_with_the_reason_if_the_hosts_etcdctl_keeps_running(simulat
     assert etcdtui.run(plan, user).ending is not Ending.DONE
     assert f"Another program on {host.name} is running etcdctl" in user.questions[-1].message
     assert len(cluster.list_changes("cluster-backup.sh")) == 4 and not list_snapshots(cluster)
+
+
+def test_reboot_is_allowed_before_the_second_copy_and_does_not_fail_the_run(simulate):
+    cluster, etcdtui = simulate(ssh=True)
+    plan = etcdtui.plan(BackupRequest())
+    user = User().at("answer", StepState.DONE, cluster.hosts[plan.decision.host].power_off)
+    finished = etcdtui.complete(plan, user)
+    assert user.states.index(("answer", StepState.DONE)) < user.states.index(
+        ("second node", StepState.RUNNING)
+    )
+    assert "One member can go down now" in user.messages["answer"] and not user.questions
+    assert "2 copies" in finished.message and f"go down now: {plan.decision.second}" not in finished.message
+
+
+def test_running_second_copy_can_be_skipped_and_leaves_no_files(simulate, monkeypatch):
+    cluster, etcdtui = simulate(ssh=True)
+    plan, user, copy_to_host = etcdtui.plan(BackupRequest()), User(), second_node.copy_to_host
+
+    def copy_until_skipped(runner, sudo, files, source, target, report):
+        copy_to_host(runner, sudo, files[:1], source, target, report)
+        user.run.answer(UserAnswer(UserChoice.NO, step="second node"))
+        report.cancelled.wait(60)
+        report.check_before_change()
+
+    monkeypatch.setattr(second_node, "copy_to_host", copy_until_skipped)
+    finished = etcdtui.complete(plan, user)
+    assert f"2 copies. There is no copy on {plan.decision.second}." in finished.message
+    assert_backed_up(cluster, etcdtui, plan.decision.host)
+
+
+def test_plan_gives_the_times_of_the_measured_link(simulate):
+    cluster, etcdtui = simulate(ssh=True)
+    cluster.link_speeds = (1e6, 0.25e6)
+    plan = etcdtui.plan(BackupRequest())
+    compressed_bytes = plan.decision.expected / 4
+    for key, speed in zip(("bring", "second node"), cluster.link_speeds, strict=True):
+        assert 0.5 < plan.get_step(key).estimate * speed / compressed_bytes < 2
+    assert dict(plan.summary)["Copying"].endswith(f" to {plan.decision.second}")

@@ -176,7 +176,7 @@ def _verify_match(
             # only found in a directory, it is unrelated.
             fallback = [match] if named_explicitly else []
             if fallback and not backups and not match.file.endswith(".tar.gz"):
-                raise EtcdTuiError(f"{sanitize(match.file)} contains no backup.", "Specify another file.")
+                raise EtcdTuiError(f"There is no backup in {sanitize(match.file)}.", "Specify another file.")
             for backup_files in backups or fallback:
                 if backup_files.refusal:
                     yield FileVerification(

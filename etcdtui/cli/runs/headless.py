@@ -28,7 +28,7 @@ from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
-from etcdtui.terminal_output import print_line
+from etcdtui.terminal_output import is_terminal, print_line
 
 SKIP_REASON = "it failed, and this run is not interactive"
 CLEANUP_TIMEOUT = 60.0  # seconds to wait after the result for debug pods to be deleted
@@ -66,6 +66,7 @@ class Console:
     unnecessary: list[str] = field(default_factory=list)  # those that had nothing to do
     _needs_user: bool = False  # set when only a user can answer a question
     _lacks_backup: bool = False
+    _optional_step: str = ""  # the key of the running step, if Ctrl-C skips it
 
     def __post_init__(self) -> None:
         self._printer = RunPrinter(self.procedure, self.out, verbose=self.verbose)
@@ -99,6 +100,9 @@ class Console:
             self.finished = event
             self.finished_event.set()
         elif isinstance(event, StepChanged):
+            is_optional = event.state is StepState.RUNNING and self.procedure.get_step(event.step).is_optional
+            was_offered = is_optional and is_terminal(self.out) and not self.as_json
+            self._optional_step = event.step if was_offered else ""
             if event.state is StepState.SKIPPED:
                 self.skipped.append(event.step)
                 if event.not_needed:
@@ -120,6 +124,10 @@ class Console:
 
         def on_signal(signal_number: int, frame: object) -> None:
             if self.engine is None:
+                return
+            if signal_number == signal.SIGINT and self._optional_step:
+                self.engine.answer(UserAnswer(UserChoice.NO, step=self._optional_step))
+                self._optional_step = ""
                 return
             received_signals.append(signal_number)
             if len(received_signals) == 1 and not self._is_watch_only:

@@ -105,7 +105,13 @@ class RunPrinter:
         if state is StepState.PENDING:
             return
         status = _STEP_STATUSES[StepState.SKIPPED if event.already_done else state]
-        if state is StepState.VERIFYING or (self._brief and state is StepState.RUNNING and not event.message):
+        if state is StepState.RUNNING and step.is_optional and self._is_terminal:
+            self._print_line(("optional", Tone.MUTED), f"{title}. Press Ctrl-C to skip it.")
+        elif state is StepState.DONE and step.answers_reboot:
+            self._print_line(status, event.message)
+        elif state is StepState.VERIFYING or (
+            self._brief and state is StepState.RUNNING and not event.message
+        ):
             self._status_line.update(_format_line(status, title))
         elif self._brief and state is StepState.DONE:
             self._show_briefly(status, title, event)

@@ -125,6 +125,11 @@ def check_take_down_any(view: ClusterView, *, done: Collection[int] = ()) -> Mai
     return MaintenanceVerdict(True, " ".join(sentences), warnings, member_verdicts=verdicts)
 
 
+def format_reboot_answer(view: ClusterView) -> str:
+    """Word the result of a backup whose optional copies are still to come."""
+    return f"The backup is verified on this machine. {check_take_down_any(view).message}"
+
+
 def _format_candidates(rows: Sequence[MemberHealth]) -> str:
     """Format the members that can go down, such as "a or b; c last (leader)"."""
     followers = " or ".join(row.member.label for row in rows if row.role != "leader")

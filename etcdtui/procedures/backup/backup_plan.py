@@ -1,7 +1,7 @@
 """The plan for a backup.
 
-The backup is taken on the best host, copied to this machine, fully verified, and copied to a second node and
-to the stores. Old backups are then pruned.
+The backup is taken on the best host, copied to this machine and fully verified. That answers whether a node
+can reboot. It is then copied to a second node and to the stores, and old backups are pruned.
 """
 
 from __future__ import annotations
@@ -28,6 +28,7 @@ from etcdtui.procedures.backup.downloads import download
 from etcdtui.procedures.backup.downloads.local_copy import make_local_copy_condition
 from etcdtui.procedures.backup.forced_backup import FORCED_BACKUP_NOTE, build_forced_backup_script
 from etcdtui.procedures.backup.prune_steps import BACKUPS_REMOVED, LISTING_TIMEOUT, Pruner
+from etcdtui.procedures.backup.reboot_answer import REBOOT_STEP_TITLE, make_answer_steps
 from etcdtui.procedures.backup.script_errors import ETCDCTL_BUSY_ERROR, make_error_explainer
 from etcdtui.procedures.backup.second_node import (
     choose_second_node,
@@ -36,6 +37,7 @@ from etcdtui.procedures.backup.second_node import (
     make_second_node_steps,
 )
 from etcdtui.procedures.backup.store_copies import make_upload_change, upload_to_store
+from etcdtui.procedures.backup.transfer_times import add_transfer_times, summarise_transfer_times
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps, get_debug_pod_node
 from etcdtui.procedures.engine.deferred import deferred_work
@@ -112,7 +114,15 @@ class BackupRequest:
             second_node=second_node,
             force=is_api_down_beside_etcd(context.view) if self.force is None else self.force,
         )
-        return add_debug_pod_steps(procedure, context.view, (procedure.get_decision(BackupDecision).host,))
+        decision = add_transfer_times(procedure.get_decision(BackupDecision), context.cluster)
+        has_slow_steps = bool(decision.second or decision.stores or decision.thin)
+        runs_on_host = any(listing.location.on_host for listing in context.view.locations)
+        decision = replace(decision, answers_early=has_slow_steps and not runs_on_host)
+        procedure = replace(
+            build(procedure.id, procedure.cluster, decision, procedure.reasons),
+            summary=(*procedure.summary, *summarise_transfer_times(decision)),
+        )
+        return add_debug_pod_steps(procedure, context.view, (decision.host,))
 
 
 def plan_backup(
@@ -394,6 +404,7 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
             f"The copy in “{name}” is compared with the local files.",
             action=LocalWork(upload_to_store(name, resolve_paths)),
             cancel_note=cancel_note,
+            is_optional=decision.answers_early,
             changes=(make_upload_change(name),),
         )
         for name in decision.stores
@@ -406,6 +417,7 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
             explanation=f"A backup kept only on {host} is lost if that host is. "
             "SHA-256 is compared on both sides.",
             action=LocalWork(download.download_backup_files(decision)),
+            estimate=decision.download_seconds,
             cancel_note=cancel_note,
             skippable=False,
             changes=(),
@@ -421,6 +433,7 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
             skippable=False,
             changes=(),
         ),
+        *make_answer_steps(decision),
         *make_second_node_steps(decision, resolve_paths),
         *upload_steps,
         Step(
@@ -448,7 +461,7 @@ def _make_final_steps(cluster: str, decision: BackupDecision, pruner: Pruner) ->
     )
     verdict_step = Step(
         key="verdict",
-        title="Check if a node can reboot",
+        title="Check copies and cluster again" if decision.answers_early else REBOOT_STEP_TITLE,
         explanation=f"Having a backup does not mean that {cluster} can tolerate a failure.",
         action=LocalWork(_report_verdict(decision)),
         skippable=False,

@@ -65,6 +65,9 @@ class BackupDecision:
     no_second: str = ""  # why no second node gets the requested copy, without a full stop
     forced: bool = False  # it is taken without the check for rollouts
     client_url: str = ""  # of the host's member, if it is forced
+    answers_early: bool = False  # the local copy is off the cluster, so the steps after it are optional
+    download_seconds: float = 0.0  # by the measured link; 0 if it was not measured
+    second_node_seconds: float = 0.0
 
     @property
     def directory(self) -> str:

@@ -6,9 +6,11 @@ Without a store, the only other copies are on the first node and on this machine
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
+from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.write_keys import WriteKey
@@ -29,6 +31,7 @@ from etcdtui.text import format_size
 SECOND_NODE_STEP_KEY: Final = "second node"
 COPIED_FACT: Final = "copied"
 """The fact in which the copy step records the directory on the second node."""
+REMOVAL_TIMEOUT = 15.0
 REFRESH_TIMEOUT = 10.0  # seconds to wait for all sources to be polled again
 
 
@@ -69,6 +72,8 @@ def make_second_node_steps(decision: BackupDecision, resolve_paths: BackupPathsR
         host=host,
         skip_if=_check_no_debug_pod(host) if decision.second_pod else None,
         cancel_note=f"Copied data is kept on {host}, and {format_key(WriteKey.RESUME)} continues from there.",
+        is_optional=decision.answers_early,
+        estimate=decision.second_node_seconds,
         phase=phase,
         changes=(StepChange("a copy of the backup is in its backup directory", host=host),),
     )
@@ -90,6 +95,17 @@ def explain_missing_copy(decision: BackupDecision, context: StepContext) -> str:
         return ""
     step_message = context.get_step_message(SECOND_NODE_STEP_KEY).rstrip(".")
     return f"There is no copy on {decision.second}. {step_message}."
+
+
+def remove_declined_copy(context: StepContext, report: Reporter, decision: BackupDecision, name: str) -> None:
+    """Remove the directory ``name`` that this run made, which would be listed as a half-written backup."""
+    if not (decision.second and context.get_fact(SECOND_NODE_STEP_KEY, "declined")):
+        return
+    layout = context.get_layout(decision.second)
+    argv = (*layout.sudo, "rm", "-rf", "--", f"{layout.resolve(layout.backups)}/{name}")
+    report.check_before_change()
+    with suppress(EtcdTuiError):  # the node may be rebooting, and a finding then names the leftover
+        context.runner(decision.second).run(argv, timeout=REMOVAL_TIMEOUT)
 
 
 @deferred

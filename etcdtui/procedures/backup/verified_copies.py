@@ -6,7 +6,7 @@ from collections.abc import Iterator, Sequence
 from hashlib import sha256
 from typing import Final
 
-from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed
+from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed, Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.backups.host_files import parse_stamp
@@ -17,9 +17,10 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup import manifests
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.downloads.download import BackupPathsResolver, resolve_backup_paths
+from etcdtui.procedures.backup.second_node import remove_declined_copy
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred_work
-from etcdtui.procedures.engine.procedure import Reporter, StepContext
+from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with_warnings
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.stores.base import BackupStore, UploadItem, upload_and_verify
 from etcdtui.text import format_count, join_with_and
@@ -51,6 +52,9 @@ def distribute_manifest(
     digest = sha256(raw).hexdigest()
     written_to = [LOCAL_MACHINE]
     errors: list[str] = []
+    warnings: list[str] = []
+    if decision and all(copy.location_name != decision.second for copy in manifest.copies):
+        remove_declined_copy(context, report, decision, backup_paths.directory.name)
     for host, directory in _list_host_copies(decision, manifest):
         remote_path = f"{directory}/{path.name}"
         sudo = context.get_layout(host).sudo
@@ -59,7 +63,10 @@ def distribute_manifest(
             manifests.write_to_host(context.runner(host), sudo, remote_path, raw, digest)
             written_to.append(Location(LocationKind.HOST, host))
         except EtcdTuiError as exc:
-            errors.append(str(exc))
+            if isinstance(exc, Unreachable) and decision and decision.answers_early:  # it may be rebooting
+                warnings.append(f"{host} is not responding, so its copy has no manifest.")
+            else:
+                errors.append(str(exc))
     item = UploadItem(path, f"{backup_paths.prefix}/{path.name}", digest)
     for copy in manifest.copies:
         configured_stores = context.backup_locations.stores
@@ -83,7 +90,7 @@ def distribute_manifest(
     locations_text = join_with_and([_format_location(location) for location in written_to])
     if errors:
         return CheckResult(False, f"The manifest is only stored {locations_text}. {' '.join(errors)}")
-    return CheckResult(True, f"The manifest is stored {locations_text}.")
+    return pass_with_warnings(f"The manifest is stored {locations_text}.", *warnings)
 
 
 def _list_host_copies(decision: BackupDecision | None, manifest: Manifest) -> Iterator[tuple[str, str]]:

@@ -10,6 +10,8 @@ from etcdtui.local_files import TransferProgress
 from etcdtui.procedures.engine.checks import RunContext
 from etcdtui.procedures.engine.procedure import Step, Work
 from etcdtui.procedures.engine.session import CancelRequested, LeftRunning, RunSession
+from etcdtui.procedures.engine.step_outcome import Declined
+from etcdtui.procedures.states import StepState, UserChoice
 from etcdtui.runtime import Flag
 
 CANCEL_GRACE_SECONDS = 5.0  # for cancelled work to close its files
@@ -53,7 +55,19 @@ class Worker:
         if is_outdated:
             raise ChecksOutdated
 
+    def _raise_if_declined(self) -> None:
+        session, step = self._session, self._step
+        answer = session.mailbox.take_answer(0.0)
+        if (
+            answer
+            and answer.step == step.key
+            and session.accept_answer(step, StepState.RUNNING, answer, (UserChoice.NO,))
+        ):
+            raise Declined
+
     def _publish_progress(self) -> None:
+        if self._step.is_optional:
+            self._raise_if_declined()
         if self._transfer_progress is None and self._last_line:
             self._session.report_progress(self._step, self._last_line)
         else:
@@ -62,8 +76,8 @@ class Worker:
     def run(self, work: Work) -> CheckResult:
         """Run the work and return its result.
 
-        Raises the work's errors and ChecksOutdated. Raises LeftRunning or CancelRequested after stopping the
-        work.
+        Raises the work's errors and ChecksOutdated. Raises LeftRunning, CancelRequested or Declined after
+        stopping the work.
         """
         finished = self._session.runtime.make_flag()
 
@@ -75,7 +89,7 @@ class Worker:
 
         try:
             return self._session.run_with_progress(self._step, call, self._publish_progress)
-        except (LeftRunning, CancelRequested):
+        except (LeftRunning, CancelRequested, Declined):
             self._stop.set()
             finished.wait(CANCEL_GRACE_SECONDS)
             raise

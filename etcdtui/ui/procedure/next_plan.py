@@ -1,19 +1,21 @@
-"""What follows a finished run: the cluster's first next step, and the command that opens its plan."""
+"""What follows a run: the cluster's first next step, and the command that opens its plan."""
 
 from __future__ import annotations
 
 from dataclasses import dataclass
 
 from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.advice.node_maintenance import format_reboot_answer
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.states import Ending
 from etcdtui.text import sanitize
 from etcdtui.ui.commands import COMMANDS, AppCommand
-from etcdtui.ui.procedure.run_state import DisplayedRun
+from etcdtui.ui.procedure.run_state import DisplayedRun, DisplayedStep
 from etcdtui.ui.rendering.styled_text import Line, Role, truncate_lines, wrap_line
 from etcdtui.ui.screen_state import ScreenState
 
 MAX_STEP_LINES = 3
+STATE_LAG_SECONDS = 2.0  # for this long, the screen may not know of a new backup
 _COMMANDS_AND_LABELS = {
     NextStepKind.DIAGNOSE: ("diagnose", "Diagnose"),
     NextStepKind.REPAIR: ("fix", "Repair"),
@@ -63,6 +65,8 @@ def find_next_plan(run: DisplayedRun, state: ScreenState | None) -> NextPlan | N
 
 def render_next_step(run: DisplayedRun, state: ScreenState | None, width: int) -> list[Line]:
     """Render what Enter opens, or else the step that the cluster needs first, unless the result has it."""
+    if answer := run.reboot_answer:
+        return _render_reboot_answer(run, answer, state, width)
     step, plan = _find_next_step(run, state), find_next_plan(run, state)
     line: Line
     if plan is not None:
@@ -74,3 +78,17 @@ def render_next_step(run: DisplayedRun, state: ScreenState | None, width: int) -
     else:
         return []
     return truncate_lines(wrap_line(line, width, 2), MAX_STEP_LINES, width)
+
+
+def _render_reboot_answer(
+    run: DisplayedRun, answer: DisplayedStep, state: ScreenState | None, width: int
+) -> list[Line]:
+    """The answer follows the cluster, or it would still say yes while the first node is rebooting."""
+    message = answer.message
+    if state is not None and run.clock() - answer.prompted_at >= STATE_LAG_SECONDS:
+        message = format_reboot_answer(state.view)
+    lines = wrap_line((("→ ", Role.KEY), (run.format_prose(message), Role.STRONG)), width, 2)
+    lines = truncate_lines(lines, MAX_STEP_LINES + 1, width)
+    if run.optional_step:
+        lines.append((("  This copy is optional. Press x to skip it.", Role.PLAIN),))
+    return lines

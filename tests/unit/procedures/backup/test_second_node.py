@@ -65,7 +65,7 @@ class TestPlan:
     def test_backup_without_a_store_plans_a_copy_on_a_second_node(self):
         procedure = plan_backup_request(BackupRequest())
         assert list_step_keys(procedure) == [
-            "check", "take", "verify", "bring", "prove", "second node", "manifest", "verdict",
+            "check", "take", "verify", "bring", "prove", "answer", "second node", "manifest", "verdict",
         ]  # fmt: skip
         assert procedure.decision.host == "masternode2" and procedure.decision.second == SECOND_HOST
         assert procedure.get_step("second node").skippable
@@ -87,7 +87,7 @@ class TestPlan:
 
     def test_requested_second_copy_is_planned_in_addition_to_a_store(self):
         procedure = plan_backup_request(BackupRequest(second_node=True), "nexus")
-        assert list_step_keys(procedure)[5:7] == ["second node", "store nexus"]
+        assert list_step_keys(procedure)[6:8] == ["second node", "store nexus"]
         assert ("To", "this machine, masternode3 and “nexus”") in procedure.summary
 
     def test_leader_gets_the_copy_when_no_other_follower_is_available(self):
@@ -123,6 +123,7 @@ class TestPlan:
         index = list_step_keys(procedure).index("open masternode3")
         assert list_step_keys(procedure)[index - 1 : index + 2] == [
             "prove",
+            "answer",
             "open masternode3",
             "second node",
         ]
