@@ -132,7 +132,7 @@ def plan_and_run(
             cluster.wait(has_enough_metrics, METRICS_WAIT_TIMEOUT)
         try:
             request = make_request(cluster)
-            procedure = plan_after_fetch(cluster, operations, lambda: operations.plan(request))
+            procedure = plan_after_fetch(operations, lambda: operations.plan(request))
         except NothingToDo as outcome:
             _print_nothing_to_do(outcome, cluster.view(), as_json)
             return EXIT_OK

@@ -28,7 +28,7 @@ def make_download_request(stamp: str, host: str) -> PlanRequest:
     return DownloadRequest(stamp, host)
 
 
-def make_fetch_request(stamp: str, store: str) -> PlanRequest:
+def make_fetch_request(stamp: str, store: str | None = None) -> PlanRequest:
     from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 
     return FetchRequest(stamp, store)

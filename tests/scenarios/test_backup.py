@@ -10,6 +10,7 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.procedures.backup import second_node
 from etcdtui.procedures.backup.backup_plan import BackupRequest
 from etcdtui.procedures.backup.recent_backup import check_fresh_backup
+from etcdtui.procedures.backup.transfer_times import add_transfer_times, summarise_transfer_times
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.repair.disk_steps import find_superseded_data
 from etcdtui.procedures.states import Ending, StepState, UserChoice
@@ -163,9 +164,10 @@ def test_running_second_copy_can_be_skipped_and_leaves_no_files(simulate, monkey
 
 def test_plan_gives_the_times_of_the_measured_link(simulate):
     cluster, etcdtui = simulate(ssh=True)
-    cluster.link_speeds = (1e6, 0.25e6)
+    cluster.link_speeds = (2.5e6, 0.625e6)
     plan = etcdtui.plan(BackupRequest())
-    compressed_bytes = plan.decision.expected / 4
-    for key, speed in zip(("bring", "second node"), cluster.link_speeds, strict=True):
-        assert 0.5 < plan.get_step(key).estimate * speed / compressed_bytes < 2
-    assert dict(plan.summary)["Copying"].endswith(f" to {plan.decision.second}")
+    assert 0 < plan.get_step("bring").estimate < plan.get_step("second node").estimate
+    large = replace(plan.decision, expected=2 * 10**9)  # the simulated data compresses four times
+    large = add_transfer_times(large, etcdtui.monitor)
+    assert (large.download_seconds, large.second_node_seconds) == pytest.approx((200, 800), rel=0.2)
+    assert dict(summarise_transfer_times(large))["Copying"].endswith(f" min to {large.second}")

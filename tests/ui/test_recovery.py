@@ -1,7 +1,11 @@
 """The arguments of :recover, and the result of a recovery on the screen."""
 
+from unittest.mock import Mock
+
 import pytest
 
+from etcdtui.errors import NeedsFetch
+from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 from etcdtui.procedures.engine.events import Finished, StepChanged
 from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.recover.plan import RecoverRequest
@@ -51,3 +55,18 @@ async def test_result_names_what_was_left_out_and_its_details_name_every_event()
         assert "Namespace shop" not in driver.text and EVENTS[-1] not in driver.text
         await driver.press("d")
         await driver.wait_for_text("web.11")
+
+
+@pytest.mark.tier("ci")
+async def test_recovery_is_planned_again_after_its_backup_was_fetched():
+    async with drive_app() as driver:
+        outcomes = [NeedsFetch(STAMP, "Not here.", ""), fakes.make_backup_plan(), fakes.make_backup_plan()]
+        driver.procedures.plan = plan = Mock(side_effect=outcomes)
+        await driver.run_command("recover shop")
+        await driver.wait_for_screen("ProcedureScreen")
+        driver.time[0] += 2
+        await driver.press("enter")
+        await driver.emit([Finished(Ending.DONE, "Fetched.")])
+        await driver.wait_until(lambda: plan.call_count == 3)
+        recovery = RecoverRequest("", "shop")
+        assert [call.args[0] for call in plan.mock_calls] == [recovery, FetchRequest(STAMP), recovery]

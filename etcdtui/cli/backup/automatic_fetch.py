@@ -53,13 +53,12 @@ def fetch_if_packed(stamp: str, cluster: Cluster, operations: Operations) -> Non
         _run_fetch(stamp, operations)
 
 
-def plan_after_fetch(cluster: Cluster, operations: Operations, plan: Callable[[], Procedure]) -> Procedure:
+def plan_after_fetch(operations: Operations, plan: Callable[[], Procedure]) -> Procedure:
     """Make a plan, and first fetch its backup if it asks for that. Raises NotAllowed."""
     try:
         return plan()
     except NeedsFetch as refusal:
         _run_fetch(refusal.stamp, operations)
-    cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
     return plan()
 
 

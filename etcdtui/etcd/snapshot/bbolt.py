@@ -12,7 +12,6 @@ data only ever raises ``DamagedDatabase``, and disk errors raise ``UnreadableDat
 from __future__ import annotations
 
 import os
-import shlex
 import stat
 import struct
 from collections.abc import Iterator
@@ -88,21 +87,6 @@ class UnreadableDatabase(EtcdTuiError):
     """The file cannot be opened or read."""
 
 
-COMPRESSION_FORMATS = {
-    b"\x1f\x8b": ("gzip", "gunzip -k"),
-    b"PK\x03\x04": ("zip", "unzip"),
-    b"\x28\xb5\x2f\xfd": ("zstd", "unzstd"),
-    b"\xfd7zXZ\x00": ("xz", "unxz -k"),
-    b"BZh": ("bzip2", "bunzip2 -k"),
-}
-"""Magic numbers of compressed files, with the commands that decompress them.
-A database starts with eight zeros."""
-
-
-class CompressedFile(UnreadableDatabase):
-    """The file is compressed, so its contents are unknown."""
-
-
 class PageReader:
     """A database with random access. ``size`` is in bytes."""
 
@@ -156,16 +140,6 @@ class PagedFile(PageReader):
         self, kind: type[BaseException] | None, error: BaseException | None, trace: TracebackType | None
     ) -> None:
         self._file.close()
-
-    def reject_compressed(self) -> None:
-        """Raise ``CompressedFile`` if the file is compressed."""
-        start = self.read(0, min(self.size, 8))
-        for magic, (format_name, command) in COMPRESSION_FORMATS.items():
-            if start.startswith(magic):
-                raise CompressedFile(
-                    f"{self.path.name} is compressed with {format_name}, so its contents were not checked.",
-                    f"Decompress it first: {command} {shlex.quote(str(self.path))}",
-                )
 
     def _read_size_and_mtime(self) -> tuple[int, int]:
         status = os.fstat(self._fd)

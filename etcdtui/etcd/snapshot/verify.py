@@ -135,12 +135,10 @@ def verify_snapshot(
 ) -> SnapshotVerification:
     """Verify a snapshot file.
 
-    Damage is reported in the checks. Raises ``UnreadableDatabase`` if the file cannot be read or is
-    compressed, and ``Cancelled``. ``etcd_hash`` adds the checksum of ``snapshot status``, which takes about
+    Damage is reported in the checks. Raises ``UnreadableDatabase`` if the file cannot be read,
+    and ``Cancelled``. ``etcd_hash`` adds the checksum of ``snapshot status``, which takes about
     ten seconds per gigabyte.
     """
-    with PagedFile(path) as file:
-        file.reject_compressed()
     with PagedFile(path) as file, _BackgroundHasher(file) as hasher:
         tracker = _ProgressTracker(file, progress, cancelled)
         tracker.track_hashing(lambda: hasher.hashed_bytes)

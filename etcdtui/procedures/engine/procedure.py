@@ -417,6 +417,8 @@ class Step:
     goal: Goal | None = None
     cancel_note: str = ""  # a sentence about what a cancellation leaves behind
     skippable: bool = True  # if False, the user can only retry the step or stop
+    is_optional: bool = False  # the answer NO skips its LocalWork while that is running
+    answers_reboot: bool = False  # its message says whether a node can go down, and is shown at once
     # Only a person can answer its question, so without the dashboard the answer is no.
     needs_screen: bool = False
     # It is part of a backup that later steps rely on, so only a person can decline or skip it.

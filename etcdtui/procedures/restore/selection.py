@@ -13,7 +13,6 @@ from etcdtui.guidance.current_hints import (
 )
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import (
-    find_best_backup,
     find_proposed_backup,
     find_unreachable_newer_backup,
     list_undamaged_copies,
@@ -34,7 +33,7 @@ from etcdtui.model.cluster.storage.surviving_data import (
 from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.state_directory.saved_inventory import get_inventory_path
-from etcdtui.procedures.backup.downloads.fetch_plan import decide_fetch
+from etcdtui.procedures.backup.downloads.fetch_plan import decide_fetch, find_backup_by_stamp
 from etcdtui.procedures.backup.local_backups import read_cluster_version
 from etcdtui.procedures.restore.decision import ChosenBackup
 from etcdtui.procedures.restore.surveying.survey import Survey
@@ -42,10 +41,7 @@ from etcdtui.text import format_number, join_with_and
 
 
 def find_backup(view: ClusterView, stamp: str | None) -> Backup:
-    """Return the backup with that time stamp, by default the proposed one. Raises NotAllowed.
-
-    A job on every host gives several backups the same stamp. The one with the newest data is meant then.
-    """
+    """Return the backup with that time stamp, by default the proposed one. Raises NotAllowed."""
     if stamp is None:
         proposed = find_proposed_backup(view)
         if proposed is None:
@@ -56,15 +52,7 @@ def find_backup(view: ClusterView, stamp: str | None) -> Backup:
                 code=Refusal.NO_BACKUP,
             )
         return proposed
-    matches = [backup for backup in view.known_backups if backup.stamp == stamp]
-    if not matches:
-        raise NotAllowed(
-            qualify_missing_backup(view, f"No backup called {stamp} was found"),
-            f"Give a time stamp as shown by {format_cli_command('backups')}, or a directory, "
-            "archive or file on this machine.",
-            code=Refusal.NO_BACKUP,
-        )
-    return find_best_backup(view, matches) or max(matches, key=lambda backup: backup.is_complete)
+    return find_backup_by_stamp(view, stamp)
 
 
 def choose_backup_files(
@@ -131,6 +119,9 @@ def _describe_skipped_backup(backup: Backup) -> str:
 def _require_usable_copies(view: ClusterView, backup: Backup) -> list[BackupCopy]:
     """Return the copies that can be restored. Raises NotAllowed if there is none."""
     label = format_backup_label(backup, view.now)
+    if backup.is_packed:
+        hint = f"Unpack it first: {format_cli_command('fetch', backup.stamp)}"
+        raise NotAllowed(f"The {label} is packed.", hint, code=Refusal.BAD_BACKUP)
     if not backup.is_complete:
         message = f"The {label} is incomplete: one of its two files is missing or cut short."
         raise NotAllowed(message, "Choose another backup.", code=Refusal.BAD_BACKUP)

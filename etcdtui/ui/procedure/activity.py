@@ -40,7 +40,8 @@ def _render_step(run: DisplayedRun, step: Step, *, is_current: bool) -> list[Par
     if record.state not in COMPLETED_STATES:  # afterwards the result matters, and the details have the output
         paragraphs += render_output(record)
     is_in_banner = is_current and run.finished is not None and record.message in run.finished.message
-    if record.state in COMPLETED_STATES and record.message and not is_in_banner:
+    # An earlier answer about a reboot may be outdated, and the current one is above the panes.
+    if record.state in COMPLETED_STATES and record.message and not (is_in_banner or step.answers_reboot):
         message_role = Role.WARN if record.warning else Role.MUTED
         paragraphs.append(Paragraph(((f"{INDENT}{run.format_prose(record.message)}", message_role),), 2))
     return paragraphs

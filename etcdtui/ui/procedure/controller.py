@@ -10,7 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
-from etcdtui.errors import EtcdTuiError, NotAllowed
+from etcdtui.errors import EtcdTuiError, NeedsFetch, NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.measurements import history
 from etcdtui.procedures.kinds import get_kind
@@ -22,6 +22,7 @@ from etcdtui.ui.messages import ProcedureUpdated
 from etcdtui.ui.ports import EngineHandle, InterruptedRun
 from etcdtui.ui.procedure.interrupted import InterruptedRuns
 from etcdtui.ui.rendering.styled_text import Line, Role
+from etcdtui.ui.requests import make_fetch_request
 
 if TYPE_CHECKING:
     from etcdtui.model.findings.finding import Finding
@@ -50,6 +51,7 @@ class ProcedureController:
         self._started: list[Procedure] = []
         self._result_unseen = False  # the run finished while its screen was closed
         self._plan_after_pause: Callable[[], PlanRequest] | None = None
+        self._after_fetch: tuple[Procedure, Callable[[], None]] | None = None
         self.interrupted = InterruptedRuns(app, self)
 
     @property
@@ -124,6 +126,15 @@ class ProcedureController:
                 partial(self._handle_planning_error, plan_again=plan_again, handle_error=handle_error),
                 name="plan",
             )
+
+    def fetch_backup(self, stamp: str, then: Callable[[], None]) -> None:
+        """Show the plan that fetches a backup, and call ``then`` if the user sees it through."""
+
+        def remember_plan(procedure: Procedure) -> Procedure:
+            self._after_fetch = procedure, then
+            return procedure
+
+        self.plan(partial(make_fetch_request, stamp), remember_plan)
 
     def plan_repair(self, make_request: Callable[[], PlanRequest]) -> None:
         """Work like ``plan``, but offer to pause a restore or a replacement that is waiting."""
@@ -235,6 +246,7 @@ class ProcedureController:
         run = self.run
         was_finished = run is None or run.finished is not None
         earlier_question = run and run.open_question
+        earlier_answer = run and run.reboot_answer
         while self._events:
             event_run, event = self._events.popleft()
             event_run.apply_event(event)
@@ -242,6 +254,7 @@ class ProcedureController:
         self._pass_on_plan_confirmation()
         if run is not None and not was_finished:
             needs_user = run.finished is not None or run.open_question not in (None, earlier_question)
+            needs_user = needs_user or run.reboot_answer is not earlier_answer
             if needs_user and self.app.clock() - self._answered_at >= BELL_AFTER_SECONDS:
                 self.app.bell()
         # The dashboard shows the result only if the user has not seen it on the run's own screen.
@@ -250,6 +263,8 @@ class ProcedureController:
             self._result_unseen = not self._find_procedure_screen()
             if run.finished.ending is not Ending.DONE:
                 self._read_changes(run)
+            elif self._after_fetch and self._after_fetch[0] is run.procedure and not self._result_unseen:
+                self._after_fetch[1]()
             if make_request := self._plan_after_pause:
                 self._plan_after_pause = None
                 self.plan(make_request)
@@ -360,6 +375,9 @@ class ProcedureController:
         self._planning = False
         self._update_screens()
         if handle_error is not None and handle_error(error):
+            return
+        if isinstance(error, NeedsFetch):
+            self.fetch_backup(error.stamp, then=plan_again)
             return
         if not (isinstance(error, NotAllowed) and error.code is Refusal.OPERATOR_LAGGING):
             self.app.show_error(error)

@@ -141,6 +141,24 @@ class DisplayedRun:
                 return step
         return started_steps[-1] if started_steps else None
 
+    @property
+    def reboot_answer(self) -> DisplayedStep | None:
+        """The step that has said whether a node can reboot, while the rest of the run goes on."""
+        for step in self.procedure.steps:
+            record = self.records[step.key]
+            if step.answers_reboot and self.is_running and record.has_run and record.state is StepState.DONE:
+                return record
+        return None
+
+    @property
+    def optional_step(self) -> Step | None:
+        """The running step, if the user can skip it."""
+        step = self.current_step
+        if step is None or not (step.is_optional and self.is_running):
+            return None
+        record = self.records[step.key]
+        return step if record.state is StepState.RUNNING and not record.answered else None
+
     def find_phase(self, step: Step) -> PlanPhase:
         return next(phase for phase in self.phases if step in phase.steps)
 
@@ -371,6 +389,8 @@ class DisplayedRun:
         is_waiting = record.state is StepState.WAITING and not record.is_prechecking
         facts_role = Role.WARN if is_waiting else Role.STRONG
         position = f"step {self.get_phase_number(step)} of {len(self.phases)} · "
+        if self.reboot_answer:
+            position = f"verified · {position}"
         return (position, Role.PLAIN), ("  ".join(facts), facts_role)
 
     def _fit_status(self, symbol: Span, step_title: str, status: Line, hint: str, width: int) -> list[Line]:

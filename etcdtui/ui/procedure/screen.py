@@ -256,6 +256,7 @@ class ProcedureScreen(BasePage):
             run.cancelling,
             run.list_choices(),
             run.upcoming_gate,
+            run.optional_step,
             run.gate,
             find_next_plan(run, self.app.live_state),
             self._find_fully_shown_step(),
@@ -327,7 +328,8 @@ class ProcedureScreen(BasePage):
             )
         if action == "choose":
             choice = UserChoice(str(parameters[0]))
-            return choice in run.list_choices() or (choice is UserChoice.NO and run.upcoming_gate.optional)
+            is_optional = run.upcoming_gate.optional or run.optional_step is not None
+            return choice in run.list_choices() or (choice is UserChoice.NO and is_optional)
         if action in ("resume", "abandon", "undo", "decide_later"):
             interruption = None if run.has_started else run.interruption
             return interruption is not None and (action != "undo" or interruption.can_undo)
@@ -380,6 +382,8 @@ class ProcedureScreen(BasePage):
         choice = UserChoice(choice_value)
         if choice is UserChoice.NO and self.run.upcoming_gate.optional:
             self._explain_ignored_key(CHECKS_RUNNING_MESSAGE)
+        elif choice is UserChoice.NO and (step := self.run.optional_step):
+            self.app.controller.answer(UserAnswer(choice, "", step.key))
         elif choice in CHOICES_WITH_REASON and self._reason_for is None:
             self._reason_for = choice
             self.show_run()

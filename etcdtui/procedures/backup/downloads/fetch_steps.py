@@ -54,6 +54,7 @@ from etcdtui.stores.search import open_backup
 from etcdtui.text import format_size, sanitize
 
 FETCHED_MANIFEST_FILE = ".fetched.json"
+NEW_COPY_TIMEOUT = 5.0  # seconds; only the listing of this machine matters
 PACKED_DIRECTORY = ".packed"  # holds a download until it is unpacked
 INHERITED_CHECKS = frozenset({IDENTITY_CHECK, REHEARSAL_CHECK})
 """Checks whose results cannot be reproduced from the files alone."""
@@ -285,11 +286,11 @@ def verify_fetched_backup(context: StepContext, report: Reporter, decision: Fetc
     """Verify every byte of both files, and only then write their manifest."""
     directory = context.backup_locations.get_backup_directory(decision.folder)
     with lock_directory(directory):
-        if not decision.manifest:
-            return _verify_without_manifest(context, decision, directory, report)
-        result = _verify_and_write_manifest(context, decision, directory, report)
-    if result.allowed:
+        verify = _verify_and_write_manifest if decision.manifest else _verify_without_manifest
+        result = verify(context, decision, directory, report)
+    if result.allowed and decision.manifest:
         remove_record(decision.files)  # an earlier download may have failed
+    context.refresh_backup_listings(NEW_COPY_TIMEOUT)  # the next plan may need the copy
     return result
 
 

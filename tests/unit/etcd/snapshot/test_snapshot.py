@@ -12,7 +12,7 @@ from hypothesis import example, given
 from hypothesis import strategies as st
 
 from etcdtui.errors import Cancelled, EtcdTuiError
-from etcdtui.etcd.snapshot.bbolt import COMPRESSION_FORMATS, CompressedFile, UnreadableDatabase
+from etcdtui.etcd.snapshot.bbolt import UnreadableDatabase
 from etcdtui.etcd.snapshot.bbolt_check import StructureReport
 from etcdtui.etcd.snapshot.contents import SnapshotReader
 from etcdtui.etcd.snapshot.diff import compare_snapshots
@@ -243,14 +243,10 @@ def test_random_damage_with_a_valid_digest_raises_only_etcdtui_errors(seed, good
 @given(data=st.binary(max_size=3 * PAGE_SIZE))
 @example(data=b"BZh")
 @scale_examples(0.5)
-def test_arbitrary_bytes_fail_verification_or_are_rejected_as_compressed(data):
+def test_arbitrary_bytes_fail_verification(data):
     with tempfile.TemporaryDirectory() as directory:
         path = write_snapshot_file(Path(directory), data)
-        if data.startswith(tuple(COMPRESSION_FORMATS)):
-            with pytest.raises(CompressedFile, match="is compressed with"):
-                verify_snapshot(path)
-        else:
-            assert not verify_snapshot(path).is_good
+        assert not verify_snapshot(path).is_good
 
 
 def test_structure_check_detects_every_zeroed_page_that_is_in_use(path, version):

@@ -121,7 +121,7 @@ class TestPlan:
         procedure = plan_backup_request(BackupRequest(), view=view)
         assert list_step_keys(procedure)[0] == "open masternode2"
         index = list_step_keys(procedure).index("open masternode3")
-        assert list_step_keys(procedure)[index - 1 : index + 2] == [
+        assert list_step_keys(procedure)[index - 2 : index + 2] == [
             "prove",
             "answer",
             "open masternode3",
