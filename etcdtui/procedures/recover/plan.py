@@ -133,7 +133,7 @@ def _list_usable_local_stamps(view: ClusterView) -> list[str]:
 def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:
     """Return the verified local files of a backup of this cluster. Raises NotAllowed."""
     local = [known for known in view.known_backups if known.stamp == stamp and known.find_copy(LOCAL_MACHINE)]
-    backup = find_best_backup(view, local) or find_backup_by_stamp(view, stamp)
+    backup = find_best_backup(view, local) or next(iter(local), None) or find_backup_by_stamp(view, stamp)
     if is_from_other_cluster(view, backup):
         raise NotAllowed(
             f"The backup {backup.stamp} is from another cluster, so its volumes and accounts do not "
