@@ -40,6 +40,7 @@ LONE_MEMBER_SILENCE_SECONDS = 5.0  # after this long, its member list is in doub
 MAX_SHARED_VIEW_AGE_SECONDS = 1.2  # a little more than the time between two updates of the screen
 
 log = logging.getLogger(__name__)
+MAX_LOCAL_ROUND_TRIP_SECONDS = 0.015
 
 
 @dataclass(frozen=True, slots=True)
@@ -215,6 +216,11 @@ class ClusterState:
                 return view
             with self._changed:
                 self._changed.wait(min(remaining, 0.1))
+
+    def is_distant(self) -> bool:
+        """Return whether even the nearest host is beyond a local network, so that bytes are worth saving."""
+        round_trips = (self.get_min_round_trip(host.name) for host in self.list_hosts())
+        return min(filter(None, round_trips), default=0.0) > MAX_LOCAL_ROUND_TRIP_SECONDS
 
     def get_min_round_trip(self, host: str) -> float | None:
         """Return the shortest recent round trip to ``host`` in seconds, which is the latency without

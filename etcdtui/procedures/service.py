@@ -30,7 +30,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.reports.incident import Incident
 
 CLOSE_TIMEOUT = 5.0  # seconds to delete debug pods on exit; the next start deletes the rest
-MAX_PLAN_API_AGE_SECONDS = 10.0  # large parts, and all through a host, are read less often than that
+MAX_PLAN_API_AGE_SECONDS = 10.0  # from afar or through a host, the API is read less often than that
 FIRST_POLL_TIMEOUT = 10.0  # seconds after startup during which a plan waits for all sources
 
 

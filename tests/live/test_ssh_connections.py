@@ -504,3 +504,20 @@ def test_failed_login_prints_nothing_to_the_terminal(shared_server, capfd):
     with pytest.raises(AuthFailed):
         run_echo(shared_server.target(), identities=())
     assert capfd.readouterr() == ("", "")
+
+
+@pytest.mark.parametrize(("setting", "expected"), [(None, [(True, 0), (False, 1)]), (False, [(False, 1)])])
+def test_transfer_avoids_the_connection_that_is_compressed_for_polls(server, setting, expected):
+    runner = SshRunner(
+        replace(server.target(), compression=setting), timeouts=LONG_TIMEOUTS, compresses_polls=True
+    )
+    try:
+        assert runner.run(("cat",), timeout=WAIT_TIMEOUT, stdin=b"poll" * 100_000).stdout == b"poll" * 100_000
+        runner.stream(("cat",), timeout=WAIT_TIMEOUT, bulk=True)
+        offers = [
+            (c.transport.preferred_compression != ("none",), c.open_channels)
+            for c in runner._pool._connections
+        ]
+        assert offers == expected
+    finally:
+        runner.close()

@@ -31,7 +31,7 @@ def create_host_runner(host: ConfiguredHost, options: SshOptions) -> Runner:
     from etcdtui.remote.ssh.config import resolve_target
     from etcdtui.remote.ssh.ssh_runner import SshRunner
 
-    return SshRunner(resolve_target(host, options))
+    return SshRunner(resolve_target(host, options), compresses_polls=True)
 
 
 class SharedApiClient:

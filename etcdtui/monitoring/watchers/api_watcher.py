@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 import math
 import threading
 import time
@@ -37,8 +36,7 @@ if TYPE_CHECKING:
     from etcdtui.remote.kubernetes.api_client import ApiClient
 
 FACTS_INTERVAL = 10.0  # seconds
-# While etcd is healthy, a part of this size is read just often enough to stay current.
-LARGE_PART_BYTES, LARGE_PART_INTERVAL = 30_000, 25.0
+DISTANT_FACTS_INTERVAL = 27.0  # while etcd is healthy; just often enough for the parts to stay current
 # Through a host, each request starts oc there. After a failure, it is one request for each host.
 HOST_FACTS_INTERVAL, HOST_RETRY_INTERVAL = 30.0, 10.0
 LOGIN_RETRY_INTERVAL = 5.0  # while a host stands in
@@ -84,7 +82,6 @@ class ApiWatcher(Watcher):
         self._login_backoff, self._next_login_at = INITIAL_LOGIN_BACKOFF_SECONDS, 0.0
         self._is_healthy = self._has_listed_nodes = False
         self._asked_at: dict[ApiPart, float] = {}  # monotonic
-        self._sizes: dict[ApiPart, int] = {}  # of the last answers, in bytes of JSON
         self._parts_to_request: set[ApiPart] = set()  # by the next poll
         self._requested_parts: Collection[ApiPart] = tuple(ApiPart)  # of this poll, if it was requested
         self._readings = ApiReadings(state.clock)
@@ -204,17 +201,14 @@ class ApiWatcher(Watcher):
         self, part: ApiPart, get_list: Callable[..., Any], get: Callable[..., Any], needs: ApiNeeds
     ) -> tuple[bool, EtcdTuiError | None]:
         """Return whether the API has answered, which a remembered value does not show, and the error."""
-        sizes = []
+        paths = []
 
-        def send(request: Callable[..., Any], *arguments: Any) -> Any:
-            sizes.append(0)
-            answer = request(*arguments)
-            sizes[-1] = len(json.dumps(answer))
-            return answer
+        def send(request: Callable[..., Any], path: str, *query: Any) -> Any:
+            paths.append(path)
+            return request(path, *query)
 
         error = self._readings.read(part, partial(send, get_list), partial(send, get), needs)
-        self._sizes[part] = sum(sizes)
-        return bool(sizes) and error is None, error
+        return bool(paths) and error is None, error
 
     # the login
 
@@ -306,9 +300,9 @@ class ApiWatcher(Watcher):
 
     def _choose_interval(self, view: ClusterView, part: ApiPart) -> float:
         # The version is also what shows that the login still leads to this cluster.
-        is_large = self._sizes.get(part, 0) >= LARGE_PART_BYTES and part is not ApiPart.VERSION
-        if is_large and assess_cluster(view).health.level is HealthLevel.HEALTHY:
-            return max(FACTS_INTERVAL, LARGE_PART_INTERVAL - self._answer_seconds)
+        may_wait = part is not ApiPart.VERSION and self.state.is_distant()
+        if may_wait and assess_cluster(view).health.level is HealthLevel.HEALTHY:
+            return max(FACTS_INTERVAL, DISTANT_FACTS_INTERVAL - self._answer_seconds)
         return FACTS_INTERVAL
 
     def _list_nodes(self, api: ApiClient) -> None:

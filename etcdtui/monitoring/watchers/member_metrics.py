@@ -19,6 +19,7 @@ from etcdtui.monitoring.state_directory.trend_history import Samples
 from etcdtui.remote.etcd_pipe import GatewayPipe
 
 SCRAPE_INTERVAL = 10.0  # seconds between two scrapes
+DISTANT_SCRAPE_INTERVAL = 20.0  # for a member without signs of slowness; a page has 15 kB with gzip
 # For this long every poll scrapes, because a one-off `status` cannot wait for the next interval.
 WARM_UP_SECONDS = 5.0
 METRICS_WINDOW_SECONDS = 30.0  # with a shorter window, findings would come and go
@@ -97,10 +98,12 @@ class MemberMetrics:
         if recent:
             self._intervals += ((now, compute_disk_metrics(recent[-1], latest)),)
         metrics = replace(metrics, intervals=self._intervals)
-        next_scrape_delay = SCRAPE_INTERVAL if span >= WARM_UP_SECONDS else 0.0
-        self._next_scrape_at = time.monotonic() + next_scrape_delay
         if has_signs_of_slowness(metrics):
             self._seems_slow_until = time.monotonic() + METRICS_WINDOW_SECONDS
+        interval = (
+            DISTANT_SCRAPE_INTERVAL if self._state.is_distant() and not self.seems_slow else SCRAPE_INTERVAL
+        )
+        self._next_scrape_at = time.monotonic() + (interval if span >= WARM_UP_SECONDS else 0.0)
         leader_changes, sizes = self._save_trends(metrics, now)
         self._state.update_endpoint(
             self._url,

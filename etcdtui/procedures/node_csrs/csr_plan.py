@@ -10,7 +10,8 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift import csrs
-from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
+from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.node_lists import fetch_control_plane_nodes
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
@@ -115,7 +116,7 @@ def _check_nodes_known(context: StepContext) -> CheckResult:
 
 @deferred
 def _check_node_ready(context: StepContext, node: str) -> CheckResult:
-    nodes = parse_nodes(context.get_api_client().get_list(NODES_PATH))
+    nodes = fetch_control_plane_nodes(context.get_api_client().get_list)
     ready = any(facts.name == node and facts.ready for facts in nodes)
     return CheckResult(ready, f"{node} is {'Ready' if ready else 'not Ready yet'}.")
 

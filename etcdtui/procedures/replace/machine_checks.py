@@ -8,9 +8,9 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.open_items import advise_binding_claim
 from etcdtui.openshift import machine_api
-from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
 from etcdtui.openshift.json_values import text_at
 from etcdtui.openshift.machine_api import Machine, MachinePhase, describe_machine_set
+from etcdtui.openshift.node_lists import fetch_control_plane_nodes
 from etcdtui.procedures.cluster_checks import advise_new_plan
 from etcdtui.procedures.engine.deferred import deferred, precheck
 from etcdtui.procedures.engine.procedure import OBSTACLES_FACT, KubernetesApi, StepContext
@@ -59,7 +59,7 @@ def check_failed_machines_unused(context: StepContext, decision: ReplaceDecision
         if member_names & {*machine.node_names}:
             return CheckResult(False, f"A member runs on the machine {machine.name}. {advise_new_plan()}")
     other_names = {machine.node for machine in failed} - {"", decision.target.name}
-    for node in parse_nodes(api.get_list(NODES_PATH)) if other_names else ():
+    for node in fetch_control_plane_nodes(api.get_list) if other_names else ():
         if node.ready and node.name in other_names:
             return CheckResult(False, f"The node {sanitize(node.name)} is Ready again. {advise_new_plan()}")
     return CheckResult(True, "No member runs on a failed machine.")
@@ -107,7 +107,7 @@ def _explain_machine_set_blockers(context: StepContext) -> dict[str, str]:
     """Say what to do about each Machine whose Node is gone. A set creates nothing while there is one."""
     api = context.get_api_client()
     machines = _list_live_machines(api)
-    node_names = {node.name for node in parse_nodes(api.get_list(NODES_PATH))}
+    node_names = {node.name for node in fetch_control_plane_nodes(api.get_list)}
     member_list, advice = context.view().members.value, {}
     for machine in machines:
         if member_list is None or not machine.node or machine.node in node_names:

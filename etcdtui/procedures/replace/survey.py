@@ -23,7 +23,6 @@ from etcdtui.openshift.api_objects import (
     CLUSTER_VERSION_PATH,
     ETCD_PATH,
     NODES_PATH,
-    parse_nodes,
     parse_replicas,
     parse_version,
 )
@@ -34,6 +33,7 @@ from etcdtui.openshift.machine_api import (
     is_bare_metal,
     parse_machine,
 )
+from etcdtui.openshift.node_lists import fetch_control_plane_nodes
 from etcdtui.openshift.operator_activity import parse_creation_time
 from etcdtui.openshift.operators import build_secret_path, list_node_secret_names
 from etcdtui.openshift.releases import get_release_features
@@ -189,7 +189,7 @@ def _read_control_plane(
         documents = ()  # a host that stays needs no access to Machines
     machines = [machine for machine in map(parse_machine, documents) if machine and machine.control_plane]
     members = [row.member for row in assess_cluster(view).health.members]
-    nodes = parse_nodes(api.get_list(NODES_PATH))
+    nodes = fetch_control_plane_nodes(api.get_list)
     return ControlPlane(members, nodes, machines, decide_size(view).count_places(target.id), view.now)
 
 

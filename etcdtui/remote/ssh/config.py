@@ -61,7 +61,7 @@ class SshTarget:
     notes: tuple[str, ...] = ()
     ignored_keywords: tuple[str, ...] = ()
     connect_timeout: float = 0.0  # seconds, or 0 if it is not set
-    compression: bool = False
+    compression: bool | None = None  # None if it is not set
 
 
 def resolve_target(
@@ -110,7 +110,7 @@ def _resolve_hop(
         notes=settings.get("etcdtui-note", ()),
         ignored_keywords=list_ignored_keywords(settings),
         connect_timeout=_parse_seconds(get_option("connecttimeout")),
-        compression=get_option("compression") == "yes",
+        compression={"yes": True, "no": False}.get(get_option("compression")),
     )
     proxy_jump = get_option("proxyjump", "none")
     has_proxy_jump = proxy_jump != "none"

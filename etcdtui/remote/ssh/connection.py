@@ -76,6 +76,7 @@ class SshConnection:
     open_channels: int = 0
     capacity: int = 8  # the most channels that may be open at once
     retired: bool = False
+    is_for_polls: bool = False  # it is compressed, which would slow a transfer down
     close_reason: str = ""
     """Why etcdtui closed the connection, as a clause. Empty if it is open or the other side closed it."""
     _close_lock: threading.Lock = field(default_factory=threading.Lock)
@@ -323,7 +324,7 @@ def _start_transport(
     transport.handshake_timeout = max(timeouts.banner, timeouts.channel)
     transport.auth_timeout = timeouts.login
     transport.channel_timeout = timeouts.channel
-    transport.use_compression(hop.compression)
+    transport.use_compression(bool(hop.compression))
     options = transport.get_security_options()
     options.ciphers = _put_preferred_first(FAST_CIPHERS, options.ciphers)
     options.key_types = _put_preferred_first(

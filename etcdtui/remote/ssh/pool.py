@@ -101,9 +101,10 @@ class ConnectionPool:
                 connection_limit += min(transfer_count, MAX_TRANSFER_CONNECTIONS)
                 is_pool_full = len(self._connections) + self._attempt_count >= connection_limit
                 can_add_connection = self._attempt_count > 0 or (not is_pool_full and now >= self._retry_at)
-                has_unused = any(other.is_alive and not other.open_channels for other in self._connections)
+                plain = [other for other in self._connections if not other.is_for_polls]
+                has_unused = any(other.is_alive and not other.open_channels for other in plain)
                 needs_unused_connection = exclusive and (can_add_connection or has_unused)
-                for connection in self._connections:
+                for connection in plain if needs_unused_connection else self._connections:
                     channel_limit = (
                         1 if needs_unused_connection else min(connection.capacity, self._session_limit)
                     )
@@ -204,7 +205,7 @@ class ConnectionPool:
             seconds = time.monotonic() - started
             self.login_allowance = 2 * seconds if connection and seconds > SLOW_LOGIN_SECONDS else 0.0
             if connection is not None and not self._closed:
-                self._connections.append(connection)
+                self._connections.insert(0 if connection.is_for_polls else len(self._connections), connection)
                 self._clear_failures()
                 connection = None  # the pool owns it now
             elif failure is not None:

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import threading
 import time
 from collections.abc import Callable, Sequence
+from dataclasses import replace
 
 from etcdtui.errors import Unreachable
 from etcdtui.model.sources.logins import PendingLogin
@@ -29,16 +31,27 @@ STREAM_WINDOW_BYTES = 8 * 1024 * 1024
 
 
 class SshRunner:
-    """Runs commands on one host over SSH. It connects at the first call. All methods are thread-safe."""
+    """Runs commands on one host over SSH. It connects at the first call. All methods are thread-safe.
+
+    Polls repeat nearly the same text, so with ``compresses_polls`` they get one compressed connection.
+    """
 
     def __init__(
-        self, target: SshTarget, *, timeouts: ConnectTimeouts | None = None, max_connections: int = 3
+        self,
+        target: SshTarget,
+        *,
+        timeouts: ConnectTimeouts | None = None,
+        max_connections: int = 3,
+        compresses_polls: bool = False,
     ) -> None:
         self.target = target
         self._timeouts = timeouts or ConnectTimeouts()
         connect_timeout = sum(hop.connect_timeout for hop in (*target.jumps, target))
         self._pool = ConnectionPool(target.name, self._connect, max_connections, connect_timeout)
         self._has_gnu_timeout: bool | None = None
+        self._compresses_polls = compresses_polls and target.compression is None
+        self._poll_connection: SshConnection | None = None
+        self._poll_login_lock = threading.Lock()
 
     @property
     def host(self) -> str:
@@ -124,8 +137,19 @@ class SshRunner:
             "Its sshd allows too few (MaxSessions), or hung commands are using them up.",
         ) from refusal
 
+    def _log_in(self, on_phase: Callable[[str], None]) -> SshConnection:
+        is_missing = self._compresses_polls and not (self._poll_connection and self._poll_connection.is_alive)
+        if not (is_missing and self._poll_login_lock.acquire(blocking=False)):
+            return open_connection(self.target, self._timeouts, on_phase)
+        try:
+            connection = open_connection(replace(self.target, compression=True), self._timeouts, on_phase)
+            connection.is_for_polls, self._poll_connection = True, connection
+            return connection
+        finally:
+            self._poll_login_lock.release()
+
     def _connect(self, on_phase: Callable[[str], None]) -> SshConnection:
-        connection = open_connection(self.target, self._timeouts, on_phase)
+        connection = self._log_in(on_phase)
         if self._has_gnu_timeout is None:
             on_phase("a first command")
             try:

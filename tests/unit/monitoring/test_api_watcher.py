@@ -9,10 +9,11 @@ from typing import Any
 
 import pytest
 
-from etcdtui.errors import AuthFailed, EtcdTuiError, Forbidden, Unreachable
+from etcdtui.errors import AuthFailed, EtcdTuiError, Forbidden, NotFound, Unreachable
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import UnknownReason
+from etcdtui.monitoring.api_reader import ApiReadings
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.watchers import api_watcher
 from etcdtui.monitoring.watchers.api_watcher import (
@@ -243,3 +244,41 @@ def test_part_that_raises_an_unexpected_exception_has_failed_and_is_not_late(wat
     monkeypatch.setattr(FakeApi, "get_list", get_list)
     assert poll_once(watcher) is None
     assert watcher.state.view().platform.pods.reason is UnknownReason.FAILED
+
+
+def test_request_for_one_part_reads_no_other_and_its_refusal_is_not_an_outage(watcher, monkeypatch):
+    paths = []
+
+    def get_list(self, path, *_):
+        paths.append(path)
+        if path == POOLS_PATH:
+            raise Forbidden("Forbidden.")
+        return []
+
+    def poll_part(part):
+        watcher.request_parts([part])
+        watcher.poll_was_requested = True
+        watcher.prepare_poll()
+        return poll_once(watcher)
+
+    assert poll_once(watcher) is None
+    monkeypatch.setattr(FakeApi, "get_list", get_list)
+    assert (poll_part(ApiPart.PODS), paths) == (None, [PODS_PATH])
+    assert poll_part(ApiPart.POOLS) is None
+    assert watcher.state.view().platform.pools.reason is UnknownReason.FORBIDDEN
+
+
+def test_absent_kind_is_trusted_for_as_long_as_it_was_denied_and_not_after_an_outage(clock):
+    readings, times = ApiReadings(clock.monotonic), []
+
+    def deny(path, *_):
+        times.append(clock.now)
+        raise NotFound(path)
+
+    for now in range(0, 420, 10):
+        clock.now = now
+        readings.read(ApiPart.MACHINES, deny, deny)
+    assert times == [0, 10, 20, 40, 80, 160, 280, 400] and readings.combine().machines == ()
+    assert not readings.list_first_requests([ApiPart.MACHINES])
+    readings.forget_problems()
+    assert readings.list_first_requests([ApiPart.MACHINES])

@@ -17,7 +17,8 @@ from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFact
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, get_seen
 from etcdtui.openshift import oc_command
-from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
+from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.node_lists import fetch_control_plane_nodes
 from etcdtui.openshift.permissions import list_write_permissions
 from etcdtui.procedures.cluster_checks import advise_new_plan, describe_api_wait
 from etcdtui.procedures.engine.changes import StepChange
@@ -120,7 +121,7 @@ def _check_old_node_gone(context: StepContext, decision: ReplaceDecision) -> Che
     """Check that no old Node is left to delete: it is gone, is a new one, or is Ready and therefore kept."""
     name, planned_uid = decision.target.name, decision.platform.node_uid
     api = context.get_api_client()
-    node = next((node for node in parse_nodes(api.get_list(NODES_PATH)) if node.name == name), None)
+    node = next((node for node in fetch_control_plane_nodes(api.get_list) if node.name == name), None)
     if node is None:
         return CheckResult(True, f"There is no node {name} any more.")
     if planned_uid and fetch_uid(api, f"{NODES_PATH}/{name}") != planned_uid:
@@ -154,7 +155,7 @@ def check_node_unused(context: StepContext, decision: ReplaceDecision) -> CheckR
 @precheck(Refusal.STATE_CHANGED)
 def check_node_still_down(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check that a lost host has not returned. Its etcd may take a while longer to answer."""
-    nodes = parse_nodes(context.get_api_client().get_list(NODES_PATH))
+    nodes = fetch_control_plane_nodes(context.get_api_client().get_list)
     if any(node.name == decision.target.name and node.ready for node in nodes):
         return CheckResult(
             False,

@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.openshift.api_objects import NODES_PATH, parse_nodes
+from etcdtui.openshift.node_lists import fetch_control_plane_nodes
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.history import StepHistory
@@ -97,7 +97,7 @@ def make_late_approval_step() -> Step:
 
 def _list_unready_nodes(decision: RestoreTargets, context: StepContext) -> list[str]:
     names = {node.node for node in (decision.recovery, *decision.reachable_others)}
-    nodes_by_name = {node.name: node for node in parse_nodes(context.get_api_client().get_list(NODES_PATH))}
+    nodes_by_name = {node.name: node for node in fetch_control_plane_nodes(context.get_api_client().get_list)}
     return sorted(name for name in names if name not in nodes_by_name or not nodes_by_name[name].ready)
 
 
