@@ -24,8 +24,10 @@ from tests.support.restore.simulated import (
     expect_restore,
     leave_after,
     list_host_changes,
+    lose_quorum,
     plan_undo,
     raise_revision,
+    restore_after,
 )
 
 CI = pytest.mark.tier("ci")
@@ -103,6 +105,19 @@ def test_undo_uploads_no_database_and_downloads_one_only_with_quorum(outage, dow
     with expect_restore(cluster, LATER_KEYS):
         etcdtui.run(plan_undo(etcdtui, restore), leave_after("api"))
     assert len(downloads) == (0 if is_down else 1)
+
+
+@CI
+def test_undo_checks_a_copy_of_the_database_that_an_old_member_has_open(simulate, monkeypatch):
+    cluster, etcdtui = simulate(restore_after(lose_quorum, until="api"))
+    cluster.link_speeds = SLOW_LINK_SPEEDS
+    inject(cluster, "off", NODE_1, NODE_2)
+    cluster.hosts[NODE_3].power_on()
+    etcdtui.wait(180)
+    monkeypatch.delattr(run_script, "copy_to_host")
+    undo = plan_undo(etcdtui, etcdtui.prepared.plan)
+    assert undo.decision.verifies_on_host and cluster.hosts[NODE_3].is_etcd_running
+    etcdtui.run(undo, leave_after("deliver"))
 
 
 @CI

@@ -108,6 +108,6 @@ def summarize_host_verification(decision: RestoreDecision) -> LabelledLines:
 
 
 def describe_full_verification(decision: RestoreDecision) -> str:
-    key = choose_wording("press v", "press v on the dashboard's plan")
+    key = choose_wording("press v", "choose it on the dashboard's plan")
     duration = format_duration(_estimate_full_verification_seconds(decision))
     return f"{key} to download and verify everything (about {duration})"

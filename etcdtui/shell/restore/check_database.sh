@@ -8,6 +8,7 @@
 file=$1 length=$2
 PATH=$4:$PATH
 # As cluster-restore.sh does, take the tools out of etcd's image. That needs no running container.
+# shellcheck disable=SC2016 # bash expands them
 command -v etcdutl >/dev/null || timeout 120 bash -e -c '. "$1"; . "$2"; dl_etcdctl' bash "$5" "$6" >&2
 tool=$(command -v etcdutl || echo etcdctl)
 exec 3>&1

@@ -23,7 +23,7 @@ from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
 from tests.support.clusters.views import make_healthy_view
-from tests.support.procedures.fakes import FakeContext
+from tests.support.procedures.fakes import FakeContext, FakeRunner
 from tests.support.restore.builders import (
     make_backup_copy,
     make_host_report,
@@ -38,6 +38,10 @@ def make_config() -> ClusterConfig:
     return make_config_from_ssh("core@masternode1").get_cluster(None)
 
 
+def make_context(survey_result: Survey) -> FakeContext:
+    return FakeContext(survey_result.view, *(FakeRunner(host.name) for host in survey_result.view.hosts))
+
+
 def run_dry_run(
     survey_result: Survey,
     monkeypatch: pytest.MonkeyPatch,
@@ -50,7 +54,7 @@ def run_dry_run(
 ) -> int:
     @contextmanager
     def open_cluster(chosen: ClusterConfig) -> Iterator[tuple[Any, Operations]]:
-        context = FakeContext(survey_result.view)
+        context = make_context(survey_result)
         context.name, context.read_only = "prod", False
         yield context, Operations(cast(Cluster, context), tmp_path)
 
@@ -123,7 +127,7 @@ def test_restore_without_dry_run_is_refused_on_the_command_line(capsys):
 
 
 def test_unfinished_restore_blocks_another_restore_and_an_undo(tmp_path):
-    context = FakeContext(make_restorable_survey().view)
+    context = make_context(make_restorable_survey())
     context.name, context.read_only = "prod", False
     operations = Operations(cast(Cluster, context), tmp_path)
     plan = operations.plan(RestoreRequest(make_restorable_survey()))

@@ -13,6 +13,7 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.model.backups.verification import SnapshotFacts
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
@@ -55,8 +56,8 @@ def _collect_old_data(
     context: StepContext, report: Reporter, decision: RestoreDecision, old_data: OldData
 ) -> CheckResult:
     databases = [_follow_move(context, file) for file in old_data.databases]
-    source, (snapshot, facts) = _use_first_intact(
-        report, databases, partial(database_copies.collect_snapshot, context, report, decision)
+    source, (verified, snapshot, facts) = _use_first_intact(
+        report, databases, partial(_collect_database, context, report, decision)
     )
     save_resources(decision)(context, report)
     current_resources = OldFile(decision.recovery.host, decision.saved_resources)
@@ -81,10 +82,20 @@ def _collect_old_data(
         COLLECTED_BACKUP_FACT: asdict(backup),
         SOURCE_FACT: databases.index(source),
         HOST_PATHS_FACT: [
-            file.path if file.host == decision.recovery.host else "" for file in (source, resources)
+            file.path if file.host == decision.recovery.host else "" for file in (verified, resources)
         ],
     }
     return replace(result, facts={**result.facts, **collected})
+
+
+def _collect_database(
+    context: StepContext, report: Reporter, decision: RestoreDecision, file: OldFile, download_name: str
+) -> tuple[OldFile, ManifestFile, SnapshotFacts]:
+    """Also return the file that was verified. etcd's check cannot open one that a member has locked."""
+    may_be_open = file.path == get_own_database_path(context, file.host)
+    if may_be_open and database_copies.is_verified_in_place(decision, file):
+        file = replace(file, path=database_copies.copy_member_database(context, report, decision))
+    return file, *database_copies.collect_snapshot(context, report, decision, file, download_name)
 
 
 def _follow_move(context: StepContext, file: OldFile) -> OldFile:

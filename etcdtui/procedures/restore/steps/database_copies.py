@@ -24,6 +24,7 @@ from etcdtui.procedures.backup.adopt import copy_backup_file
 from etcdtui.procedures.engine.procedure import Reporter, StepContext
 from etcdtui.procedures.restore.chosen_backup import locate_local_backup
 from etcdtui.procedures.restore.decision import ChosenBackup, OldFile, RestoreDecision
+from etcdtui.procedures.restore.surveying.databases import get_database_path
 from etcdtui.procedures.restore.transfers import describe_full_verification
 from etcdtui.remote.database_check import CheckedDatabase, CheckNotRun, check_database_on_host
 from etcdtui.remote.etcd_data import stat_file
@@ -33,6 +34,33 @@ from etcdtui.shell import load_script
 
 T = TypeVar("T")
 HOST_COPY_TIMEOUT = 900.0  # seconds
+STILL_WRITING_EXIT_CODE = 3  # of copy_database.sh
+
+
+def copy_member_database(context: StepContext, report: Reporter, decision: RestoreDecision) -> str:
+    """Copy the database of a member that may be running, and return the path of the copy."""
+    node, copy = decision.recovery, decision.first_database_copy
+    script = ("sh", "-c", load_script("restore/copy_database"), "etcdtui-copy-database")
+    argv = (*node.layout.sudo, *script, get_database_path(node.member_directory), copy)
+    report.check_before_change()
+    result = context.runner(node.host).run(argv, timeout=HOST_COPY_TIMEOUT)
+    if result.status == STILL_WRITING_EXIT_CODE:
+        raise NotAllowed(
+            f"etcd on {node.host} keeps writing to its database, so no consistent copy could be made. "
+            "Nothing was stopped.",
+            "Check whether quorum has returned. If not, try again in a minute.",
+            code=Refusal.FILE_CHANGED,
+        )
+    if not result.ok:
+        raise NotAllowed(
+            f"The database on {node.host} could not be copied to {copy}: {result.reason}.",
+            "Fix that and try again. Only if it cannot be read, abandon this run and choose other data.",
+            code=Refusal.FILE_CHANGED,
+        )
+    if result.stdout:  # an interrupted download was of another copy
+        snapshot = locate_local_backup(decision, context) / decision.backup.snapshot.name
+        shutil.rmtree(locate_download(snapshot, "current"), ignore_errors=True)
+    return copy
 
 
 def collect_snapshot(

@@ -254,7 +254,8 @@ def _copy_backup_to_recovery_host(
     runner = context.runner(recovery.host)
     sudo = recovery.layout.sudo
     directory = locate_local_backup(decision, context)
-    for file, source in zip(backup.files, _list_sources_on_host(context, decision), strict=True):
+    sources = _list_sources_on_host(context, decision)
+    for file, source in zip(backup.files, sources, strict=True):
         report.check_before_change()
         problem = _copy_within_host(context, decision, source, file) if source else ""
         if problem and not (directory / file.name).exists():
@@ -266,7 +267,7 @@ def _copy_backup_to_recovery_host(
             )
         if problem or not source:
             copy_to_host(runner, sudo, [file], directory, decision.restore_directory, report)
-    if decision.source.is_survivor:
+    if decision.first_database_copy in sources:
         runner.run((*sudo, "rm", "-f", "--", decision.first_database_copy), timeout=HOST_COMMAND_TIMEOUT)
     return check_backup_digests(decision)(context)
 

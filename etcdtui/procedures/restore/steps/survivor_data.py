@@ -6,15 +6,13 @@ becomes the snapshot where it is. Only if the member applies more until it stops
 
 from __future__ import annotations
 
-import shutil
 from dataclasses import asdict, replace
 from typing import Final
 
-from etcdtui.errors import NotAllowed, NotFound
+from etcdtui.errors import NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command, format_key
-from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.verification import SnapshotFacts
 from etcdtui.model.sources.poll_scope import PollScope
@@ -51,12 +49,10 @@ from etcdtui.procedures.restore.surveying.host_state import make_host_identity_c
 from etcdtui.procedures.restore.transfers import estimate_verification_seconds
 from etcdtui.procedures.states import GateKind
 from etcdtui.procedures.typed_command import format_typed_command
-from etcdtui.shell import load_script
 from etcdtui.text import format_number
 
 # Revision, consistent index and members. A digest would not do, because etcd writes at every start and stop.
 POSITION_FACT: Final = "position"
-STILL_WRITING_EXIT_CODE = 3  # of copy_database.sh
 
 
 def make_verify_survivor_steps(decision: RestoreDecision) -> tuple[Step, ...]:
@@ -139,7 +135,7 @@ def _verify_current_data(context: StepContext, report: Reporter, decision: Resto
         f"{choose_wording('press R, then o or b', other_member)}."
     )
     try:
-        path = decision.moved_database or _copy_database(context, report, decision)
+        path = decision.moved_database or database_copies.copy_member_database(context, report, decision)
         snapshot, facts = database_copies.collect_snapshot(
             context, report, decision, OldFile(host, path), "current"
         )
@@ -157,32 +153,6 @@ def _verify_current_data(context: StepContext, report: Reporter, decision: Resto
     note = database_copies.describe_verification(context, decision, OldFile(host, path))
     result = _report_snapshot(backup, note, facts, decision.planned_revision, advice)
     return replace(result, facts={**result.facts, POSITION_FACT: _read_position(context, host, path)})
-
-
-def _copy_database(context: StepContext, report: Reporter, decision: RestoreDecision) -> str:
-    """Copy the database of a member that may be running, and return the path of the copy."""
-    node, copy = decision.recovery, decision.first_database_copy
-    script = ("sh", "-c", load_script("restore/copy_database"), "etcdtui-copy-database")
-    argv = (*node.layout.sudo, *script, get_database_path(node.member_directory), copy)
-    report.check_before_change()
-    result = context.runner(node.host).run(argv, timeout=database_copies.HOST_COPY_TIMEOUT)
-    if result.status == STILL_WRITING_EXIT_CODE:
-        raise NotAllowed(
-            f"etcd on {node.host} keeps writing to its database, so no consistent copy could be made. "
-            "Nothing was stopped.",
-            "Check whether quorum has returned. If not, try again in a minute.",
-            code=Refusal.FILE_CHANGED,
-        )
-    if not result.ok:
-        raise NotAllowed(
-            f"The database on {node.host} could not be copied to {copy}: {result.reason}.",
-            "Fix that and try again. Only if it cannot be read, abandon this run and choose other data.",
-            code=Refusal.FILE_CHANGED,
-        )
-    if result.stdout:  # an interrupted download was of another copy
-        snapshot = locate_local_backup(decision, context) / decision.backup.snapshot.name
-        shutil.rmtree(database_copies.locate_download(snapshot, "current"), ignore_errors=True)
-    return copy
 
 
 def _read_position(context: StepContext, host: str, path: str) -> list[int | None] | None:
