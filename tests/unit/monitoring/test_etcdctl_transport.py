@@ -32,7 +32,9 @@ def test_switching_to_etcdctl_clears_the_latencies_of_the_previous_transport(mon
     monkeypatch.setattr("etcdtui.monitoring.etcdctl.query_with_etcdctl", lambda query_host, url: reading)
     access = SimpleNamespace(can_open_pipe=False, find_http_port=None)
     selector = SimpleNamespace(
-        get_selected_host=lambda: SimpleNamespace(host="masternode1", generation=1, access=access)
+        get_selected_host=lambda: SimpleNamespace(
+            host="masternode1", runner=None, generation=1, access=access
+        )
     )
     watcher = EndpointWatcher(URL, state, cast(Any, selector), lambda *_: None, lambda host: True)
     watcher.poll()

@@ -101,8 +101,8 @@ class WatcherHarness:
         monkeypatch.setattr(endpoint_watcher, "open_gateway_pipe", etcd.open)
         monkeypatch.setattr("etcdtui.monitoring.etcdctl.query_with_etcdctl", self._etcdctl)
         access = SimpleNamespace(can_open_pipe=True, can_run_etcdctl=True)
-        self.query_host = SimpleNamespace(host="masternode2", generation=1, access=access)
-        self.own_host = SimpleNamespace(host=OWN_HOST, generation=1, access=access)
+        self.query_host = SimpleNamespace(host="masternode2", runner=None, generation=1, access=access)
+        self.own_host = SimpleNamespace(host=OWN_HOST, runner=None, generation=1, access=access)
         self.is_own_host_usable = False
         selector = SimpleNamespace(
             get_selected_host=lambda: self.query_host,
