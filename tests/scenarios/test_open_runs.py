@@ -194,7 +194,7 @@ def test_unanswered_question_is_taken_over_after_five_minutes(simulate):
 @pytest.mark.parametrize("days", [0, 14])
 def test_restore_that_was_finished_by_hand_asks_before_it_disrupts_and_can_be_closed(simulate, days):
     cluster, first = simulate(take_backup, **OPTIONS | {"release": "4.16"})
-    first.run(first.plan_restore(), User().kill_at("etcd", StepState.DONE))
+    first.run(first.plan_restore(host=NODE_1), User().kill_at("etcd", StepState.DONE))
     cluster.advance(400)
     cluster.set_quorum_guard(off=True)
     for resource in by_hand.OPERATOR_BY_POD.values():
@@ -215,7 +215,7 @@ def test_restore_that_was_finished_by_hand_asks_before_it_disrupts_and_can_be_cl
 def test_confirmation_that_is_typed_days_later_is_asked_again(simulate):
     cluster, etcdtui = simulate(take_backup, **OPTIONS)
     user = User().answers("begin", None).answers(f"stop etcd {NODE_2}", UserChoice.STOP)
-    start(etcdtui, etcdtui.plan_restore(), user)
+    start(etcdtui, etcdtui.plan_restore(host=NODE_1), user)
     cluster.advance_until(lambda: user.questions and user.questions[-1].step == "begin")
     cluster.scheduler.skip(3 * DAY)
     confirm(user)
@@ -251,7 +251,7 @@ def test_host_rejects_a_change_if_the_lock_was_lost_after_the_last_check(simulat
         change_counts.append(len(cluster.changes))
 
     (cluster, etcdtui), change_counts = simulate(take_backup, **OPTIONS), []
-    etcdtui.run(etcdtui.plan_restore(), User().at(key, StepState.RUNNING, lose_lock))
+    etcdtui.run(etcdtui.plan_restore(host=NODE_1), User().at(key, StepState.RUNNING, lose_lock))
     assert change_counts == [len(cluster.changes)]
 
 
