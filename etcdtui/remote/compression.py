@@ -116,7 +116,8 @@ class _DecompressedStream:
             if data:
                 raise ValueError("it continues after its end")
         elif self._codec == b"zstd":
-            data = self._zstd.decompress(data, MAX_BLOCK_BYTES)
+            if data or not self._zstd.needs_input:  # zstd fails after 16 calls without progress
+                data = self._zstd.decompress(data, MAX_BLOCK_BYTES)
         elif self._codec == b"gzip":
             data = self._gzip.decompress(data, MAX_BLOCK_BYTES)
             self._unread = self._gzip.unconsumed_tail

@@ -4,11 +4,12 @@ import hashlib
 import os
 import shutil
 import subprocess
-from contextlib import closing
+from contextlib import closing, suppress
+from unittest.mock import Mock
 
 import pytest
 
-from etcdtui.errors import CommandFailed, ConnectionDropped, UnexpectedOutput
+from etcdtui.errors import CommandFailed, ConnectionDropped, TimedOut, UnexpectedOutput
 from etcdtui.remote import host_download, upload
 from etcdtui.remote.compression import MAX_BLOCK_BYTES, compress_streams
 from etcdtui.remote.host_download import HostFileSpec, download_from_host
@@ -94,6 +95,19 @@ def test_highly_compressed_output_comes_in_bounded_blocks_with_its_exit_code(hos
         sizes = list(map(len, iter(lambda: stream.receive(WAIT_TIMEOUT), b"")))
         upload._wait_for_exit(stream)
         assert sum(sizes) == 20_000_000 and max(sizes) <= MAX_BLOCK_BYTES and stream.status() == 7
+
+
+def test_compressed_output_continues_after_many_timeouts(host):
+    command = ("sh", "-c", "head -c 8000000 /dev/urandom; read -r line")
+    with closing(compress_streams(host).stream(command, timeout=WAIT_TIMEOUT)) as stream:
+        size = len(stream.receive(WAIT_TIMEOUT))
+        receive, stream._inner.receive = stream._inner.receive, Mock(side_effect=TimedOut("Silence."))
+        for _ in range(50):
+            with suppress(TimedOut):
+                size += len(stream.receive(0))
+        stream._inner.receive = receive
+        stream.send(b"\n", WAIT_TIMEOUT)
+        assert size + sum(map(len, iter(lambda: stream.receive(WAIT_TIMEOUT), b""))) == 8_000_000
 
 
 @pytest.mark.parametrize("codec", ["zstd", "gzip"])
