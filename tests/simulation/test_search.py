@@ -291,7 +291,9 @@ def test_restore_stops_if_etcd_answers_on_a_host_that_was_confirmed_to_be_off(tr
 @pytest.mark.tier("ci")
 def test_undo_stops_if_the_restored_host_returns_after_it_was_confirmed_to_be_off(trials):
     result = trials.run(
-        parse_case("undo-half-done,4.16,5,ssh,resume,6008221,host-off:1:24:planning:paused:200")
+        parse_case(
+            "undo-half-done,4.16,5,ssh,resume,6008221,backup-on-each-host,host-off:1:24:planning:paused:200"
+        )
     )
     assert not result.signature, format_failure(result)
     assert any("not from the restored cluster" in line for line in result.timeline)
