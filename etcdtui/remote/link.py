@@ -29,6 +29,7 @@ MAX_MEASUREMENT_AGE_SECONDS = 600.0
 PROBE_SIZES = (16 << 10, 64 << 10, 256 << 10, 1 << 20, 4 << 20)
 MIN_PROBE_SECONDS = 0.3
 PROBE_TIMEOUT = 8.0
+PROBE_ATTEMPTS = 2
 MIN_COMPRESSED_BYTES = 256 << 10
 MIN_PROBED_BYTES = 32 << 20  # a smaller transfer gains less than a probe costs
 SAMPLE_BLOCK_BYTES = 128 << 10
@@ -143,13 +144,16 @@ class Link:
         return speed if self._runtime.now() - measured_at < MAX_MEASUREMENT_AGE_SECONDS else None
 
     def _probe(self, direction: Direction, sample: str) -> None:
-        """Measure what is missing. After a failure, it stays unknown."""
+        """Measure what is missing. If every attempt fails, it stays unknown."""
+        for _ in range(PROBE_ATTEMPTS):
+            with suppress(EtcdTuiError):
+                self._probe_once(direction, sample)
+                return
+
+    def _probe_once(self, direction: Direction, sample: str) -> None:
         arguments = ("etcdtui-measure-link", " ".join(CODEC_BYTES_PER_SECOND), sample)
         command = (*self._get_prefix(), "sh", "-c", load_script("transfer/probe"), *arguments)
-        with (
-            suppress(EtcdTuiError),
-            closing(self._runner.stream(command, timeout=PROBE_TIMEOUT, bulk=True)) as stream,
-        ):
+        with closing(self._runner.stream(command, timeout=PROBE_TIMEOUT, bulk=True)) as stream:
             header = _HEADER_PATTERN.fullmatch(stream.receive(PROBE_TIMEOUT))
             if header is None:
                 raise UnexpectedOutput("The probe did not start.")

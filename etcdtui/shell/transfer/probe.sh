@@ -1,6 +1,7 @@
 # shellcheck shell=sh
 # Arguments: CODECS FILE. Prints the host's compressor, and the plain and compressed sizes of a sample of FILE.
-# Then, for each line "UP DOWN" of input, it reads UP bytes and prints DOWN random ones.
+# Then, for each line "UP DOWN" of input, it reads UP bytes and prints DOWN random ones. The last is a newline,
+# because the reader holds back anything that may begin its end marker.
 . ./common.sh
 
 sample() {
@@ -14,5 +15,6 @@ else
 fi
 while read -r up down; do
   [ "$up" = 0 ] || head -c "$up" >/dev/null
-  head -c "$down" /dev/urandom || exit
+  head -c $((down - 1)) /dev/urandom || exit
+  echo
 done

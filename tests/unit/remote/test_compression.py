@@ -15,6 +15,7 @@ from etcdtui.remote.compression import MAX_BLOCK_BYTES, compress_streams
 from etcdtui.remote.host_download import HostFileSpec, download_from_host
 from etcdtui.remote.link import Link, estimate_download
 from etcdtui.remote.local import LocalRunner
+from etcdtui.shell import load_script
 from tests.support.waiting import WAIT_TIMEOUT
 
 CONTENT = b"".join(os.urandom(256) * 4 for _ in range(4096))
@@ -124,3 +125,15 @@ def test_probe_samples_the_file_on_the_host_once(source):
     seconds, moved = estimate_download(host, 1 << 30, str(source)), host.moved
     assert host.link._ratios[str(source)] == pytest.approx(4, rel=0.15)
     assert seconds and estimate_download(host, 1 << 30, str(source)) == seconds and host.moved == moved
+
+
+def test_probe_replies_end_in_a_newline():
+    command = ("sh", "-c", load_script("transfer/probe"), "sh", "", "")
+    output = subprocess.check_output(command, input=b"0 1\n0 100\n").removeprefix(b"cat 0 0\n")
+    assert len(output) == 101 and output[::100] == b"\n\n"
+
+
+def test_probe_that_fails_once_is_repeated():
+    host = DistantHost("gzip")
+    host.drop_at = 1
+    assert estimate_download(host, 1 << 30) and host.drop_at is None
