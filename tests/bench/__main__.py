@@ -33,6 +33,7 @@ from tests.bench import (
     verification,
 )
 from tests.bench.report import Result, describe_load
+from tests.bench.vpn import monitoring, oc_starts, transfers
 
 LAB_PARTS = (
     "refresh",
@@ -44,7 +45,16 @@ LAB_PARTS = (
     "noticed",
     "follow",
 )  # parts that need a running control plane
+VPN_PARTS = {
+    "vpn-backup": transfers.measure_backups,
+    "vpn-restore": transfers.measure_restores,
+    "vpn-large": transfers.measure_large_database,
+    "vpn-nodes": monitoring.run_benchmark,
+    "vpn-oc": oc_starts.run_benchmark,
+}
 PARTS = (
+    "vpn",  # all of the next
+    *VPN_PARTS,
     *LAB_PARTS,
     "api",
     "host-api",
@@ -86,6 +96,9 @@ def main() -> int:
 def _run_benchmarks(parts: Sequence[str], options: argparse.Namespace) -> Iterator[Result]:
     with tempfile.TemporaryDirectory(prefix="etcdtui-bench-") as name:
         directory, quick = Path(name), options.quick
+        for part, measure in VPN_PARTS.items():
+            if {part, "vpn"} & set(parts):
+                yield from measure(directory, quick)
         if "host-api" in parts:
             yield from host_api.run_benchmark(directory, quick)
         if set(parts) & set(LAB_PARTS):

@@ -39,7 +39,7 @@ def measure_backups(directory: Path, quick: bool) -> Iterator[Result]:
             raw.append(_describe_step(RELEASE, released, DOWNLOAD))
         copy_seconds = ours.measure("seconds", DOWNLOAD)
         yield Result.from_ratio("a backup's copy", copy_seconds / ssh_seconds, "ssh HOST gzip -1", 1.2, raw)
-        total = ours.measure("seconds", last="verdict")
+        total = ours.measure("seconds", last="answer")
         rest = total - copy_seconds - ours.measure("seconds", "take")
         text = f"{total:.0f} s, of which {rest:.0f} s beside the script and the copy"
         yield Result("b until the answer", text, "≤ 20 s beside them", rest <= 20)
@@ -75,7 +75,10 @@ def measure_large_database(directory: Path, quick: bool) -> Iterator[Result]:
             yield Result.from_ratio(f"“{step}” with a cut", ratio, "the bytes of its first half", 2.2, raw)
         yield _report_memory("backup", backup)
         with SlowLink() as link:
-            yield _report_memory("restore", _restore("restore", lab, directory, link))
+            restore = _restore("restore", lab, directory, link)
+        yield _report_memory("restore", restore)
+        size = restore.measure("bytes") / MB
+        yield Result("a large restore over the VPN", f"{size:.1f} MB", "≤ 20 MB", size <= 20)
 
 
 def _report_memory(name: str, record: JobRecord) -> Result:
@@ -88,7 +91,7 @@ def _report_memory(name: str, record: JobRecord) -> Result:
 
 def _restore(job: str, lab: Lab, directory: Path, link: SlowLink, version: str = CURRENT) -> JobRecord:
     count = _count_config_maps(lab)
-    for node in NODES[job == "survivor" :]:
+    for node in NODES[1:]:
         lab.run_action("damage-data", node)
     record = run_job(job, lab, directory, link, version=version)
     assert _count_config_maps(lab) == count
