@@ -28,10 +28,13 @@ _TIMEOUT_EXIT_CODE = 124
 _RESULT_PATTERN = re.compile(r"checked ([0-9a-f]{64}) ([0-9a-f]{64}) (\d+)\n(.*)", re.DOTALL)
 _PASSED_PATTERN = re.compile(r'^\{"hash":\d+,"revision":\d+,', re.MULTILINE)
 # bbolt mostly crashes on damage. The exit codes are also those of a wrong option or a lack of memory.
+_CRASH_PATTERN = re.compile(
+    r"^(?:panic: |unexpected fault address|fatal error: stack overflow).*", re.MULTILINE
+)
+# A crash elsewhere, as in FIPS mode without the right OpenSSL, says nothing about the file.
+_READING_FRAME_PATTERN = re.compile(r"^\S+/(?:bbolt(?:/[\w/]+)?|snapshot)\.(?!init\b)\S+\(", re.MULTILINE)
 _DAMAGE_PATTERN = re.compile(
-    r"^(?:panic: |unexpected fault address|fatal error: stack overflow"
-    r"|Error: .*(?:integrity check failed|cannot (?:get hash|parse|unmarshal)|nil bucket)).*",
-    re.MULTILINE,
+    r"^Error: .*(?:integrity check failed|cannot (?:get hash|parse|unmarshal)|nil bucket).*", re.MULTILINE
 )
 
 
@@ -87,7 +90,8 @@ def _run_check(runner: Runner, layout: Layout, path: str, length: int, timeout: 
 def _require_sound_structure(host: str, status: int, output: str) -> None:
     if status == 0 and _PASSED_PATTERN.search(output):
         return
-    if damage := _DAMAGE_PATTERN.search(output):
+    crash = _CRASH_PATTERN.search(output) if _READING_FRAME_PATTERN.search(output) else None
+    if damage := crash or _DAMAGE_PATTERN.search(output):
         raise DamagedDatabase(f"It fails etcd's check of its structure ({sanitize(damage[0], 200)}).")
     reason = sanitize(" ".join(output.split()), 200) or f"exit code {status}"
     if status == _TIMEOUT_EXIT_CODE:

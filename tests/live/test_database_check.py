@@ -2,6 +2,7 @@
 
 import hashlib
 import random
+from pathlib import Path
 
 import pytest
 
@@ -21,6 +22,7 @@ pytestmark = pytest.mark.live
 CI = pytest.mark.tier("ci")
 SNAPSHOT = files.REAL_SNAPSHOTS["3.5.1"]
 INTACT = {**files.REAL_SNAPSHOTS, "bumped": files.BUMPED_SNAPSHOT, "openshift": files.OPENSHIFT_SNAPSHOT}
+FIPS_CRASH = "printf 'panic: opensslcrypto: FIPS mode\\ncrypto/internal/backend.init.0()\\n' >&2; exit 2"
 
 
 class Host:
@@ -90,12 +92,38 @@ def test_damage_that_etcdutl_accepts_is_found_by_the_other_checks(host):
 
 @CI
 @pytest.mark.parametrize(
-    "tool", ["exit 127", "exit 124", "echo Usage", "kill -9 $$", "echo fatal error: out of memory; exit 2"]
+    "tool",
+    [
+        FIPS_CRASH,
+        "exit 127",
+        "exit 124",
+        "echo Usage",
+        "kill -9 $$",
+        "echo fatal error: out of memory; exit 2",
+    ],
 )
 def test_tool_without_a_result_neither_passes_nor_condemns_the_file(host, tool):
-    host.install_tool(tool)
+    host.install_tool(f'[ "$1" = version ] && exit; {tool}')
     with pytest.raises(CheckNotRun):
         host.check(SNAPSHOT)
+
+
+@CI
+def test_tool_that_does_not_start_is_taken_from_the_image_again(host):
+    in_image = host.tool.rename(host.root / "in-image")
+    host.install_tool(FIPS_CRASH)
+    host.tool.with_name("etcdctl").symlink_to(host.tool)
+    with pytest.raises(CheckNotRun, match="does not start: panic: opensslcrypto"):
+        host.check(SNAPSHOT)
+    scripts = {
+        host.layout.etcd_env: "",
+        host.layout.common_tools: f"dl_etcdctl() {{ cp {in_image} {host.tool}; }}",
+    }
+    for path, text in scripts.items():
+        assert Path(path).is_relative_to(host.root)
+        Path(path).parent.mkdir(parents=True, exist_ok=True)
+        Path(path).write_text(text)
+    assert host.accepts(SNAPSHOT)
 
 
 @CI

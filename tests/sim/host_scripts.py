@@ -295,6 +295,7 @@ def check_database(shell, path, length, timeout, *tools):
         status, output = 124, ""
     elif any(content[number * PAGE_BYTES] != number for number in (2, 3)):
         status, output = 2, "panic: assertion failed: Page expected to be: 3, but self identifies as 0"
+        output += "\n\ngoroutine 1 [running]:\ngo.etcd.io/bbolt._assert(...)"
     database = content[: int(length)]
     digest = hashlib.sha256(database).digest()
     return shell.print(

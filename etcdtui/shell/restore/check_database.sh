@@ -7,14 +7,23 @@
 
 file=$1 length=$2
 PATH=$4:$PATH
+export ETCDCTL_API=3
+try_tool() { tool=$1; timeout 15 "$tool" version 2>&1; }
 # As cluster-restore.sh does, take the tools out of etcd's image. That needs no running container.
 # shellcheck disable=SC2016 # bash expands them
-command -v etcdutl >/dev/null || timeout 120 bash -e -c '. "$1"; . "$2"; dl_etcdctl' bash "$5" "$6" >&2
-tool=$(command -v etcdutl || echo etcdctl)
+try_tool etcdutl >/dev/null || timeout 120 bash -e -c '. "$1"; . "$2"; dl_etcdctl' bash "$5" "$6" >&2
 exec 3>&1
 read_database() { head -c "$length" -- "$file" || echo unreadable >&3; }
 database=$(read_database | sum)
-output=$(ETCDCTL_API=3 timeout "$3" "$tool" snapshot status "$file" -w json 2>&1)
+output=$(
+  exec 2>&1
+  if try_tool etcdutl >/dev/null || try_tool etcdctl >/dev/null; then
+    timeout "$3" "$tool" snapshot status "$file" -w json
+  else
+    echo "the tool does not start: $(try_tool "$(command -v etcdutl || echo etcdctl)" | head -n 1)"
+    exit 127
+  fi
+)
 status=$?
 snapshot=$({ read_database; print_digest "$database"; } | sum)
-printf 'checked %.64s %.64s %s\n%.2000s\n' "$database" "$snapshot" "$status" "$output"
+printf 'checked %.64s %.64s %s\n%.8000s\n' "$database" "$snapshot" "$status" "$output"
