@@ -69,10 +69,13 @@ def test_backup_is_verified_and_restored_on_its_host(outage, downloads):
     plan = etcdtui.plan_restore()
     assert plan.decision.recovery.host == NODE_3 and rebuild_from_record(plan).decision.verifies_on_host
     with expect_restore(cluster, BACKED_UP_KEYS):
-        finished = etcdtui.complete(plan)
-    assert downloads == [] and list(etcdtui.directory.glob("backups/**/s*")) == []
+        etcdtui.complete(plan)
+    assert downloads == []
     assert "/wanted/before  revision" in etcdtui.user.output
-    assert "The new backup is only on masternode3" in " ".join(finished.next_steps)
+    (new_snapshot,) = etcdtui.directory.glob("backups/**/*.db")
+    assert plan.decision.backup.stamp not in new_snapshot.name
+    offer = next(question.gate for question in etcdtui.user.questions if question.step == "take")
+    assert offer.optional and "Its download takes about" in offer.prompt
 
 
 @CI

@@ -9,7 +9,6 @@ from dataclasses import replace
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_download_hint
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.backup.decision import BackupDecision
@@ -29,9 +28,9 @@ from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepte
 from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_watches, describe_current_loss
 from etcdtui.procedures.restore.steps.checks.verify_backup import list_accepted_risks
 from etcdtui.procedures.restore.steps.rollout import REFRESH_TIMEOUT
-from etcdtui.procedures.restore.transfers import estimate_reading_seconds
+from etcdtui.procedures.restore.transfers import MAX_SLOW_LINK_DOWNLOAD_SECONDS, estimate_reading_seconds
 from etcdtui.procedures.states import StepState
-from etcdtui.text import format_number, join_with_and, sanitize
+from etcdtui.text import format_duration, format_number, join_with_and, sanitize
 
 APPLICATION_OWNER_CHECKLIST = (
     "Databases and queues whose operators keep state in the API: does that state match their volumes?",
@@ -70,11 +69,11 @@ def _make_new_backup_steps(procedure_id: str, decision: RestoreDecision) -> tupl
         stores=decision.stores,
     )
     prompt = "Take a backup now? Older ones are from before the restore."
+    if (seconds := decision.transfers.download_seconds or 0.0) > MAX_SLOW_LINK_DOWNLOAD_SECONDS:
+        prompt += f" Its download takes about {format_duration(seconds)}."
     steps = backup_steps.make_optional_backup_steps(
         procedure_id, decision.cluster, backup_decision, prompt, has_backup=None
     )
-    if decision.transfers.avoids_downloads:  # the result asks for the download
-        steps = tuple(step for step in steps if step.key in ("take", "verify"))
     return tuple(_adapt_backup_step(step, decision) for step in steps)
 
 
@@ -131,10 +130,6 @@ def _write_report(context: StepContext, report: Reporter, decision: RestoreDecis
     message = f"{decision.cluster} {result}. {assess_cluster(view).health.summary}"
     message = f"{message} {describe_measured_outage(decision, context)}".strip()
     advice = [owner_advice]
-    if decision.transfers.avoids_downloads and context.get_step_history("take").succeeded:
-        advice.insert(
-            0, f"The new backup is only on {decision.recovery.host}. Download it: {format_download_hint()}."
-        )
     directory = locate_local_backup(decision, context)
     if decision.makes_backup and directory.exists():
         advice.append(f"Once you have a new backup, delete the downloaded old data: {directory}")
