@@ -217,6 +217,14 @@ class NeedsFetch(NotAllowed):
         self.stamp = stamp
 
 
+class DamagedBackup(NotAllowed):
+    """A copy that was to be fetched is damaged or incomplete. ``source`` says where it is."""
+
+    def __init__(self, source: str, message: str) -> None:
+        super().__init__(message, "Use another location or another backup.", code=Refusal.BAD_BACKUP)
+        self.source = source
+
+
 class NothingToDo(NotAllowed):
     """Nothing was done because the goal is already reached."""
 

@@ -133,11 +133,20 @@ def decompress(blocks: Blocks) -> Blocks:
         case Packing.BZIP2:
             return iter_blocks(bz2.open(file))
         case Packing.ZSTD:
-            return iter_blocks(zstd.open(file))  # it refuses a window of over 128 MiB
+            return _translate_memory_limit(iter_blocks(zstd.open(file)))  # a window of 128 MiB
         case Packing.XZ:
-            return _decompress_xz(blocks)
+            return _translate_memory_limit(_decompress_xz(blocks))
         case _:
             return blocks
+
+
+def _translate_memory_limit(blocks: Blocks) -> Blocks:
+    try:
+        yield from blocks
+    except (lzma.LZMAError, zstd.ZstdError) as error:
+        if "memory" in str(error).lower():  # neither module exposes its library's error code
+            raise UnsupportedContent("its decompression needs too much memory") from error
+        raise
 
 
 def _decompress_xz(blocks: Blocks) -> Blocks:

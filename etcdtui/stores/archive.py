@@ -42,12 +42,16 @@ _COMPRESSED_FILE_PATTERN = re.compile(r"(?:\bdb|\.tar\.gz)\.(?:gz|xz|zst|bz2)\Z"
 
 @contextmanager
 def unpack_archive(
-    archive: Path, is_wanted: Callable[[str], bool], companions: Sequence[Path] = ()
+    archive: Path,
+    is_wanted: Callable[[str], bool],
+    companions: Sequence[Path] = (),
+    on_copied: Callable[[Path], None] = lambda _: None,
 ) -> Iterator[Path]:
     """Yield a temporary directory with the files (mode 0600) whose names pass ``is_wanted``.
 
-    ``companions`` are copied next to them. The directory is removed no matter how etcdtui exits. Raises
-    DamagedDatabase, LocalFileError, or NotAllowed if the archive is unsafe or exceeds a limit.
+    ``companions`` that the archive lacks are copied next to them, and passed to ``on_copied``. The directory
+    is removed no matter how etcdtui exits. Raises DamagedDatabase, LocalFileError, or NotAllowed if the
+    archive is unsafe or exceeds a limit.
     """
     reaper = Reaper()
     try:
@@ -63,7 +67,8 @@ def unpack_archive(
                 path.open("rb") as file,
                 _translate_errors(path),
             ):
-                extraction.add_companion(path, file)
+                if extraction.add_companion(path, file):
+                    on_copied(path)
         yield directory
     finally:
         reaper.finish()
@@ -126,9 +131,13 @@ class _Extraction:
         target = self._directory / (name if self._is_wanted(name) else f"{name}.db")
         self._write_file(target, blocks, self._archive.stat().st_mtime)
 
-    def add_companion(self, path: Path, file: IO[bytes]) -> None:
-        if not (target := self._last_directory / path.name).exists():
-            self._write_file(target, iter_blocks(file), path.stat().st_mtime)
+    def add_companion(self, path: Path, file: IO[bytes]) -> bool:
+        """Return whether it was needed."""
+        target = self._last_directory / path.name
+        if target.exists():
+            return False
+        self._write_file(target, iter_blocks(file), path.stat().st_mtime)
+        return True
 
     def _add_entry(self, entry: Entry) -> None:
         name = posixpath.normpath(entry.name.replace("\\", "/"))

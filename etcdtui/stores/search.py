@@ -51,6 +51,12 @@ class LocalBackupMatch:
     display_path: Path
     backup: BackupSet | None = None
     file: str = ""
+    companions: tuple[Path, ...] = ()  # the originals of files that lie beside the archive
+
+    def get_display_path(self, path: Path) -> Path:
+        """Return a file of ``directory`` as the user knows it."""
+        originals = (original for original in self.companions if original.name.startswith(path.name))
+        return next(originals, self.display_path / path.name)
 
     @property
     def is_archive(self) -> bool:
@@ -203,7 +209,8 @@ def open_archive(match: LocalBackupMatch) -> Iterator[list[LocalBackupMatch]]:
     assert path is not None
     is_snapshot = bool(_SNAPSHOT_NAME_PATTERN.search(path.name))
     companions = _list_companions(match) if is_snapshot else []
-    with archive.unpack_archive(path, _is_backup_related, companions) as top:
+    copied: list[Path] = []
+    with archive.unpack_archive(path, _is_backup_related, companions, copied.append) as top:
         inner_matches = _search_directory_tree(top)
         if is_snapshot:  # it stands for the same files as a plain snapshot would
             inner_matches = [
@@ -215,7 +222,11 @@ def open_archive(match: LocalBackupMatch) -> Iterator[list[LocalBackupMatch]]:
                 message = f"There is no snapshot in {sanitize(str(path))}."
                 raise NotAllowed(message, "Use another backup.", code=Refusal.NO_BACKUP)
         yield [
-            replace(inner, display_path=match.display_path / path.name / inner.directory.relative_to(top))
+            replace(
+                inner,
+                display_path=match.display_path / path.name / inner.directory.relative_to(top),
+                companions=tuple(copied),
+            )
             for inner in inner_matches
         ]
 

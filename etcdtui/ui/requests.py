@@ -9,6 +9,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING
 
 if TYPE_CHECKING:
+    from etcdtui.model.backups.locations import BackupCopy
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.replace.guard_reminder import GuardReminder
     from etcdtui.procedures.replace.replace_plan import ReplaceRequest
@@ -28,10 +29,12 @@ def make_download_request(stamp: str, host: str) -> PlanRequest:
     return DownloadRequest(stamp, host)
 
 
-def make_fetch_request(stamp: str, store: str | None = None) -> PlanRequest:
+def make_fetch_request(
+    stamp: str, store: str | None = None, packed_copy: BackupCopy | None = None
+) -> PlanRequest:
     from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 
-    return FetchRequest(stamp, store)
+    return FetchRequest(stamp, store, packed_copy=packed_copy)
 
 
 def make_upload_request() -> PlanRequest:

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config
 from etcdtui.cli.session import LIST_LOCATIONS_TIMEOUT, open_cluster
-from etcdtui.errors import ConfigError, NeedsFetch, NotAllowed
+from etcdtui.errors import ConfigError, DamagedBackup, NeedsFetch, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
 
@@ -22,7 +22,10 @@ if TYPE_CHECKING:
 
 
 def fetch_if_missing(reference: str, options: argparse.Namespace) -> None:
-    """Connect to the cluster only if ``reference`` is a time stamp that this machine lacks."""
+    """Connect to the cluster only if ``reference`` is a time stamp that this machine lacks.
+
+    Raises ConfigError, DamagedBackup, and NotAllowed if the fetch fails for another reason.
+    """
     from etcdtui.local_files import PART_SUFFIX
     from etcdtui.stores.search import STAMP_PATTERN, find_local_backups
 
@@ -65,7 +68,9 @@ def plan_after_fetch(operations: Operations, plan: Callable[[], Procedure]) -> P
 def _run_fetch(stamp: str, operations: Operations) -> None:
     """Progress goes to standard error, because standard output belongs to the command."""
     from etcdtui.cli.runs.headless import Console, run_headless
+    from etcdtui.monitoring.state_directory.verification_records import find_record
     from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
+    from etcdtui.procedures.backup.downloads.fetch_steps import FetchDecision
     from etcdtui.procedures.states import Ending
 
     procedure = operations.plan(FetchRequest(stamp))
@@ -76,6 +81,11 @@ def _run_fetch(stamp: str, operations: Operations) -> None:
             code=Refusal.NO_ACCESS,
         )
     finished = run_headless(Console(procedure, out=sys.stderr), operations.run)
+    decision = procedure.decision
+    assert isinstance(decision, FetchDecision)
+    record = find_record(decision.files)
+    if finished.ending is Ending.FAILED and record and record.damage and record.files == decision.files:
+        raise DamagedBackup(decision.source, record.damage)
     if finished.ending is not Ending.DONE:
         raise NotAllowed(
             f"The backup {stamp} was not fetched.",

@@ -17,7 +17,7 @@ from etcdtui.cli.backup.automatic_fetch import fetch_if_missing
 from etcdtui.cli.backup.last_backup import LAST_BACKUP, find_last_reliable_backup, find_search_scope
 from etcdtui.cli.backup.verify_text import OUTCOME_SYMBOLS, format_check
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
-from etcdtui.errors import Cancelled, ConfigError, EtcdTuiError
+from etcdtui.errors import Cancelled, ConfigError, DamagedBackup, EtcdTuiError
 from etcdtui.terminal_output import ColouredText, print_line, print_wrapped
 from etcdtui.text import sanitize
 
@@ -59,10 +59,18 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 def _run_rehearse_command(options: argparse.Namespace) -> int:
     from etcdtui.cli.backup import prometheus_metrics
+    from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
+    from etcdtui.procedures.backup.rehearsal import make_rejected_result
 
     failure_metrics = prometheus_metrics.format_failed_rehearsal_metrics(vars(options).get("cluster", ""))
     with prometheus_metrics.MetricsFile(options.metrics_file, failure_metrics) as metrics:
-        fetch_if_missing(options.what, options)
+        try:
+            fetch_if_missing(options.what, options)
+        except DamagedBackup as damage:
+            result = make_rejected_result(Path(damage.source), DamagedDatabase(damage.message, damage.hint))
+            if not options.json:
+                _print_result(result)
+            return _report_results([result], metrics, as_json=options.json)
         return rehearse_backups(
             options.what, lambda: find_search_scope(options), options.etcd_dir, metrics, as_json=options.json
         )
@@ -84,7 +92,6 @@ def rehearse_backups(
     Raises ConfigError if there is no such backup on this machine.
     """
     from etcdtui.child_processes import etcd_binaries
-    from etcdtui.cli.backup import prometheus_metrics
     from etcdtui.procedures.backup import rehearsal
 
     results: list[RehearsalResult] = []
@@ -114,6 +121,15 @@ def rehearse_backups(
         raise ConfigError(
             f"{sanitize(source)} contains no snapshot.", "Specify a .db file or a backup directory."
         )
+    return _report_results(results, metrics, as_json=as_json)
+
+
+def _report_results(
+    results: list[RehearsalResult], metrics: prometheus_metrics.MetricsFile, *, as_json: bool
+) -> int:
+    """Write the JSON and the metrics, and return the exit code."""
+    from etcdtui.cli.backup import prometheus_metrics
+
     if as_json:
         print(json.dumps({"rehearsals": [_result_to_json(rehearsed) for rehearsed in results]}, indent=2))
     metrics.write(prometheus_metrics.format_rehearsal_metrics(results))
@@ -147,7 +163,8 @@ def _find_snapshots(
                             backup.refusal,
                         )
         except EtcdTuiError as error:
-            yield match.directory / match.file, match.display_path / match.file, error
+            path = match.snapshot_path or match.directory
+            yield path, path, error
 
 
 @contextmanager

@@ -18,7 +18,7 @@ from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_sea
 from etcdtui.cli.backup.verify_text import FileVerification
 from etcdtui.cli.cluster import load_cluster_config, load_saved_inventory
 from etcdtui.cli.options import Commands, SharedOptions
-from etcdtui.errors import EtcdTuiError
+from etcdtui.errors import DamagedBackup, EtcdTuiError
 from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.terminal_output import (
     StatusLine,
@@ -66,7 +66,13 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 
 
 def _run_verify_command(options: argparse.Namespace) -> int:
-    fetch_if_missing(options.what, options)
+    try:
+        fetch_if_missing(options.what, options)
+    except DamagedBackup as damage:
+        result = FileVerification(Path(damage.source), False, str(damage))
+        if not options.json:
+            _print_result(result)
+        return _report_results([result], as_json=options.json, contents=options.contents)
     return verify_backups(
         *resolve_last_to_search(options.what, options),
         as_json=options.json,
@@ -123,10 +129,18 @@ def verify_backups(
         for result in _verify_match(match, named_explicitly, verify_file):
             results.append(result)
             if not as_json:
-                lines = [wrap_for_terminal(line) for line in verify_text.format_result(result)]
-                print("\n".join(lines), flush=True)
+                _print_result(result)
     if not results:
         raise make_not_found_error(source)
+    return _report_results(results, as_json=as_json, contents=contents)
+
+
+def _print_result(result: FileVerification) -> None:
+    print("\n".join(wrap_for_terminal(line) for line in verify_text.format_result(result)), flush=True)
+
+
+def _report_results(results: Sequence[FileVerification], *, as_json: bool, contents: bool) -> int:
+    """Print the overall result, and return the exit code."""
     outcomes = [result.good for result in results]
     summary = verify_text.summarize_results(results)
     if as_json:
@@ -186,7 +200,7 @@ def _verify_match(
                     yield from _verify_backup_files(backup_files, verify_file)
     except EtcdTuiError as error:
         good = False if isinstance(error, DamagedDatabase) else None  # other errors leave it unknown
-        yield FileVerification(match.display_path / match.file, good, str(error))
+        yield FileVerification(match.snapshot_path or match.display_path, good, str(error))
 
 
 def _verify_backup_files(
@@ -204,7 +218,7 @@ def _verify_backup_files(
     except EtcdTuiError as error:
         assert backup_files.manifest_path is not None
         manifest_error = FileVerification(
-            backup_files.display_path / backup_files.manifest_path.name,
+            backup_files.get_display_path(backup_files.manifest_path),
             None,
             f"The manifest could not be used: {error}",
         )
@@ -219,7 +233,7 @@ def _verify_backup_files(
         if path is not None:
             result = _check_encryption(verify_file(path, manifest), backup_files)
             results.append(result)
-            yield replace(result, path=backup_files.display_path / path.name)
+            yield replace(result, path=backup_files.get_display_path(path))
         elif backup is not None:
             message = f"The {kind} of {backup.stamp} is missing. A restore needs both files."
             yield FileVerification(backup_files.display_path, False, message)

@@ -40,6 +40,19 @@ def find_unreachable_newer_backup(view: ClusterView, chosen: Backup) -> Backup |
     return next(skipped, None)
 
 
+def find_packed_newer_backup(view: ClusterView, chosen: Backup) -> Backup | None:
+    """Return the newest backup that is passed over for ``chosen`` because it has not been unpacked."""
+    plain_stamps = {backup.stamp for backup in view.known_backups if list_usable_copies(view, backup)}
+    skipped = (
+        backup
+        for backup in _list_regular_backups(view)
+        if backup.is_packed
+        and _is_newer(backup, chosen)
+        and not (backup.is_damaged or backup.stamp in plain_stamps or is_from_other_cluster(view, backup))
+    )
+    return next(skipped, None)
+
+
 def list_undamaged_copies(backup: Backup) -> list[BackupCopy]:
     """Return the copies that may be intact, even if they cannot be read from here."""
     return [copy for copy in backup.copies if replace(copy, read_error="").is_usable]

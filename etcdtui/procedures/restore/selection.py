@@ -13,6 +13,7 @@ from etcdtui.guidance.current_hints import (
 )
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import (
+    find_packed_newer_backup,
     find_proposed_backup,
     find_unreachable_newer_backup,
     list_undamaged_copies,
@@ -101,11 +102,18 @@ def choose_backup_files(
 def name_other_backups(view: ClusterView, backup: Backup, chosen_backup: ChosenBackup) -> ChosenBackup:
     """Return ``chosen_backup`` with the backup to use if it fails, and any newer one that was passed over."""
     fallback = find_proposed_backup(view, without=backup)
-    skipped = find_unreachable_newer_backup(view, backup)
+    skipped = []
+    if unreachable := find_unreachable_newer_backup(view, backup):
+        skipped.append(_describe_skipped_backup(unreachable))
+    if packed := find_packed_newer_backup(view, backup):
+        skipped.append(
+            f"the newer backup {packed.stamp} {_format_location(packed.copies[0])}, which is packed. "
+            f"To use it, run {format_cli_command('fetch', packed.stamp)} and plan again"
+        )
     return replace(
         chosen_backup,
         next_backup=fallback.stamp if fallback else "",
-        skipped=_describe_skipped_backup(skipped) if skipped else "",
+        skipped="; ".join(skipped),
     )
 
 

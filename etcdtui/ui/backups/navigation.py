@@ -10,7 +10,7 @@ from textual import on
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import find_proposed_backup
-from etcdtui.model.backups.locations import Backup
+from etcdtui.model.backups.locations import Backup, BackupCopy
 from etcdtui.model.cluster.storage.backup_inventory import choose_download_source
 from etcdtui.ui import requests
 from etcdtui.ui.backups.symbols import format_backup_time
@@ -42,9 +42,9 @@ class BackupActions(BaseApp):
         """Plan the download of the backup with this stamp from a host."""
         self.controller.plan(lambda: requests.make_download_request(stamp, host))
 
-    def action_fetch(self, stamp: str, store: str | None) -> None:
+    def action_fetch(self, stamp: str, store: str | None, packed_copy: BackupCopy | None = None) -> None:
         """Plan the download of the backup with this stamp from that store, or from the best location."""
-        self.controller.plan(lambda: requests.make_fetch_request(stamp, store))
+        self.controller.plan(lambda: requests.make_fetch_request(stamp, store, packed_copy))
 
     def require_local_copy(self, backup: Backup, verb: str) -> bool:
         """Return whether the backup is on this machine. If not, say that ``verb`` needs a download first."""

@@ -93,7 +93,7 @@ class BackupScreen(ReadingPage, TextPage):
     async def action_download(self) -> None:
         copy = self._find_copy_to_download()
         if copy is not None and copy.is_packed:
-            await self.app.run_action(("app", "fetch", (copy.file_set.stamp, None)))
+            await self.app.run_action(("app", "fetch", (copy.file_set.stamp, None, copy)))
         elif copy is not None:
             action = "download" if copy.location.is_host else "fetch"
             await self.app.run_action(("app", action, (copy.file_set.stamp, copy.location.name)))

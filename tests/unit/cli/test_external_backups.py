@@ -478,3 +478,21 @@ def test_compressed_files_inside_an_archive_are_read_once(plain, tmp_path, capsy
     files = {f"{name}.xz": lzma.compress(content) for name, content in PAIR.items()}
     code, report = run_verify(capsys, write_archive(tmp_path / "n.tar", files | plain))
     assert (code, len(report["files"])) == (0, 2)
+
+
+def test_results_name_the_real_files_of_a_compressed_snapshot(tmp_path, capsys):
+    path = write_packed_backup(tmp_path / "night", "db.gz")
+    assert run_verify(capsys, path.parent)[1]["files"][1]["file"] == str(path.with_name(RESOURCES))
+    path.write_bytes(path.read_bytes()[:-3])
+    assert [file["file"] for file in run_verify(capsys, path.parent)[1]["files"]] == [str(path)]
+
+
+@pytest.mark.parametrize("form", ["db.xz", "tar.xz", "db.zst"])
+def test_intact_backup_over_the_memory_limit_is_neither_good_nor_bad(form, tmp_path, monkeypatch, capsys):
+    monkeypatch.setattr("etcdtui.packing.streams.MAX_XZ_MEMORY_BYTES", 100_000)
+    path = write_packed_backup(tmp_path / "night", form)
+    if form == "db.zst":
+        compressor = zstd.ZstdCompressor(options={zstd.CompressionParameter.window_log: 28})
+        path.write_bytes(compressor.compress(GOOD) + compressor.flush())
+    code, report = run_verify(capsys, path)
+    assert (code, report["files"][0]["good"]) == (2, None) and "needs too much memory" in report["verdict"]

@@ -75,7 +75,7 @@ def test_huge_extended_header_is_refused_unread(kind):
 
 def test_xz_that_needs_too_much_memory_is_refused(monkeypatch):
     monkeypatch.setattr(streams, "MAX_XZ_MEMORY_BYTES", 100_000)
-    with pytest.raises(lzma.LZMAError):
+    with pytest.raises(streams.UnsupportedContent):
         list(streams.decompress(iter([lzma.compress(b"text", preset=0)])))
 
 

@@ -6,7 +6,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import ClassVar
 
-from etcdtui.errors import NeedsFetch, NotAllowed
+from etcdtui.errors import DamagedBackup, NeedsFetch, NotAllowed
 from etcdtui.guidance.current_hints import (
     choose_wording,
     format_cli_command,
@@ -39,20 +39,32 @@ class FetchRequest:
     """A request to download the backup with this stamp from ``store`` (default: the best location).
 
     An encrypted backup is decrypted with ``identity``, or with the configured identity file.
+    ``packed_copy`` is the one that the user has selected, since each is listed as a backup of its own.
     """
 
     stamp: str
     store: str | None = None
     identity: Path | None = None
+    packed_copy: BackupCopy | None = None
     kind: ClassVar[str] = KIND
 
     def plan(self, context: PlanContext) -> Procedure:
         locations = context.cluster.backup_locations
         procedure_id = context.make_run_id(KIND)
-        backup = find_backup_by_stamp(context.view, self.stamp, self.store)
+        backup = self._find_backup(context.view)
         return plan_fetch(
             context.view, locations, backup, self.store, procedure_id=procedure_id, identity=self.identity
         )
+
+    def _find_backup(self, view: ClusterView) -> Backup:
+        if self.packed_copy:
+            return Backup(self.stamp, self.packed_copy.file_set.dirty, (self.packed_copy,))
+        backup = find_backup_by_stamp(view, self.stamp, self.store)
+        if backup.is_verified or _list_sources(backup, self.store):
+            return backup
+        # Unpacked files are not listed together with the copy that they came from.
+        packed = (other for other in view.known_backups if other.stamp == self.stamp and other.is_packed)
+        return min(packed, key=lambda other: _rank_unusable_backup(view, other), default=backup)
 
 
 def find_backup_by_stamp(view: ClusterView, stamp: str, store: str | None = None) -> Backup:
@@ -68,8 +80,24 @@ def find_backup_by_stamp(view: ClusterView, stamp: str, store: str | None = None
             code=Refusal.NO_BACKUP,
         )
     matches = [backup for backup in matches if store and _list_sources(backup, store)] or matches
-    return find_best_backup(view, matches) or max(
-        matches, key=lambda backup: (backup.is_packed, backup.is_complete)
+    return find_best_backup(view, matches) or min(
+        matches, key=lambda backup: _rank_unusable_backup(view, backup)
+    )
+
+
+def _rank_unusable_backup(view: ClusterView, backup: Backup) -> tuple[bool, ...]:
+    """Lowest for the one that a fetch is most likely to make usable."""
+    unavailable = find_unavailable_locations(view)
+    return min(
+        (
+            not (copy.is_packed or copy.is_complete),
+            copy.location in unavailable,
+            bool(copy.damage or copy.read_error),
+            not copy.is_packed,
+            copy.encrypted,
+            copy.location != LOCAL_MACHINE,
+        )
+        for copy in backup.copies
     )
 
 
@@ -117,8 +145,8 @@ def decide_fetch(copy: BackupCopy, identity: Path | None = None) -> FetchDecisio
     file_set = copy.file_set
     is_in_store = copy.location.kind is LocationKind.STORE
     packed = file_set.compressed_snapshot if copy.is_packed else None
-    manifest = None if packed else copy.manifest
-    has_manifest = is_in_store and manifest is not None and not manifest.is_external
+    manifest = copy.manifest
+    has_manifest = is_in_store and not packed and manifest is not None and not manifest.is_external
     own_folder = format_backup_directory_name(file_set.stamp, format_download_label(file_set.files))
     return FetchDecision(
         stamp=file_set.stamp,
@@ -130,7 +158,7 @@ def decide_fetch(copy: BackupCopy, identity: Path | None = None) -> FetchDecisio
         identity=str(identity) if identity else "",
         files=file_set.files,
         host=copy.location.name if copy.location.is_host else "",
-        digests={file.name: file.sha256 for file in manifest.files} if manifest and not is_in_store else {},
+        digests={file.name: file.sha256 for file in manifest.files} if manifest and not has_manifest else {},
         packed_snapshot=packed.name if packed else "",
     )
 
@@ -167,16 +195,17 @@ def _choose_copy(
     candidates = [
         copy
         for copy in copies
-        if copy.is_packed or (replace(copy, damage="").is_usable and not copy.manifest_unread)
+        if (copy.is_packed or replace(copy, damage="").is_usable) and not copy.manifest_unread
     ]
     if not candidates:
         first = copies[0]
-        raise NotAllowed(
+        message = (
             f"The copy of {backup.stamp} in {first.location.label} cannot be relied on: "
-            f"{_describe_copy_problem(first)}",
-            "Use another location or another backup.",
-            code=Refusal.BAD_BACKUP,
+            f"{_describe_copy_problem(first)}"
         )
+        if first.manifest_unread or first.manifest_error or first.read_error or first.file_set.writing:
+            raise NotAllowed(message, "Use another location or another backup.", code=Refusal.BAD_BACKUP)
+        raise DamagedBackup(decide_fetch(first).source, message)
     unavailable = find_unavailable_locations(view)
     store_order = {configured.name: index for index, configured in enumerate(locations.stores)}
     decryptable = {configured.name for configured in locations.stores if identity or configured.identity}
@@ -194,8 +223,8 @@ def _choose_copy(
 
 
 def _describe_copy_problem(copy: BackupCopy) -> str:
-    if not copy.is_complete:
-        return "one of its two files is missing."
+    if not (copy.is_complete or copy.is_packed):
+        return "one of its two files is missing or cut short."
     if copy.manifest_error:
         return copy.manifest_error
     if copy.manifest_unread:

@@ -43,7 +43,12 @@ from etcdtui.procedures.backup.downloads.verify_download import (
     make_progress_callback,
     verify_downloaded_files,
 )
-from etcdtui.procedures.backup.verification import record_verification, verify_backup
+from etcdtui.procedures.backup.verification import (
+    BackupVerification,
+    record_damage,
+    record_verification,
+    verify_backup,
+)
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import Reporter, StepContext, pass_with_warnings
 from etcdtui.remote.host_download import HostFileSpec, download_from_host
@@ -79,8 +84,13 @@ class FetchDecision:
     identity: str
     files: tuple[ListedFile, ...] = ()
     host: str = ""
-    digests: Mapping[str, str] = field(default_factory=dict, hash=False)  # from the host's manifest, by name
+    digests: Mapping[str, str] = field(default_factory=dict, hash=False)  # of the plain files, by name
     packed_snapshot: str = ""  # the name of the file that must be unpacked
+
+    @property
+    def source(self) -> str:
+        """The directory, after the name of its store or host."""
+        return ":".join(filter(None, (self.store or self.host, self.directory)))
 
 
 @dataclass(frozen=True, slots=True)
@@ -107,21 +117,25 @@ def resolve_identity_file(store: ConfiguredStore, requested_path: str) -> Path:
 
 @deferred_work
 def fetch_backup_files(context: StepContext, report: Reporter, decision: FetchDecision) -> CheckResult:
+    from etcdtui.stores.encryption import CannotDecrypt, WrongIdentity
+
     directory = context.backup_locations.get_backup_directory(decision.folder)
-    if decision.packed_snapshot:
-        return _fetch_packed_copy(context, report, decision, directory)
-    if decision.host:
-        return _download_host_copy(context, report, decision, directory)
-    return download_store_copy(context, report, decision)
+    try:
+        if decision.packed_snapshot:
+            return _fetch_packed_copy(context, report, decision, directory)
+        if decision.host:
+            return _download_host_copy(context, report, decision, directory)
+        return download_store_copy(context, report, decision)
+    except (DamagedDatabase, DigestMismatch, CannotDecrypt) as error:
+        if not isinstance(error, WrongIdentity):
+            record_damage(decision.files, error.message)  # the next fetch prefers another copy
+        raise
 
 
 def _download_host_copy(
     context: StepContext, report: Reporter, decision: FetchDecision, directory: Path
 ) -> CheckResult:
-    sources = [
-        HostFileSpec(f"{file.directory}/{file.name}", file.size, decision.digests.get(file.name))
-        for file in decision.files
-    ]
+    sources = [HostFileSpec(f"{file.directory}/{file.name}", file.size) for file in decision.files]
     download_from_host(
         context.runner(decision.host),
         sources,
@@ -301,17 +315,24 @@ def _verify_without_manifest(
     result = verify_backup(
         snapshot, archive, make_progress_callback(report, snapshot), report.cancelled.is_set
     )
-    if not decision.packed_snapshot:
-        record_verification(decision.files, result, download=snapshot)
-    if result.damage:
+    if damage := result.damage or _describe_digest_mismatch(decision, result):
+        record_damage(decision.files, damage)
         shutil.rmtree(directory, ignore_errors=True)  # the next fetch would reuse the files
         advice = "The download was removed. Abandon this run, then fetch it again or use another backup."
-        return CheckResult(False, f"{result.damage} {advice}", code=Refusal.BAD_BACKUP)
+        return CheckResult(False, f"{damage} {advice}", code=Refusal.BAD_BACKUP)
+    record_verification(decision.files, result, download=snapshot)
     origin = identify_origin(result.snapshot.facts, backup_inventory.get_cluster_identity(context.view()))
     return pass_with_warnings(
         f"{result.snapshot.format_verdict(get_hint_style())} Both files are in {directory}.",
         "" if origin.is_foreign is False else origin.evidence,
     )
+
+
+def _describe_digest_mismatch(decision: FetchDecision, result: BackupVerification) -> str:
+    for file in (result.snapshot, result.resources):
+        if file and decision.digests.get(file.name, file.sha256) != file.sha256:
+            return f"{file.name} is NOT good: its SHA-256 is not the one in its manifest."
+    return ""
 
 
 def _verify_and_write_manifest(
@@ -335,6 +356,8 @@ def _verify_and_write_manifest(
         raise NotAllowed(message, "Use another backup.", code=Refusal.BAD_BACKUP)
     downloaded = verify_downloaded_files(directory, decision.store, digests, report)
     if rejected := downloaded.reject_if_bad():
+        if downloaded.has_arrived_unchanged:
+            record_damage(decision.files, next(check.message for check in downloaded.checks if not check.ok))
         return rejected
     verification = downloaded.snapshot_verification
     now = manifests.to_utc_datetime(context.now())

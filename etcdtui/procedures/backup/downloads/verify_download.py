@@ -41,6 +41,10 @@ class DownloadedBackup:
     def manifest_path(self) -> Path:
         return Path(self.backup.directory, format_manifest_name(self.backup))
 
+    @property
+    def has_arrived_unchanged(self) -> bool:
+        return all(check.ok for check in self.checks if check.name == "arrival")
+
     def reject_if_bad(self) -> CheckResult | None:
         """Return a failed result if any check failed, or None otherwise.
 
