@@ -17,6 +17,7 @@ class AbsentKinds:
     def __init__(self, clock: Callable[[], float]) -> None:
         self._clock = clock
         self._denied_at: dict[str, tuple[float, float]] = {}  # the first and the last time, by path
+        self._listed_paths: set[str] = set()  # a denial of these is never remembered
 
     def is_absent(self, path: str) -> bool:
         first, last = self._denied_at.get(path, (0.0, 0.0))
@@ -28,10 +29,13 @@ class AbsentKinds:
             raise NotFound(f"The API has no {path}.")
         first, _ = self._denied_at.pop(path, (now, now))
         try:
-            return get_list(path, *query)
+            items = get_list(path, *query)
         except NotFound:
-            self._denied_at[path] = first, now
+            if path not in self._listed_paths:
+                self._denied_at[path] = first, now
             raise
+        self._listed_paths.add(path)
+        return items
 
     def clear(self) -> None:
         self._denied_at.clear()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import math
 import threading
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
@@ -84,10 +85,19 @@ class ApiReadings:
                 read_part(part, record_list, record_object, self._readings, needs)
         return requests
 
+    @property
+    def has_many_csrs(self) -> bool:
+        requests = self._readings.get(ApiPart.CSR_NODES, Reading()).value
+        return requests is not None and bool(requests.is_list_long)
+
+    def expire_caches(self) -> None:
+        """Make the next reading of each part ask the API."""
+        self._csrs_read_at = -math.inf
+        self._absent_kinds.clear()
+
     def forget_problems(self) -> None:
         """Call this when the whole API has failed. Once it is back, a part without an answer is only late."""
-        self._csrs_read_at = 0.0
-        self._absent_kinds.clear()
+        self.expire_caches()
         with self._lock:
             self._readings = {
                 part: replace(last, problem=None, failing_since=None) for part, last in self._readings.items()

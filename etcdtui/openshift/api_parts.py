@@ -66,9 +66,7 @@ def read_part(
         case ApiPart.CSR_NODES:
             from etcdtui.openshift.csrs import list_pending_kubelet_requests  # slow to import
 
-            return list_pending_kubelet_requests(
-                get_list, may_sample=needs is not None and not needs.all_csrs
-            )
+            return list_pending_kubelet_requests(get_list, needs)
         case ApiPart.REVISION_VOTERS:
             return _read_revision_voters(get, readings[ApiPart.ETCD_OPERATOR].value)
         case ApiPart.ENDPOINTS:

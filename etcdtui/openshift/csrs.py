@@ -10,18 +10,21 @@ import base64
 import binascii
 import copy
 import warnings
-from collections.abc import Callable, Collection, Iterable, Mapping
+from collections.abc import Collection, Iterable, Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from datetime import UTC, datetime
 from enum import StrEnum
 from typing import Any
 
 from etcdtui.errors import NotFound
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.model.cluster.api_needs import ApiNeeds
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift.json_values import dict_at, dicts_at, parse_timestamp, text_at
+from etcdtui.openshift.node_lists import MAX_NAME_LOOKUPS, GetList, fetch_by_name
+from etcdtui.openshift.tables import CELLS, TABLE_OPTION
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 V1_PATH = "/apis/certificates.k8s.io/v1/certificatesigningrequests"
@@ -33,6 +36,7 @@ SERVING_SIGNER = "kubernetes.io/kubelet-serving"
 BOOTSTRAPPER = "system:serviceaccount:openshift-machine-config-operator:node-bootstrapper"
 AUTO_APPROVAL_SECONDS = 600.0  # new workers' requests are approved within this time
 SAMPLE_SIZE = 100  # requests
+MAX_TABLE_ROWS = 20_000  # in one response, of about 200 bytes each
 
 _NODE_USER_PREFIX, _NODES_GROUP = "system:node:", "system:nodes"
 _USAGE_BY_SIGNER = {CLIENT_SIGNER: "client auth", SERVING_SIGNER: "server auth"}
@@ -109,6 +113,7 @@ class CertificateRequest:
 class PendingRequests:
     items: tuple[Mapping[str, Any], ...] = ()
     is_sample: bool = False  # there may be others
+    is_list_long: bool = False  # with the decided ones
 
 
 def parse_csr(document: Mapping[str, Any]) -> CertificateRequest | None:
@@ -152,24 +157,49 @@ def parse_csrs(items: Iterable[Any]) -> tuple[CertificateRequest, ...]:
     )
 
 
-def list_pending_kubelet_requests(
-    get_list: Callable[..., Iterable[Any]], *, may_sample: bool = False
-) -> PendingRequests:
+def fetch_pending_requests(get_list: GetList, path: str, *, may_sample: bool = False) -> PendingRequests:
+    """Return the undecided requests. The server cannot select them, but its table shows which they are.
+
+    Without a table, or if many are pending, the objects are listed. Their names are random, so the first page
+    is a sample.
+    """
+    first_page = ("limit", str(SAMPLE_SIZE))
+    items = list(get_list(path, (TABLE_OPTION, first_page)))
+    is_long = len(items) >= SAMPLE_SIZE
+    if items and CELLS in dict_at(items[0]):
+        rows = list(get_list(path, (TABLE_OPTION, ("limit", str(MAX_TABLE_ROWS))))) if is_long else items
+        names = {
+            text_at(row, CELLS, "Name")
+            for row in rows
+            if not text_at(row, CELLS, "Condition").startswith(("Approved", "Denied"))
+        }
+        if all(names) and len(names) <= (MAX_NAME_LOOKUPS if is_long else 1) and len(rows) < MAX_TABLE_ROWS:
+            return PendingRequests(_select_pending(fetch_by_name(get_list, path, names)), False, is_long)
+        items = list(get_list(path, (first_page,) if is_long and may_sample else ()))
+    elif is_long and not may_sample:
+        items = list(get_list(path, ()))
+    return PendingRequests(_select_pending(items), is_long and may_sample, is_long)
+
+
+def _select_pending(items: Iterable[Any]) -> tuple[Mapping[str, Any], ...]:
+    return tuple(item for item in items if _parse_state(dict_at(item, "status")) is CsrState.PENDING)
+
+
+def list_pending_kubelet_requests(get_list: GetList, needs: ApiNeeds | None = None) -> PendingRequests:
     """Return the requests of kubelets that await approval. Raises the API's errors, except for NotFound.
 
-    The server cannot select them. Their names are random, so the first page of a long list is a sample.
+    Without ``needs``, every object is read.
     """
-    query = (("limit", str(SAMPLE_SIZE)),) if may_sample else ()
     for path in (V1_PATH, V1BETA1_PATH):
         with suppress(NotFound):
-            items = list(map(dict_at, get_list(path, query)))
-            pending = tuple(
-                item
-                for item in items
-                if text_at(item, "spec", "signerName") in _USAGE_BY_SIGNER
-                and _parse_state(dict_at(item, "status")) == CsrState.PENDING
+            if needs is None:
+                pending = PendingRequests(_select_pending(get_list(path, ())))
+            else:
+                pending = fetch_pending_requests(get_list, path, may_sample=not needs.all_csrs)
+            items = (
+                item for item in pending.items if text_at(item, "spec", "signerName") in _USAGE_BY_SIGNER
             )
-            return PendingRequests(pending, is_sample=may_sample and len(items) >= SAMPLE_SIZE)
+            return replace(pending, items=tuple(items))
     return PendingRequests()
 
 

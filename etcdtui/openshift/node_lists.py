@@ -12,6 +12,7 @@ from etcdtui.openshift.json_values import text_at
 GetList = Callable[..., Iterable[Any]]
 
 MIN_NODES_TO_SELECT = 8  # with fewer, one request for all costs less than one for each role
+MAX_NAME_LOOKUPS = 10  # each takes a round trip
 # A selector has no "or". Each one excludes the labels before it, so that no Node is sent twice.
 _ROLE_SELECTORS = tuple(
     ",".join((label, *(f"!{earlier}" for earlier in CONTROL_PLANE_LABELS[:index])))
@@ -37,10 +38,17 @@ def fetch_nodes(get_list: GetList, names: Collection[str] = (), *, is_large: boo
             return NodeList(*split_nodes_by_role(items))
     by_name = _select_by_role(get_list)
     for name in sorted(set(names) - set(by_name)):
-        escaped = "".join(f"\\{character}" if character in "\\,=" else character for character in name)
-        # A list needs no further permission.
-        by_name |= _index_by_name(get_list(NODES_PATH, (("fieldSelector", f"metadata.name={escaped}"),)))
+        by_name |= _index_by_name(fetch_by_name(get_list, NODES_PATH, [name]))
     return NodeList(*split_nodes_by_role(list(by_name.values())), frozenset(names))
+
+
+def fetch_by_name(get_list: GetList, path: str, names: Iterable[str]) -> list[Any]:
+    """Return those of the objects that exist. Unlike a get, this needs only the permission to list."""
+    items: list[Any] = []
+    for name in sorted(names):
+        escaped = "".join(f"\\{character}" if character in "\\,=" else character for character in name)
+        items += get_list(path, (("fieldSelector", f"metadata.name={escaped}"),))
+    return items
 
 
 def fetch_cached_nodes(get_list: GetList) -> tuple[NodeFacts, ...]:

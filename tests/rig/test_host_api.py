@@ -14,6 +14,7 @@ from etcdtui.lab.paths import LOOPBACK, find_free_ports
 from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.monitoring.api_reader import ApiReadings
 from etcdtui.monitoring.command_log import CommandLog, LoggedRunner
+from etcdtui.openshift import csrs
 from etcdtui.openshift.api_identity import FIELD_MANAGER
 from etcdtui.openshift.operators import SECRETS_PATH, build_secret_path
 from etcdtui.openshift.paths import Layout
@@ -21,6 +22,7 @@ from etcdtui.remote.host_api_client import HostApiClient
 from etcdtui.remote.kubernetes.api_client import ApiClient
 from etcdtui.remote.kubernetes.api_errors import AnonymousForbidden
 from etcdtui.remote.local import LocalRunner
+from tests.bench.vpn.large_api import add_workers
 from tests.rig import openshift
 from tests.rig.api_server import start_api_server
 from tests.rig.layout import KUBERNETES
@@ -226,3 +228,16 @@ def test_key_in_an_etcd_secret_is_neither_fetched_nor_logged(host):
     fetched = host.api.get(build_secret_path("peer"))
     assert fetched["metadata"]["uid"] == uid and "data" not in fetched
     assert key.encode() not in host.runner.output and key not in repr(host.log.records())
+
+
+@pytest.mark.skipif(not shutil.which("curl"), reason="needs curl")
+def test_pending_request_beyond_the_first_page_is_found_through_the_table(host, request):
+    direct = ApiClient(str(host.kubeconfig))
+    direct.load()
+    request.addfinalizer(direct.close)
+    add_workers(direct, 1, csrs.SAMPLE_SIZE + 5)
+    spec = direct.get(f"{csrs.V1_PATH}/csr-0")["spec"]
+    direct.create(csrs.V1_PATH, {"metadata": {"name": "last"}, "spec": spec})
+    for api in (direct, host.api):
+        found = csrs.fetch_pending_requests(api.get_list, csrs.V1_PATH, may_sample=True)
+        assert "last" in [item.name for item in csrs.parse_csrs(found.items)] and not found.is_sample

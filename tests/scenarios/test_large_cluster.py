@@ -4,6 +4,7 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.cli.health.status_text import format_status
 from etcdtui.lab.object_store import CSRS, NODES
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.unread_sources import list_unread_sources
@@ -59,6 +60,10 @@ def test_certificate_requests_are_sampled_until_a_control_plane_node_is_missing(
     assert view.platform.are_csrs_sampled and not list_unread_sources(view)
     (finding,) = (item for item in assess_cluster(view).findings if item.code is FindingCode.CSRS_PENDING)
     assert finding.summary == "At least 100 certificate requests pending."
+    assert sum("Only a sample" in line for line in format_status(assess_cluster(view))) == 1
+    assert with_facts(view, csr_nodes=(NODE_1,)).api_needs.all_csrs
+    just_ready = tuple(replace(node, ready_changed_at=view.now - 60) for node in view.platform.nodes)
+    assert with_facts(view, nodes=just_ready).api_needs.all_csrs
     unready = tuple(replace(node, ready=node.name != NODE_3) for node in view.platform.nodes)
     assert with_facts(view, nodes=unready).platform.csr_nodes.is_late
     cluster.store.delete(NODES, NODE_3)

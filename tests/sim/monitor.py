@@ -149,6 +149,8 @@ class Monitor:
         ):
             self.runtime.sleep(1.0)
         self._due_at.pop(self._read_endpoints, None)
+        if scope is PollScope.EVERYTHING:
+            self._api_readings.expire_caches()
         api_due_at = self._due_at.get(self._read_api, 0.0)
         if scope not in (PollScope.NOTHING, PollScope.MEMBERS):
             self._due_at.clear()

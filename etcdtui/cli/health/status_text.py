@@ -188,6 +188,9 @@ def format_status(
         for check in health.invariants:
             symbol = ("✓", Tone.GOOD) if check.state is InvariantState.HOLDS else ("?", Tone.WARN)
             yield ColouredText("  ", symbol, f" {text.sanitize(check.summary)}.")
+    if view.platform.are_csrs_sampled:
+        note = "Only a sample of the certificate requests was read. To list them all: oc get csr"
+        yield ColouredText("  ", ("?", Tone.WARN), f" {note}")
     if log_review is not None and log_review.start:
         yield from _format_log_review(log_review)
     yield from format_next_steps(steps)

@@ -127,7 +127,10 @@ def check_take_down_any(view: ClusterView, *, done: Collection[int] = ()) -> Mai
 
 def format_reboot_answer(view: ClusterView) -> str:
     """Word the result of a backup whose optional copies are still to come."""
-    return f"The backup is verified on this machine. {check_take_down_any(view).message}"
+    rows = assess_cluster(view).health.members
+    is_paused = any(row.is_healthy and row.endpoint and row.endpoint.is_latency_paused for row in rows)
+    note = " Read latency is not measured during a transfer." if is_paused else ""
+    return f"The backup is verified on this machine.{note} {check_take_down_any(view).message}"
 
 
 def _format_candidates(rows: Sequence[MemberHealth]) -> str:

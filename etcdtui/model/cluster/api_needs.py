@@ -10,6 +10,7 @@ from etcdtui.model.sources.unknown import Unknown, get_seen
 
 MIN_CONTROL_PLANE_NODES = 3
 MAX_CSR_NODE_LOOKUPS = 2  # one Node is enough to offer the approval
+NODE_SETTLE_SECONDS = 600.0  # a node that has become Ready may still request its serving certificate
 
 
 @dataclass(frozen=True, slots=True)
@@ -29,7 +30,7 @@ class ApiNeeds:
 
 
 def find_api_needs(
-    facts: PlatformFacts, member_names: Collection[str], other_names: Iterable[str]
+    facts: PlatformFacts, member_names: Collection[str], other_names: Iterable[str], now: float
 ) -> ApiNeeds:
     names = {
         *member_names,
@@ -38,13 +39,16 @@ def find_api_needs(
         *sorted(set(facts.seen_csr_nodes))[:MAX_CSR_NODE_LOOKUPS],
         facts.seen_etcd_operator.installing_node,
     }
-    return ApiNeeds(frozenset(names - {""}), _may_node_await_approval(facts, member_names))
+    return ApiNeeds(frozenset(names - {""}), _may_node_await_approval(facts, member_names, now))
 
 
-def _may_node_await_approval(facts: PlatformFacts, member_names: Collection[str]) -> bool:
-    """Return whether a control plane node may be missing, not Ready, or joining."""
+def _may_node_await_approval(facts: PlatformFacts, member_names: Collection[str], now: float) -> bool:
+    """Return whether a control plane node may be missing, not Ready, joining, or has a pending request."""
     if isinstance(facts.nodes, Unknown):
         return not facts.nodes.is_late
+    for node in facts.nodes:
+        if node.name in facts.seen_csr_nodes or now - node.ready_changed_at < NODE_SETTLE_SECONDS:
+            return True
     ready_names = {node.name for node in facts.nodes if node.ready}
     expected_count = max(
         facts.seen_etcd_operator.replicas or MIN_CONTROL_PLANE_NODES,

@@ -98,7 +98,7 @@ def _has_been_node(node: ClusterNode) -> bool:
 
 def _is_newer_than_failure(node: ClusterNode, voters: Sequence[ClusterNode]) -> bool:
     """The operator adds no member beside a failed one, so such a node has never had one, whatever its age."""
-    registered_at = (node.api_node.changed_at if node.api_node else None) or 0.0
+    registered_at = node.api_node.created_at if node.api_node else 0.0
     failed = (voter.api_node for voter in voters if voter.api_node and voter.row and not voter.row.is_voting)
     return any(not other.ready and 0 < other.ready_changed_at < registered_at for other in failed)
 

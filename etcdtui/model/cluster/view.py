@@ -84,6 +84,7 @@ class EndpointView:
     leader_change_history: tuple[tuple[float, int], ...] = ()
     size_history: tuple[tuple[float, int], ...] = ()
     progress: MemberProgress = field(default_factory=MemberProgress)
+    is_latency_paused: bool = False  # our own transfer fills the link, so reads are not sampled
 
     @property
     def max_age(self) -> float:
@@ -282,7 +283,9 @@ class ClusterView:
         for lock in filter(None, map(self.recall_lock, self.hosts)):
             names += (*lock.progress.keep_off, *(lock.progress.changed_nodes or ()))
         members = self.members.value.members if self.members.value else ()
-        return find_api_needs(self.last_platform, [member.name for member in members if member.listed], names)
+        return find_api_needs(
+            self.last_platform, [member.name for member in members if member.listed], names, self.now
+        )
 
     @property
     @cache_per_view

@@ -18,7 +18,7 @@ from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
 from etcdtui.model.cluster.probes.host_evidence import HostEvidence
 from etcdtui.model.cluster.probes.probe import HostInspection
-from etcdtui.model.cluster.view import ClusterView, HostView
+from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.sources.origin import Origin
 from etcdtui.monitoring.gather.typed_json import NOT_SAVED
 
@@ -101,6 +101,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(RunProgress, "awaits_members", False),
         Added(HostInspection, "disk_contents", None),
         Added(PlatformFacts, "searched_nodes", None),
+        Added(EndpointView, "is_latency_paused", False),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

@@ -105,6 +105,10 @@ class ApiWatcher(Watcher):
 
     def prepare_poll(self) -> None:
         self._requested_parts, self._parts_to_request = self._parts_to_request, set()
+        if len(self._requested_parts) == len(ApiPart):
+            self._readings.expire_caches()
+        elif self._readings.has_many_csrs:  # too costly for each poll of a wait, so they are read when due
+            self._requested_parts = set(self._requested_parts) - {ApiPart.CSR_NODES}
 
     def _select_sequences(self, view: ClusterView, get_interval: Callable[[ApiPart], float]) -> Sequences:
         """Return what is due, was requested, or was read with less than the rules now need."""

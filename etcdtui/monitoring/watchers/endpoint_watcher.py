@@ -60,10 +60,6 @@ class QueryHostFailed(EtcdTuiError):
     """The query host failed, so the state of the member itself is unknown."""
 
 
-def _limit_to_median(seconds: float | None, series: LatencySeries) -> float | None:
-    return None if seconds is None else min(seconds, series.percentile(0.5) or seconds)
-
-
 class EndpointWatcher(Watcher):
     """Polls one client URL. ``is_host_responding`` checks on the spot whether the query host responds."""
 
@@ -416,15 +412,16 @@ class EndpointWatcher(Watcher):
                 # The linearizable read queues behind the other requests, so it cannot be timed directly. It
                 # costs as much as a serializable read plus the wait for the quorum.
                 linearizable = serializable + quorum_wait_seconds
-        if self._link_allowance and (last := self.state.get_endpoint(self.url)):
-            # Behind our own transfer, a read shows that the member works, but not that it has become slower.
-            serializable = _limit_to_median(serializable, last.serializable)
-            linearizable = _limit_to_median(linearizable, last.linearizable)
-            is_measured = None in last.linearizable.samples  # an earlier failure must still age
+        # Behind our own transfer, a read shows that the member works, but not how fast it is.
+        is_paused = bool(self._link_allowance)
+        if is_paused:
+            serializable, is_measured = None, False
         now = self.state.clock()
         self._metrics.record_read_latency(serializable)
 
         def update(endpoint: EndpointView) -> EndpointView:
+            if endpoint.is_latency_paused != is_paused:
+                endpoint = replace(endpoint, is_latency_paused=is_paused)
             reads = endpoint.reads
             if linearizable is not None:
                 reads = reads.with_value(ReadTimes(linearizable, serializable, round_trip), now)
@@ -438,11 +435,12 @@ class EndpointWatcher(Watcher):
                 reads = reads.with_problem(Problem(Fault.NO_QUORUM_READ, message), now)
             if linearizable is not None and not is_measured:
                 return replace(endpoint, reads=reads)
+            local_reads = endpoint.serializable
             return replace(
                 endpoint,
                 reads=reads,
                 linearizable=endpoint.linearizable.with_sample(linearizable),
-                serializable=endpoint.serializable.with_sample(serializable),
+                serializable=local_reads if is_paused else local_reads.with_sample(serializable),
             )
 
         self.state.update_endpoint(self.url, update)

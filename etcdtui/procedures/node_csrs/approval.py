@@ -37,6 +37,7 @@ from etcdtui.text import format_count, format_duration, join_with_and, sanitize
 
 REQUESTS_PER_ROUND = 3  # few enough that each can be read completely
 POLL_INTERVAL = 2.0  # seconds
+LONG_LIST_POLL_INTERVAL = 15.0
 MAX_LISTED_OBJECTIONS = 3  # requests that cannot be approved and are explained in a message
 ADMITTED_FACT = "admitted"  # the nodes whose client certificates a step has approved
 
@@ -50,6 +51,14 @@ class _ApprovalState:
     admitted_nodes: set[str] = field(default_factory=set)
     tried_without_question: set[tuple[str, str]] = field(default_factory=set)
     has_more: bool = False
+
+
+@dataclass(slots=True)
+class _LastPoll:
+    """The pending requests of a long list, which a wait reuses until ``expires_at`` (monotonic)."""
+
+    pending: Sequence[CertificateRequest] = ()
+    expires_at: float | None = None
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,32 +80,54 @@ class CsrApprover:
     ``get_expected_nodes`` returns the nodes with their known names and addresses. ``nodes_description`` is
     how messages refer to those nodes. ``make_question`` returns what the user is asked about the displayed
     requests. A node whose client certificate was approved in one of the ``admitting_steps`` gets its serving
-    certificate without a question.
+    certificate without a question. If ``get_expected_nodes`` is given names, it may leave out other nodes.
     """
 
-    get_expected_nodes: Callable[[KubernetesApi], Mapping[str, Collection[str]]]
+    get_expected_nodes: Callable[[KubernetesApi, Collection[str]], Mapping[str, Collection[str]]]
     get_api_path: Callable[[KubernetesApi], str]
     nodes_description: str
     make_question: Callable[[Sequence[CertificateRequest]], str]
     admitting_steps: Collection[str] = ()
+    _last_poll: _LastPoll = field(default_factory=_LastPoll, compare=False)
 
     def list_approvable(self, api: KubernetesApi) -> list[CertificateRequest]:
         """Return the pending requests that match completely, oldest first."""
-        pending = self.list_pending(api)
+        return self._select_approvable(api, self.list_pending(api))
+
+    def poll_approvable(self, context: StepContext) -> list[CertificateRequest]:
+        """Like ``list_approvable``, for a wait."""
+        return self._select_approvable(context.get_api_client(), self.poll_pending(context))
+
+    def _select_approvable(
+        self, api: KubernetesApi, pending: Sequence[CertificateRequest]
+    ) -> list[CertificateRequest]:
         if not pending:
             return []
-        expected_nodes = self.get_expected_nodes(api)
+        expected_nodes = self.get_expected_nodes(api, {request.node for request in pending})
         return [request for request in pending if csrs.check_approvable(request, expected_nodes).allowed]
 
     def list_pending(self, api: KubernetesApi) -> list[CertificateRequest]:
         """Return all undecided requests, oldest first."""
-        requests = csrs.parse_csrs(api.get_list(self.get_api_path(api)))
-        return [request for request in requests if request.state is CsrState.PENDING]
+        self._last_poll.expires_at = None
+        return list(csrs.parse_csrs(csrs.fetch_pending_requests(api.get_list, self.get_api_path(api)).items))
+
+    def poll_pending(self, context: StepContext) -> Sequence[CertificateRequest]:
+        """Like ``list_pending``, for a wait, which reads a long list less often."""
+        api, last = context.get_api_client(), self._last_poll
+        if last.expires_at is None or context.runtime.monotonic() >= last.expires_at:
+            found = csrs.fetch_pending_requests(api.get_list, self.get_api_path(api))
+            last.pending, last.expires_at = csrs.parse_csrs(found.items), None
+            if found.is_list_long:
+                last.expires_at = context.runtime.monotonic() + LONG_LIST_POLL_INTERVAL
+        return last.pending
 
     def describe_unapprovable(self, api: KubernetesApi) -> list[str]:
         """Return a message for each pending request that does not match."""
-        expected_nodes = self.get_expected_nodes(api)
-        verdicts = [csrs.check_approvable(request, expected_nodes) for request in self.list_pending(api)]
+        pending = self.list_pending(api)
+        if len(self._select_approvable(api, pending)) == len(pending):
+            return []
+        expected_nodes = self.get_expected_nodes(api, ())  # a message may name them all
+        verdicts = [csrs.check_approvable(request, expected_nodes) for request in pending]
         return [verdict.reason for verdict in verdicts if not verdict.allowed]
 
     @property
@@ -231,13 +262,17 @@ class CsrApprover:
         deadline = context.runtime.monotonic() + (until.timeout if until else 0.0)
         last_reason = ""
         while True:
-            state.has_more = bool(
-                retry_while_unreachable(report, lambda: self.list_approvable(context.get_api_client()))
-            )
+            state.has_more = bool(retry_while_unreachable(report, lambda: self.poll_approvable(context)))
             if state.has_more or until is None:
                 return CheckResult(True, "")
             result = retry_while_unreachable(report, lambda: until.check(context))
             if result.allowed:
+                if self._last_poll.expires_at is not None:  # a request may have come since
+                    state.has_more = bool(
+                        retry_while_unreachable(
+                            report, lambda: self.list_approvable(context.get_api_client())
+                        )
+                    )
                 return result
             if result.reason != last_reason:
                 last_reason = result.reason
@@ -261,7 +296,7 @@ class CsrApprover:
                 return False
             if request.state in {CsrState.APPROVED, CsrState.ISSUED}:
                 return True  # by an earlier attempt whose response was lost
-            if not csrs.check_approvable(request, self.get_expected_nodes(api)).allowed:
+            if not csrs.check_approvable(request, self.get_expected_nodes(api, [request.node])).allowed:
                 return False
             report.check_before_change()
             api.put(

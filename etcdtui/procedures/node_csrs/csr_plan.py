@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
@@ -11,7 +12,11 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift import csrs
 from etcdtui.openshift.api_objects import NODES_PATH
-from etcdtui.openshift.node_lists import fetch_control_plane_nodes
+from etcdtui.openshift.node_lists import (
+    MAX_NAME_LOOKUPS,
+    fetch_by_name,
+    fetch_control_plane_nodes,
+)
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
     ClusterAccess,
@@ -108,7 +113,7 @@ def build(procedure_id: str, cluster: str, decision: CsrRequest, reasons: tuple[
 
 def _check_nodes_known(context: StepContext) -> CheckResult:
     """Check that the nodes can be read. Each request is compared with them again before its approval."""
-    if list_known_nodes(context.get_api_client()):
+    if context.get_api_client().get_list(NODES_PATH, (("limit", "1"),)):
         return CheckResult(True, "The API lists the nodes that the requests must match.")
     message = "The API lists no nodes, so no request can be verified. Review them by hand: oc get csr"
     return CheckResult(False, message, code=Refusal.STATE_CHANGED)
@@ -131,10 +136,14 @@ def make_known_node_approver() -> CsrApprover:
     )
 
 
-def list_known_nodes(api: KubernetesApi) -> dict[str, set[str]]:
-    """Return each node with its names and addresses in the API."""
+def list_known_nodes(api: KubernetesApi, names: Collection[str] = ()) -> dict[str, set[str]]:
+    """Return each node with its names and addresses in the API. With ``names``, others may be left out."""
+    if 0 < len(names) <= MAX_NAME_LOOKUPS:
+        documents = fetch_by_name(api.get_list, NODES_PATH, filter(None, names))
+    else:
+        documents = api.get_list(NODES_PATH)
     nodes: dict[str, set[str]] = {}
-    for document in api.get_list(NODES_PATH):
+    for document in documents:
         meta, status = document.get("metadata"), document.get("status")
         name = str(meta.get("name") or "") if isinstance(meta, dict) else ""
         reported = status.get("addresses") if isinstance(status, dict) else None
@@ -146,7 +155,7 @@ def list_known_nodes(api: KubernetesApi) -> dict[str, set[str]]:
 
 def _detect_csr_path(api: KubernetesApi) -> str:
     try:
-        api.get_list(csrs.V1_PATH)
+        api.get_list(csrs.V1_PATH, (("limit", "1"),))
     except NotFound:
         return csrs.V1BETA1_PATH
     return csrs.V1_PATH

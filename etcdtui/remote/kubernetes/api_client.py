@@ -28,6 +28,7 @@ from etcdtui.errors import (
     Unreachable,
 )
 from etcdtui.openshift.api_identity import USER_AGENT
+from etcdtui.openshift.tables import TABLE_OPTION, TABLE_TYPES
 from etcdtui.remote.kubernetes import api_errors, kubeconfig_loader
 from etcdtui.remote.kubernetes.api_errors import ApiRequest
 from etcdtui.remote.kubernetes.base_client import READ_TIMEOUTS, BaseApiClient, WriteLog, is_etcd_secret
@@ -227,7 +228,9 @@ class ApiClient(BaseApiClient):
         with self._lock:
             api = self._client
         body = bytearray()
-        headers = {"Accept": _choose_accept_header(method, request.path)}
+        headers = {
+            "Accept": TABLE_TYPES if TABLE_OPTION in query else _choose_accept_header(method, request.path)
+        }
         if content_type:
             headers["Content-Type"] = content_type
         if request.tail_bytes:

@@ -16,6 +16,7 @@ from etcdtui.errors import (
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.operators import SECRETS_PATH
+from etcdtui.openshift.tables import parse_rows
 from etcdtui.remote.kubernetes import api_errors
 from etcdtui.remote.kubernetes.api_errors import ApiRequest
 
@@ -166,7 +167,7 @@ class BaseApiClient(ABC):
                     response = self.get(path, self._add_paging(query, continue_token), timeout)
                 except api_errors.ListExpired:
                     break  # the continue token expired, because the list changed too much: start over
-                batch = response.get("items")
+                batch = parse_rows(response) if response.get("kind") == "Table" else response.get("items")
                 if not isinstance(batch, list) or not all(isinstance(item, dict) for item in batch):
                     raise UnexpectedOutput(f"The API {self.server} answered {path} without a list of items.")
                 items += batch

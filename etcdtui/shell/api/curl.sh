@@ -32,9 +32,13 @@ print_login() {
 }
 # With curl's own user agent, the server would spread its JSON over many lines.
 run_curl() {
+  case $1 in
+    *includeObject=None*) types='application/json;as=Table;v=v1;g=meta.k8s.io,application/json';;
+    *) types='*/*';;
+  esac
   decode "$authority" | { decode "$certificate" | { decode "$key" | { print_login |
     curl -q -sSig -K - -A etcdtui -m "$seconds" --http1.1 --noproxy '*' --cacert /dev/fd/4 \
-      --connect-to "::$server" "https://${name:-$server}$1"
+      -H "Accept: $types" --connect-to "::$server" "https://${name:-$server}$1"
   } 6<&0; } 5<&0; } 4<&0
 }
 print_body() {

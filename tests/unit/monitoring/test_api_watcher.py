@@ -6,6 +6,7 @@ import threading
 import time
 from collections.abc import Iterator
 from typing import Any
+from unittest.mock import Mock
 
 import pytest
 
@@ -281,4 +282,17 @@ def test_absent_kind_is_trusted_for_as_long_as_it_was_denied_and_not_after_an_ou
     assert times == [0, 10, 20, 40, 80, 160, 280, 400] and readings.combine().machines == ()
     assert not readings.list_first_requests([ApiPart.MACHINES])
     readings.forget_problems()
+    assert readings.list_first_requests([ApiPart.MACHINES])
+
+
+@pytest.mark.parametrize("was_listed", [False, True])
+def test_denied_kind_is_requested_by_a_full_poll_and_always_if_it_was_listed(watcher, clock, was_listed):
+    readings = watcher._readings = ApiReadings(clock.monotonic)
+    get_list = Mock(side_effect=[[]] * was_listed + [NotFound("No.")] * 3)
+    for _ in range(3):
+        clock.now += 10
+        readings.read(ApiPart.MACHINES, get_list, get_list)
+    assert bool(readings.list_first_requests([ApiPart.MACHINES])) == was_listed
+    watcher.request_poll()
+    watcher.prepare_poll()
     assert readings.list_first_requests([ApiPart.MACHINES])

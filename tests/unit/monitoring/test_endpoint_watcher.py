@@ -7,6 +7,7 @@ import threading
 import time
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from types import SimpleNamespace
 from typing import Any, cast
 
@@ -15,6 +16,7 @@ import pytest
 from etcdtui.errors import EtcdTuiError, TimedOut, Unreachable
 from etcdtui.etcd.gateway_api import make_linearizable_read_request
 from etcdtui.etcd.http1 import HttpRequest, ResponseParser
+from etcdtui.model.advice.node_maintenance import format_reboot_answer
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.monitoring.watchers import endpoint_watcher
@@ -23,7 +25,7 @@ from etcdtui.monitoring.watchers.late_read import LATE_READ_TIMEOUT, LateRead
 from etcdtui.remote.etcd_pipe import GatewayPipe, PipeResponse
 from etcdtui.remote.link import Link, LinkLoad
 from etcdtui.remote.runner import Runner, Stream
-from tests.support.clusters.views import NOW
+from tests.support.clusters.views import NOW, make_healthy_view
 from tests.support.recorded_output import load_recording
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
@@ -94,10 +96,30 @@ def test_read_behind_a_transfer_to_another_host_gets_more_time_and_is_not_sample
     watcher._record_read_times("m1", 0.002, 0.002, None)
     Link(DelayedStream(), tuple, load=load).record_traffic()
     watcher._record_read_times("m1", 0.5, 0.25, None)
-    assert watcher._timeout == 6.0 and state.get_endpoint(URL).reads.value.linearizable == 0.004
+    assert watcher._timeout == 6.0 and state.get_endpoint(URL).is_latency_paused
     load.busy_until = 0.0
     watcher._record_read_times("m1", 0.25, 0.25, None)
     assert watcher._timeout == 1.0 and state.get_endpoint(URL).linearizable.samples == (0.004, 0.5)
+
+
+def test_transfer_after_a_failed_read_leaves_the_samples_of_a_slow_member_unchanged():
+    state = make_single_endpoint_state()
+    watcher = EndpointWatcher(URL, state, QueryHostSelector(state, lambda: None), lambda *_: None, bool)
+    watcher._link = Link(DelayedStream(), tuple)
+    samples = (0.002,) * 10 + (0.5,) * 5
+    for seconds in samples:
+        watcher._record_read_times("m1", seconds, None, None)
+    watcher._link.record_traffic()
+    for quorum_wait in (0.1, None):
+        watcher._record_read_times("m1", 0.9, quorum_wait, None)
+    assert state.get_endpoint(URL).serializable.samples == samples
+
+
+def test_reboot_answer_says_when_latency_is_not_measured():
+    view = make_healthy_view()
+    paused = tuple(replace(endpoint, is_latency_paused=True) for endpoint in view.endpoints)
+    assert "not measured" in format_reboot_answer(replace(view, endpoints=paused))
+    assert "not measured" not in format_reboot_answer(view)
 
 
 class TestLateRead:

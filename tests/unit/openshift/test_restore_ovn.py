@@ -8,6 +8,7 @@ from typing import Any, cast
 import pytest
 
 from etcdtui.errors import Cancelled, NotFound, UnexpectedOutput, Unreachable
+from etcdtui.lab.api.selectors import matches_selectors
 from etcdtui.openshift import ovn, releases
 from etcdtui.procedures.engine.procedure import LocalWork, ManualTask, Reporter, Step, StepContext
 from etcdtui.procedures.restore.decision import RestoreDecision
@@ -44,6 +45,7 @@ class FakeOvnApi:
         }
         self.pods["control"] = self.make_pod(ovn.CONTROL_PLANE_APP, "masternode1", BEFORE)
         self.deleted: list[str] = []
+        self.sent_count = 0
 
     def make_pod(self, app: str, node: str, created: str) -> dict[str, Any]:
         meta = {"name": f"{app}-{node}", "uid": f"{node}{created}", "creationTimestamp": created}
@@ -58,7 +60,12 @@ class FakeOvnApi:
         assert path == ovn.NETWORK_PATH
         return {"status": {"networkType": self.network}}
 
-    def get_list(self, path: str) -> list[dict[str, Any]]:
+    def get_list(self, path: str, query: Any = ()) -> list[dict[str, Any]]:
+        items = [item for item in self._list_all(path) if matches_selectors(item, dict(query))]
+        self.sent_count += len(items)
+        return items
+
+    def _list_all(self, path: str) -> list[dict[str, Any]]:
         if path == ovn.PODS_PATH:
             return list(self.pods.values())
         label = {"node-role.kubernetes.io/master": ""}
@@ -197,3 +204,15 @@ def test_no_cleanup_is_chosen_for_another_network_type():
     choice = find_ovn_step(make_ovn_decision(), "network")
     verdict = choice.goal.check(make_context(FakeOvnApi("worker-0", network="OpenShiftSDN")))
     assert verdict.allowed and not verdict.facts and "OpenShiftSDN" in verdict.reason
+
+
+def test_wait_for_many_workers_polls_one_and_passes_only_when_all_are_restarted():
+    api = FakeOvnApi(*(f"worker-{number}" for number in range(10)))
+    check, context = find_ovn_step(make_ovn_decision(), "ovn workers").goal.check, make_context(api)
+    assert not check(context).allowed
+    api.sent_count = 0
+    assert "worker-9 and up to 9 more" in check(context).reason and api.sent_count == 2
+    for name in reversed(api.workers):
+        assert not check(context).allowed
+        api.pods[name] = api.make_pod(ovn.NODE_APP, name, AFTER)
+    assert check(context).allowed

@@ -6,6 +6,7 @@ from etcdtui.errors import AuthFailed, ClusterMismatch, ConfigError, Forbidden, 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.api_route import ApiRoute
 from etcdtui.openshift.api_objects import NODES_PATH
+from etcdtui.openshift.node_lists import MIN_NODES_TO_SELECT
 from etcdtui.openshift.permissions import make_permission
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
@@ -100,7 +101,7 @@ def _check_api_is_up(context: StepContext, decision: RestoreTargets) -> CheckRes
         )
         return CheckResult(False, f"kube-apiserver is not running on {host}{detail}.")
     try:
-        nodes = context.get_api_client().get_list(NODES_PATH)
+        nodes = context.get_api_client().get_list(NODES_PATH, (("limit", str(MIN_NODES_TO_SELECT)),))
     except Unreachable as error:
         return CheckResult(False, describe_address_fault(decision, context) or str(error))
     except (AuthFailed, ConfigError) as error:
@@ -108,8 +109,9 @@ def _check_api_is_up(context: StepContext, decision: RestoreTargets) -> CheckRes
         return CheckResult(False, message, {OBSTACLES_FACT: ["login"]})
     except Forbidden as error:
         return CheckResult(False, f"{error.message} {_PERMISSION_ADVICE}", {OBSTACLES_FACT: ["permission"]})
+    count = len(nodes) if len(nodes) < MIN_NODES_TO_SELECT else f"at least {len(nodes)}"
     return CheckResult(
-        True, f"The API is responding and lists {len(nodes)} nodes.", {API_SEEN_AT_FACT: context.now()}
+        True, f"The API is responding and lists {count} nodes.", {API_SEEN_AT_FACT: context.now()}
     )
 
 

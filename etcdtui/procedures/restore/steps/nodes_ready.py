@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from dataclasses import replace
 
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.openshift.csrs import CertificateRequest
 from etcdtui.openshift.node_lists import fetch_control_plane_nodes
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred
@@ -101,8 +103,7 @@ def _list_unready_nodes(decision: RestoreTargets, context: StepContext) -> list[
     return sorted(name for name in names if name not in nodes_by_name or not nodes_by_name[name].ready)
 
 
-def _describe_pending_requests(context: StepContext, approver: CsrApprover) -> str:
-    pending = approver.list_pending(context.get_api_client())
+def _describe_pending_requests(context: StepContext, pending: Sequence[CertificateRequest]) -> str:
     return "".join(f" {request.describe(context.now())}" for request in pending[:MAX_LISTED_REQUESTS])
 
 
@@ -111,7 +112,7 @@ def _make_ready_or_requesting_check(decision: RestoreTargets, approver: CsrAppro
     check_ready = _check_nodes_ready(decision, approver)
 
     def check(context: StepContext) -> CheckResult:
-        approvable = approver.list_approvable(context.get_api_client())
+        approvable = approver.poll_approvable(context)
         if approvable:
             return CheckResult(
                 True,
@@ -125,7 +126,8 @@ def _make_ready_or_requesting_check(decision: RestoreTargets, approver: CsrAppro
 @deferred
 def _check_nodes_ready(context: StepContext, decision: RestoreTargets, approver: CsrApprover) -> CheckResult:
     unready = _list_unready_nodes(decision, context)
-    pending_text = _describe_pending_requests(context, approver)
+    pending = approver.poll_pending(context) if unready else approver.list_pending(context.get_api_client())
+    pending_text = _describe_pending_requests(context, pending)
     if unready:
         return CheckResult(False, f"Not Ready: {join_with_and(unready)}.{pending_text}")
     names = sorted(node.node for node in (decision.recovery, *decision.reachable_others))

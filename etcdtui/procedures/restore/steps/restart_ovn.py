@@ -12,6 +12,7 @@ from functools import partial
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift import ovn
 from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, NODES_PATH, parse_nodes, parse_version
+from etcdtui.openshift.node_lists import MIN_NODES_TO_SELECT, fetch_by_name
 from etcdtui.openshift.permissions import OVN_RESTART_PERMISSIONS, make_permission
 from etcdtui.openshift.releases import OvnCleanup, get_ovn_cleanup
 from etcdtui.procedures.engine.api_writes import send_writes
@@ -203,6 +204,13 @@ def _make_node_restart_work(node: ControlPlaneNode) -> Work:
     return restart_ovn_on_node
 
 
+def _fetch_pods(context: StepContext, app: str, node: str = "") -> tuple[ovn.OvnPod, ...]:
+    query = [("labelSelector", f"app={app}")]
+    if node:
+        query.append(("fieldSelector", f"spec.nodeName={node}"))
+    return ovn.parse_pods(context.get_api_client().get_list(ovn.PODS_PATH, query), app)
+
+
 def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: frozenset[str]) -> CheckResult:
     """Delete the pods of ``app`` on ``nodes``, and wait until new ones are ready there.
 
@@ -211,8 +219,8 @@ def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: froz
     """
 
     def list_pods() -> tuple[ovn.OvnPod, ...]:
-        items = retry_while_unreachable(report, lambda: context.get_api_client().get_list(ovn.PODS_PATH))
-        return ovn.parse_pods(items, app)
+        node = min(nodes) if app == ovn.NODE_APP and len(nodes) == 1 else ""
+        return retry_while_unreachable(report, partial(_fetch_pods, context, app, node))
 
     nodes_text = f" on {join_with_and(sorted(nodes))}"
     old_pods = [pod for pod in list_pods() if pod.node in nodes or app == ovn.CONTROL_PLANE_APP]
@@ -238,30 +246,45 @@ def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: froz
 def _make_ovn_workers_step(decision: RestoreDecision) -> Step:
     recovery = decision.recovery
     command = ovn.format_worker_cleanup_command(recovery.node or recovery.host, recovery.layout)
+    check = check_workers_restarted(decision, [])
     return Step(
         key=WORKERS_STEP_KEY,
         title="Restart OVN-Kubernetes on worker nodes",
         explanation="etcdtui has no SSH access to these nodes. "
         f"Run the command where ssh can reach them and {recovery.host}.",
         action=ManualTask(argv=("sh", "-c", command)),
-        already_done=check_workers_restarted(decision),
-        goal=Goal(check_workers_restarted(decision), POD_READY_TIMEOUT),
+        already_done=check,
+        goal=Goal(check, POD_READY_TIMEOUT),
     )
 
 
+def _list_restarted_nodes(context: StepContext, decision: RestoreDecision, node: str = "") -> set[str]:
+    pods = _fetch_pods(context, ovn.NODE_APP, node)
+    return {pod.node for pod in pods if pod.ready and pod.created > decision.backup.taken}
+
+
 @deferred
-def check_workers_restarted(context: StepContext, decision: RestoreDecision) -> CheckResult:
+def check_workers_restarted(
+    context: StepContext, decision: RestoreDecision, awaited: list[str]
+) -> CheckResult:
     """Check that every worker node has a pod that was created after the restore.
 
-    In the restored cluster, all earlier pods are older than the backup.
+    In the restored cluster, all earlier pods are older than the backup. In a large cluster, ``awaited`` keeps
+    the remaining workers between calls, and the whole lists are read again only once the last one is done.
     """
+    if awaited and fetch_by_name(context.get_api_client().get_list, NODES_PATH, awaited[-1:]):
+        last = awaited[-1]
+        if last not in _list_restarted_nodes(context, decision, last):
+            others = f" and up to {len(awaited) - 1} more" if len(awaited) > 1 else ""
+            return CheckResult(
+                False, f"OVN-Kubernetes has not been restarted yet on {sanitize(last)}{others}."
+            )
     node_objects = context.get_api_client().get_list(NODES_PATH)
     control_plane_nodes = {node.name for node in parse_nodes(node_objects)}  # it skips worker nodes
     all_nodes = {str((item.get("metadata") or {}).get("name")) for item in node_objects}
     workers = all_nodes - control_plane_nodes
-    pods = ovn.parse_pods(context.get_api_client().get_list(ovn.PODS_PATH), ovn.NODE_APP)
-    restarted_nodes = {pod.node for pod in pods if pod.ready and pod.created > decision.backup.taken}
-    remaining_workers = sorted(workers - restarted_nodes)
+    remaining_workers = sorted(workers - _list_restarted_nodes(context, decision))
+    awaited[:] = remaining_workers if len(workers) >= MIN_NODES_TO_SELECT else ()
     if remaining_workers:
         return CheckResult(
             False,
