@@ -10,8 +10,11 @@ from etcdtui.procedures.engine.run_ids import format_name_timestamp
 from etcdtui.procedures.restore.undo import undo_plan
 from etcdtui.procedures.restore.undo.undo_decision import UndoParameters
 from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.remote import host_download
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.data import INSTALLATION, MemberData
+from tests.sim.host_scripts import stat_file
+from tests.sim.shell import SCRIPTS
 from tests.sim.sweeps import SEEDED_RELEASES
 from tests.sim.user import User
 from tests.support.bbolt_pages import PAGE_BYTES
@@ -229,7 +232,7 @@ def test_abandoned_undo_can_be_planned_again(simulate, step):
 
 @pytest.mark.parametrize("release", [pytest.param("4.19", marks=CI), pytest.param("4.16", marks=ALL)])
 @pytest.mark.parametrize("step", ["begin", f"aside {NODE_2}", f"data {NODE_1}", f"manifest etcd {NODE_3}"])
-def test_undo_of_an_earlier_version_is_not_resumed_and_a_new_one_works(simulate, release, step):
+def test_undo_of_an_earlier_version_is_not_resumed_and_a_new_one_works(simulate, release, step, monkeypatch):
     """Earlier versions moved the files back even after the script, and had no conditions."""
     cluster, etcdtui = simulate(RESTORED, release=release)
     restore = etcdtui.prepared.plan.decision
@@ -242,6 +245,12 @@ def test_undo_of_an_earlier_version_is_not_resumed_and_a_new_one_works(simulate,
     assert list_host_changes(cluster) == changes
     if finished.ending is Ending.STOPPED:
         abandon(etcdtui, old_undo)
+
+    def stat_slowly(shell, *args):
+        shell.sleep(6)  # old members that have quorum again write during the download
+        return stat_file(shell, *args)
+
+    monkeypatch.setitem(SCRIPTS, host_download._STAT_SCRIPT, stat_slowly)
     undo_until_etcd_runs(cluster, etcdtui)
 
 

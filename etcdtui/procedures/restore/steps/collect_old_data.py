@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shutil
 from collections.abc import Callable, Sequence
 from dataclasses import asdict, replace
 from functools import partial
@@ -13,18 +14,23 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.backups.host_files import PRE_RESTORE_PREFIX
 from etcdtui.model.backups.manifest import ManifestFile
 from etcdtui.model.backups.verification import SnapshotFacts
+from etcdtui.procedures.backup.forced_backup import build_forced_backup_script
+from etcdtui.procedures.backup.verify_on_host import list_backup_directory
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, pass_with_warnings
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import (
     COLLECTED_BACKUP_FACT,
     HOST_PATHS_FACT,
+    locate_local_backup,
 )
-from etcdtui.procedures.restore.decision import OldData, OldFile, RestoreDecision
+from etcdtui.procedures.restore.decision import ControlPlaneNode, OldData, OldFile, RestoreDecision
 from etcdtui.procedures.restore.revision_bump import MIN_REVISION_MARGIN
 from etcdtui.procedures.restore.steps import database_copies
+from etcdtui.procedures.restore.steps.safety_backup import BACKUP_TIMEOUT, REFRESH_TIMEOUT
 from etcdtui.procedures.restore.steps.save_resources import save_resources
 from etcdtui.procedures.restore.surveying.databases import (
     get_own_database_path,
@@ -93,9 +99,49 @@ def _collect_database(
 ) -> tuple[OldFile, ManifestFile, SnapshotFacts]:
     """Also return the file that was verified. etcd's check cannot open one that a member has locked."""
     may_be_open = file.path == get_own_database_path(context, file.host)
-    if may_be_open and database_copies.is_verified_in_place(decision, file):
+    if may_be_open and (node := _find_writing_member(context, decision, file.host)):
+        file = replace(file, path=_save_member_snapshot(context, report, decision, node))
+        target = locate_local_backup(decision, context) / decision.backup.snapshot.name
+        # An interrupted download was of another snapshot.
+        shutil.rmtree(database_copies.locate_download(target, download_name), ignore_errors=True)
+    elif may_be_open and database_copies.is_verified_in_place(decision, file):
         file = replace(file, path=database_copies.copy_member_database(context, report, decision))
     return file, *database_copies.collect_snapshot(context, report, decision, file, download_name)
+
+
+def _find_writing_member(
+    context: StepContext, decision: RestoreDecision, host: str
+) -> ControlPlaneNode | None:
+    """Old members that have a leader again write all the time, so their files cannot be copied."""
+    view = context.refresh_view(REFRESH_TIMEOUT)
+    urls = {
+        endpoint.url
+        for endpoint in view.endpoints
+        if (status := endpoint.status.get_if_fresh(view.now, endpoint.max_age)) and status.leader_id
+    }
+    nodes = (decision.recovery, *decision.reachable_others)
+    return next((node for node in nodes if node.host == host and node.client_url in urls), None)
+
+
+def _save_member_snapshot(
+    context: StepContext, report: Reporter, decision: RestoreDecision, node: ControlPlaneNode
+) -> str:
+    """Take a pre-restore backup of a running member, and return the path of its snapshot."""
+    runner, layout = context.runner(node.host), node.layout
+    directory = f"{layout.resolve(layout.backups)}/{PRE_RESTORE_PREFIX}{decision.stamp}-old-data"
+    report.log(f"etcd on {node.host} is writing to the old data. Saving a snapshot in {directory}")
+    report.check_before_change()
+    script = build_forced_backup_script(layout, directory, node.client_url)
+    argv = (*layout.sudo, "timeout", "-k", "10", str(BACKUP_TIMEOUT), *script)
+    result = runner.run(argv, timeout=BACKUP_TIMEOUT + 30)
+    backups = list_backup_directory(runner, layout.sudo, directory).backups if result.ok else ()
+    if not (names := [backup.snapshot.name for backup in backups if backup.snapshot]):
+        raise NotAllowed(
+            f"No snapshot of the old data could be saved on {node.host}: {result.reason}.",
+            "Nothing was stopped. Fix that and try again.",
+            code=Refusal.FILE_CHANGED,
+        )
+    return f"{directory}/{max(names)}"
 
 
 def _follow_move(context: StepContext, file: OldFile) -> OldFile:
