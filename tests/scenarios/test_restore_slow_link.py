@@ -146,7 +146,7 @@ def test_check_without_a_result_fails_the_step_and_can_be_repeated(outage, monke
 @CI
 @pytest.mark.parametrize(
     ("megabytes", "megabits", "is_on_host"),
-    [(200, 20, True), (2, 20, False), (200, 100, False), (2000, 1000, False), (8000, 100, True)],
+    [(700, 20, True), (500, 20, False), (200, 100, False), (2000, 1000, False), (8000, 100, True)],
 )
 def test_size_and_link_decide_where_the_data_is_verified(outage, megabytes, megabits, is_on_host):
     cluster, etcdtui = outage

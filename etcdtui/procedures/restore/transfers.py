@@ -15,8 +15,6 @@ from etcdtui.remote.runner import Runner
 from etcdtui.text import format_duration
 
 MAX_DOWNLOAD_SECONDS = 60.0  # during an outage
-SLOW_LINK_BYTES = 10**9  # a link is slow if a database of this size takes longer than that
-MAX_SLOW_LINK_DOWNLOAD_SECONDS = 2.0  # a few megabytes
 READ_BYTES_PER_SECOND = 200 << 20  # of a disk
 HOST_CHECK_PASSES = 4  # two digests, the structure, and the search for the cluster's ID
 OFFER_LABEL = "Full check"
@@ -43,7 +41,8 @@ class TransferPlanner:
             decision.was_down
             and decision.is_data_on_recovery_host
             and not self.verifies_fully
-            and _is_too_slow(runner, download_seconds)
+            # A link that could not be measured is no reason to verify less.
+            and (download_seconds or 0.0) > MAX_DOWNLOAD_SECONDS
         )
         return replace(decision, transfers=Transfers(download_seconds, upload_seconds, avoids_downloads))
 
@@ -61,13 +60,6 @@ def _locate_data(decision: RestoreDecision) -> tuple[str, str | Path]:
 
 def _get_own_database(decision: RestoreDecision) -> str:
     return get_database_path(decision.recovery.member_directory)
-
-
-def _is_too_slow(runner: Runner, download_seconds: float | None) -> bool:
-    """A link that could not be measured is no reason to verify less."""
-    if download_seconds is None or download_seconds <= MAX_SLOW_LINK_DOWNLOAD_SECONDS:
-        return False
-    return max(download_seconds, estimate_download(runner, SLOW_LINK_BYTES) or 0.0) > MAX_DOWNLOAD_SECONDS
 
 
 def estimate_reading_seconds(decision: RestoreDecision, passes: int = 1) -> float:

@@ -61,7 +61,7 @@ def measure_restores(directory: Path, quick: bool) -> Iterator[Result]:
         if not quick:
             with SlowLink(*FAST_LINK) as link:  # its bytes do not depend on the link
                 size = _restore("restore", lab, directory, link, RELEASE).measure("bytes") / MB
-            yield Result(f"{RELEASE} restores that backup", f"{size:.0f} MB", "", None)
+            yield Result(f"{RELEASE} restores a backup", f"{size:.0f} MB", "", None)
 
 
 def measure_large_database(directory: Path, quick: bool) -> Iterator[Result]:

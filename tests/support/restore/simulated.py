@@ -20,7 +20,7 @@ from tests.sim.user import User
 
 ALL_NODES = [NODE_1, NODE_2, NODE_3]
 BACKED_UP_KEYS, LATER_KEYS = {"/wanted/before"}, {"/wanted/after"}
-SLOW_LINK_SPEEDS = (16e3, 16e3)  # for ``link_speeds``; the simulated database has only 64 kB
+SLOW_LINK_SPEEDS = (800, 800)  # for ``link_speeds``; the simulated database has only 64 kB
 # The steps that change a host after ``lose_quorum``
 CHANGING_STEPS = [
     *(f"stop {pod} {NODE_2}" for pod in STATIC_PODS),

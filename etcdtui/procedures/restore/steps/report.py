@@ -28,10 +28,11 @@ from etcdtui.procedures.restore.steps.checks.larger_loss import describe_accepte
 from etcdtui.procedures.restore.steps.checks.stale_watches import assess_stale_watches, describe_current_loss
 from etcdtui.procedures.restore.steps.checks.verify_backup import list_accepted_risks
 from etcdtui.procedures.restore.steps.rollout import REFRESH_TIMEOUT
-from etcdtui.procedures.restore.transfers import MAX_SLOW_LINK_DOWNLOAD_SECONDS, estimate_reading_seconds
+from etcdtui.procedures.restore.transfers import estimate_reading_seconds
 from etcdtui.procedures.states import StepState
 from etcdtui.text import format_duration, format_number, join_with_and, sanitize
 
+MIN_STATED_DOWNLOAD_SECONDS = 2.0
 APPLICATION_OWNER_CHECKLIST = (
     "Databases and queues whose operators keep state in the API: does that state match their volumes?",
     "Volumes and claims created or deleted since the backup: is any storage orphaned or missing?",
@@ -69,7 +70,7 @@ def _make_new_backup_steps(procedure_id: str, decision: RestoreDecision) -> tupl
         stores=decision.stores,
     )
     prompt = "Take a backup now? Older ones are from before the restore."
-    if (seconds := decision.transfers.download_seconds or 0.0) > MAX_SLOW_LINK_DOWNLOAD_SECONDS:
+    if (seconds := decision.transfers.download_seconds or 0.0) > MIN_STATED_DOWNLOAD_SECONDS:
         prompt += f" Its download takes about {format_duration(seconds)}."
     steps = backup_steps.make_optional_backup_steps(
         procedure_id, decision.cluster, backup_decision, prompt, has_backup=None
