@@ -31,6 +31,8 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "colleague without SSH beside a declined run": "replace-machine,4.19,3,api,abandon,8461376,"
+    "backups=local,saved=none,leaves=declines,at=803,hours=72,returns=colleague,long-names",
     "spare node without a Machine after days": "replace-half-agent,4.16,3,ssh,undo,8451880,"
     "login=new-token,saved=none,faults=lasting,leaves=by-hand,at=118,hours=72,later=nospace,"
     "returns=colleague,any-fault",
@@ -256,7 +258,8 @@ def test_procedure_with_a_seeded_user_has_every_property(trials, seed):
 @pytest.mark.parametrize(
     "case",
     [
-        pytest.param(case, id=bug, marks=pytest.mark.tier(tier))
+        # A run that is left is followed by several more, which makes it slow.
+        pytest.param(case, id=bug, marks=pytest.mark.tier("all" if "leaves=" in case else tier))
         for tier, bugs in (("ci", FOUND_BUGS), ("all", SLOW_FOUND_BUGS))
         for bug, case in bugs.items()
     ],

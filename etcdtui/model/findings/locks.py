@@ -8,6 +8,7 @@ from etcdtui import text
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.lock import (
     LOCK_INACTIVE_SECONDS,
@@ -126,6 +127,8 @@ def make_run_step(run: SharedRun) -> NextStep:
         state = f"{_VERB_BY_STATE.get(lock.progress.state, 'was interrupted')}{position}"
         if lock.recovery_key is None:
             advice = f"Unless its owner continues, take it over ({resume})."
+            if all(host.access_method is not AccessMethod.SSH for host in view.hosts):
+                advice += " For that, connect with --ssh core@NODE."
     elif _is_answer_overdue(lock):
         state = f"has waited {text.format_duration(lock.state_age)} for its user{position}"
         advice = f"Continue it where it is running, or take it over ({resume})."

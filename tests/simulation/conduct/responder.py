@@ -160,7 +160,9 @@ class Responder:
         world, open_run = self._world, self._open_run
         was_alive = self._owner.is_run_alive
         self._owner.quit()
-        if was_alive and open_run.is_locking:
+        is_colleague = self._conduct.returns is Person.COLLEAGUE
+        needs_ssh = is_colleague and not (world.uses_ssh or self._has_got_run or open_run.is_routine)
+        if (was_alive or needs_ssh) and open_run.is_locking:
             if not world.uses_ssh:  # as the refusal of any other plan says, a takeover needs it
                 world.start_etcdtui()
             self._wait_until_stale()
