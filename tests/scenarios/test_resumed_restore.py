@@ -22,7 +22,7 @@ def summarize(etcdtui, run_id):
 
 def lose_restore_before_the_kubelet_restart(cluster, etcdtui):
     back_up(cluster, etcdtui)
-    plan = etcdtui.plan_restore()
+    plan = etcdtui.plan_restore(host=NODE_1)
     etcdtui.run(plan, User().kill_at(step_keys.START_RESTORE_POD, StepState.RUNNING))
     cluster.advance(LOCK_STALE_SECONDS + 10)
     return plan

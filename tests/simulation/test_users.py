@@ -6,7 +6,9 @@ from dataclasses import replace
 import pytest
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.procedures.engine.procedure import Goal
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
@@ -86,6 +88,8 @@ def test_run_that_stops_without_quorum_although_nothing_happened_is_reported(tri
         run = propose(world, RestoreRequest)
         stop = ("mv", "-n", "-T", "--", MANIFESTS["etcd"], "/root/etcd-pod.yaml")
         steps = [replace(make_command(*stop, host=name), key=name) for name in (NODE_1, NODE_2, NODE_3)]
+        pods_stopped = Goal(lambda _: CheckResult(world.cluster.state is None, "The quorum."))
+        steps[-1] = replace(steps[-1], goal=pods_stopped)
         steps.append(make_command("mv", "-n", "-T", "--", "/missing", "/root/missing"))
         run.procedure = replace_unchecked(run.procedure, steps=steps, conditions=(), describe_changes=None)
         with violates(Property.KEPT_QUORUM):

@@ -14,6 +14,7 @@ import pytest
 
 from etcdtui.errors import ConfigError, NotFound
 from etcdtui.etcd.snapshot.contents import LiveKey
+from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 from etcdtui.procedures.recover.plan import RecoverRequest
 from etcdtui.ui.backups import search
 from etcdtui.ui.backups.object_text import MAX_LINES, ObjectVersion, describe_difference, describe_object
@@ -24,6 +25,7 @@ from tests.support.backups.object_encoding import encode_value
 from tests.support.ui import fake_backups
 from tests.support.ui.driver import AppDriver, drive_app
 from tests.support.ui.fake_backups import NEW_STAMP, OLD_STAMP, FakeClusterWithKeys, FakeLiveKeys
+from tests.support.ui.fakes import FakeProcedures
 from tests.support.ui.frames import assert_frame
 from tests.support.waiting import WAIT_TIMEOUT
 
@@ -149,11 +151,12 @@ async def test_object_created_after_the_backup_is_read_from_the_cluster_and_cann
         assert "Recover…" not in driver.text and NEW_PASSWORD not in driver.text
 
 
-async def test_recover_command_without_a_local_backup_points_to_the_backups_pane() -> None:
-    async with drive_app() as driver:
+async def test_recover_command_without_a_local_backup_plans_its_fetch() -> None:
+    procedures = FakeProcedures()
+    async with drive_app(procedures=procedures) as driver:
         await driver.run_command("recover")
-        await driver.wait_for_screen("ErrorScreen")
-        assert ":backups" in driver.text
+        await driver.wait_for_screen("ProcedureScreen")
+        assert isinstance(procedures.requests[-1], FetchRequest) and procedures.started == []
 
 
 async def test_recovery_uses_the_backup_of_the_open_object_or_selected_search_result(

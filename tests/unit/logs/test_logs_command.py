@@ -261,7 +261,7 @@ def test_truncated_archive_gives_its_logs_and_a_notice(form, size, tmp_path, cap
 
 
 def test_zip_with_a_huge_list_of_files_is_refused(tmp_path, capsys, monkeypatch):
-    monkeypatch.setattr(archives, "MAX_ZIP_INDEX_BYTES", 1000)
+    monkeypatch.setattr("etcdtui.packing.archives.MAX_ZIP_INDEX_BYTES", 1000)
     with zipfile.ZipFile(tmp_path / "packed.zip", "w") as archive:
         for number in range(100):
             archive.writestr(f"{number}.yaml", "")

@@ -30,6 +30,17 @@ ACCEPTED_BLOCKED_MEMBER = "blocked_member"  # in ``Gate.accepts``
 
 
 def make_clear_nospace_step(decision: RestoreTargets) -> Step:
+    gate = Gate(
+        GateKind.CONFIRM,
+        prompt=f"Compact and defragment the restored database to clear {NOSPACE}?",
+        facts=(
+            ("Keys", "keep their current values"),
+            ("Down", "the only member answers no client meanwhile"),
+        ),
+        command="etcdctl compaction REVISION && etcdctl defrag && etcdctl alarm disarm",
+        action="Free space",
+        accepts={ACCEPTED_BLOCKED_MEMBER: decision.recovery.host},
+    )
     return Step(
         key="nospace",
         title=f"Clear {NOSPACE} if it has returned",
@@ -37,7 +48,8 @@ def make_clear_nospace_step(decision: RestoreTargets) -> Step:
         "and etcd does not respond while it is defragmented.",
         action=LocalWork(_clear_alarm(decision), outline="etcdctl compaction, defrag, alarm disarm"),
         host=decision.recovery.host,
-        make_gate=partial(_make_gate, decision),
+        gate=gate,
+        make_gate=partial(_make_gate, decision, gate),
         skip_if=_check_nothing_to_clear(decision),
         polls=PollScope.MEMBERS,
         cancel_note="The run stops when etcdctl has finished.",
@@ -47,19 +59,10 @@ def make_clear_nospace_step(decision: RestoreTargets) -> Step:
     )
 
 
-def _make_gate(decision: RestoreTargets, context: StepContext) -> Gate:
+def _make_gate(decision: RestoreTargets, gate: Gate, context: StepContext) -> Gate:
     if _check_nothing_to_clear(decision)(context).allowed:
         return Gate()
-    return Gate(
-        GateKind.CONFIRM,
-        prompt=f"Compact and defragment the restored database to clear {NOSPACE}?",
-        facts=(
-            ("Keys", "keep their current values"),
-            ("Down", "the only member answers no client meanwhile"),
-        ),
-        action="Free space",
-        accepts={ACCEPTED_BLOCKED_MEMBER: decision.recovery.host},
-    )
+    return gate
 
 
 def _make_client(context: StepContext, decision: RestoreTargets) -> EtcdctlClient:

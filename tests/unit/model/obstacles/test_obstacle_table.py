@@ -47,6 +47,7 @@ OTHER_PURPOSES = {
         "describe_quorum_after_removal",
         "describe_other_unhealthy_members",
         "_describe_members",
+        "format_reboot_answer",
     },
     "check a result": {"_check_cluster_healthy", "list_silent_sources", "list_expected_members"},
 }
