@@ -169,6 +169,8 @@ def try_request(world, request, advised=()):
     except EtcdTuiError as error:
         world.log(f"refused: {request.kind}: {error}")
         world.obstacles.append(f"{request.kind} is refused ({getattr(error, 'code', type(error).__name__)})")
+        if isinstance(request, UndoRequest) and getattr(error, "code", None) is Refusal.CLUSTER_RUNS:
+            _give_up_undo(world)
         step = error.next_step if isinstance(error, NotAllowed) else None
         if (
             step
@@ -240,6 +242,15 @@ def _treat_cluster(world):
         with suppress(EtcdError):
             by_hand.add_missing_members(world)
     return False
+
+
+def _give_up_undo(world):
+    """As its refusal says, abandon a restore that has kept its lock for the undo."""
+    operations = world.etcdtui.operations
+    for interruption in operations.list_interrupted_runs():
+        if interruption.should_undo:
+            operations.abandon(interruption, "It cannot be undone.")
+            world.log("abandoned: the restore that cannot be undone")
 
 
 def _try_undo(world):

@@ -31,6 +31,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "restore by hand before a planned undo": "undo-half-done,4.16,3,ssh,undo,8470295,login=none,"
+    "saved=none,faults=lasting,lagging,learner,slow-link,clock-drifts:3:0:planning:running:0,"
+    "members-return:0:456:decision:running:0,restored-by-hand:3:466:decision:running:0",
     "colleague without SSH beside a declined run": "replace-machine,4.19,3,api,abandon,8461376,"
     "backups=local,saved=none,leaves=declines,at=803,hours=72,returns=colleague,long-names",
     "spare node without a Machine after days": "replace-half-agent,4.16,3,ssh,undo,8451880,"

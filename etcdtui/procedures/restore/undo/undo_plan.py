@@ -11,8 +11,9 @@ from dataclasses import dataclass, replace
 from typing import ClassVar
 
 from etcdtui.errors import EtcdTuiError, NotAllowed
-from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.guidance.current_hints import format_cli_command, format_key
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.procedures.engine.conditions import select_steps
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
@@ -163,7 +164,8 @@ def _plan_undo(context: PlanContext, run: RunRecord, transfer_planner: TransferP
         raise NotAllowed(
             f"{run.cluster_label} has quorum, and the restored etcd never started. Moving the old files "
             "back now could cost quorum or newer data.",
-            "Abandon the restore, and repair or replace the members that are still down. "
+            f"Abandon the restore ({format_key(WriteKey.RESUME)}), which frees its lock, "
+            "and repair or replace the members that are still down. "
             f"To see what it moved, run: {format_cli_command('journal', run.id)}",
             code=Refusal.CLUSTER_RUNS,
         )
