@@ -1,4 +1,4 @@
-"""Remembers which kinds the API does not have, because each request through a host starts oc there."""
+"""Remembers which kinds the API does not have, because each request through a host starts a process."""
 
 from __future__ import annotations
 

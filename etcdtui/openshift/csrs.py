@@ -113,7 +113,7 @@ class CertificateRequest:
 class PendingRequests:
     items: tuple[Mapping[str, Any], ...] = ()
     is_sample: bool = False  # there may be others
-    is_list_long: bool = False  # with the decided ones
+    is_list_long: bool = False  # counting approved and denied requests too
 
 
 def parse_csr(document: Mapping[str, Any]) -> CertificateRequest | None:

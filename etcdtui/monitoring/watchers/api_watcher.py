@@ -37,7 +37,7 @@ if TYPE_CHECKING:
 
 FACTS_INTERVAL = 10.0  # seconds
 DISTANT_FACTS_INTERVAL = 27.0  # while etcd is healthy; just often enough for the parts to stay current
-# Through a host, each request starts oc there. After a failure, it is one request for each host.
+# Through a host, each request starts curl or oc. After a failure, it is one request for each host.
 HOST_FACTS_INTERVAL, HOST_RETRY_INTERVAL = 30.0, 10.0
 LOGIN_RETRY_INTERVAL = 5.0  # while a host stands in
 PROBE_TIMEOUT = 3.0  # seconds, unless the API is known to be slow; a busy server takes longer than one

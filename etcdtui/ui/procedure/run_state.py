@@ -143,7 +143,7 @@ class DisplayedRun:
 
     @property
     def reboot_answer(self) -> DisplayedStep | None:
-        """The step that has said whether a node can reboot, while the rest of the run goes on."""
+        """The completed check of whether a node can reboot, while the run continues."""
         for step in self.procedure.steps:
             record = self.records[step.key]
             if step.answers_reboot and self.is_running and record.has_run and record.state is StepState.DONE:
