@@ -31,6 +31,7 @@ TOPIC_GROUPS: Mapping[str, tuple[str, ...]] = {
         "safety",
         "openshift",
         "json",
+        "codes",
         "files",
         "performance",
         "architecture",

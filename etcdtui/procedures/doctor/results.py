@@ -7,6 +7,7 @@ from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 from enum import StrEnum
 
+from etcdtui.guidance.public_code import PublicCode
 from etcdtui.text import join_with_and
 
 
@@ -36,38 +37,38 @@ class DoctorState(StrEnum):
     UNCONFIGURED = "unconfigured"
 
 
-class DoctorCode(StrEnum):
+class DoctorCode(PublicCode):
     """What a check found. The codes for backups are the same as those of the findings."""
 
-    OK = "ok"
-    NOT_CONFIGURED = "not-configured"
-    NEEDS_WRITE = "needs-write"
-    NO_ANSWER = "no-answer"
-    BAD_CONFIGURATION = "bad-configuration"
-    UNREACHABLE = "unreachable"
-    CONNECTION_REFUSED = "connection-refused"
-    LOGIN_REFUSED = "login-refused"
-    PERMISSION_MISSING = "right-missing"
-    HOST_KEY_UNKNOWN = "host-key-unknown"
-    HOST_KEY_CHANGED = "host-key-changed"
-    SUDO_REFUSED = "sudo-refused"
-    SCRIPT_MISSING = "script-missing"
-    SCRIPT_UNKNOWN = "script-unknown"
-    HOST_UNFIT = "host-unfit"
-    DIRECTORY_UNTRUSTED = "folder-untrusted"
-    DIRECTORY_UNWRITABLE = "folder-unwritable"
-    DISK_FULL = "disk-full"
-    LOCATION_UNLISTED = "location-unlisted"
-    UPLOAD_MISSING = "upload-missing"
-    WRONG_KEY = "wrong-key"
-    BACKUP_MISSING = "backup-missing"
-    BACKUP_UNVERIFIED = "backup-unverified"
-    BACKUP_OLD = "backup-old"
-    BACKUP_AGE_UNKNOWN = "backup-age-unknown"
-    BACKUP_NOT_OFF_CLUSTER = "backup-not-off-cluster"
-    REHEARSAL_MISSING = "rehearsal-missing"
-    REHEARSAL_OLD = "rehearsal-old"
-    REHEARSAL_FAILED = "rehearsal-failed"
+    OK = "ok", "the check has passed"
+    NOT_CONFIGURED = "not-configured", "an optional part is not set up"
+    NEEDS_WRITE = "needs-write", "only a change could tell, and doctor makes none"
+    NO_ANSWER = "no-answer", "the check got no usable answer"
+    BAD_CONFIGURATION = "bad-configuration", "a setting or the kubeconfig cannot be used"
+    UNREACHABLE = "unreachable", "the host, the API or etcd's pod cannot be reached"
+    CONNECTION_REFUSED = "connection-refused", "the host refuses the SSH connection"
+    LOGIN_REFUSED = "login-refused", "the host or the API does not accept the login"
+    PERMISSION_MISSING = "right-missing", "the login lacks a permission that a procedure needs"
+    HOST_KEY_UNKNOWN = "host-key-unknown", "the host's SSH key is not trusted yet"
+    HOST_KEY_CHANGED = "host-key-changed", "the host's SSH key is not the trusted one"
+    SUDO_REFUSED = "sudo-refused", "commands cannot be run as root"
+    SCRIPT_MISSING = "script-missing", "one of OpenShift's scripts is missing"
+    SCRIPT_UNKNOWN = "script-unknown", "the restore script is not recognised"
+    HOST_UNFIT = "host-unfit", "a restore would fail on this host"
+    DIRECTORY_UNTRUSTED = "folder-untrusted", "the directory for jobs is not safe to use"
+    DIRECTORY_UNWRITABLE = "folder-unwritable", "a directory cannot be written"
+    DISK_FULL = "disk-full", "there is too little free space"
+    LOCATION_UNLISTED = "location-unlisted", "the backups in a store cannot be listed"
+    UPLOAD_MISSING = "upload-missing", "a store lacks a backup that it should have"
+    WRONG_KEY = "wrong-key", "the configured key does not decrypt the backups"
+    BACKUP_MISSING = "backup-missing", "no usable backup was found"
+    BACKUP_UNVERIFIED = "backup-unverified", "no usable backup has been verified"
+    BACKUP_OLD = "backup-old", "the last backup is too old, or from before a restore"
+    BACKUP_AGE_UNKNOWN = "backup-age-unknown", "the last backup is dated in the future"
+    BACKUP_NOT_OFF_CLUSTER = "backup-not-off-cluster", "no recent backup has a copy off the cluster"
+    REHEARSAL_MISSING = "rehearsal-missing", "no restore has been rehearsed"
+    REHEARSAL_OLD = "rehearsal-old", "the last rehearsal is too old"
+    REHEARSAL_FAILED = "rehearsal-failed", "the last rehearsal has failed"
 
 
 _STATE_BY_CODE = {

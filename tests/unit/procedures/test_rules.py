@@ -115,11 +115,6 @@ def test_every_refusal_outside_the_ui_and_lab_packages_has_an_error_code():
     assert refusals and [location for location, keywords in refusals.items() if "code" not in keywords] == []
 
 
-def test_manual_lists_every_refusal_code():
-    page = (PACKAGE / "manual" / "json.md").read_text("utf-8").partition("## Refusals")[2]
-    assert [code for code in Refusal if f"`{code}`" not in page and code is not Refusal.UNSPECIFIED] == []
-
-
 def test_plan_with_duplicate_step_keys_is_rejected():
     with pytest.raises(ValueError, match="share a key"):
         make_procedure(make_check_step(), make_check_step())

@@ -2,21 +2,20 @@
 
 from __future__ import annotations
 
-import re
-from importlib.resources import files
-
 import pytest
 
 from etcdtui.model.diagnosis.causes import Cause
-from etcdtui.model.findings.codes import FindingCode
+from tests.tools.codes_page import PAGE_PATH, SECTIONS, format_codes_page
 
 
-@pytest.mark.parametrize(("field", "codes"), [("code", FindingCode), ("cause", Cause)])
-def test_manual_lists_exactly_the_codes_that_exist(field, codes):
-    paragraphs = (files("etcdtui.manual") / "json.md").read_text().split("\n\n")
-    listing = next(paragraph for paragraph in paragraphs if paragraph.startswith(f"`{field}` is"))
-    documented = set(re.findall(r"`(.+?)`", listing)) - {field, "null"}
-    assert sorted(documented) == sorted(code.value for code in codes.__members__.values())
+@pytest.mark.parametrize("codes", SECTIONS)
+def test_every_code_has_its_own_value_and_a_meaning(codes):
+    assert len(codes) == len(codes.__members__)
+    assert [code for code in codes if not (isinstance(code.meaning, str) and code.meaning)] == []
+
+
+def test_page_of_codes_matches_their_tables():
+    assert PAGE_PATH.read_text("utf-8") == format_codes_page(), "Run: python -m tests.tools.codes_page"
 
 
 @pytest.mark.parametrize(

@@ -401,9 +401,7 @@ def test_same_failure_on_several_hosts_is_merged_and_escape_codes_are_removed():
     assert "\x1b" not in "".join(format_results("prod", merged, "abc"))
 
 
-def test_manual_lists_every_doctor_check_and_result_code():
-    listed = find_page("json").text.partition("## Doctor")[2].partition("\n## ")[0]
-    assert set(DoctorCode) <= set(re.findall(r"`([a-z-]+)`", listed))
+def test_manual_lists_every_doctor_check():
     assert re.findall(r"^\| `(\w+)`", find_page("doctor").text, re.MULTILINE) == list(Topic)
 
 
