@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.guidance.refusals import Refusal
 
@@ -23,7 +24,7 @@ class EtcdTuiError(Exception):
         self.hint = hint
 
     def __str__(self) -> str:
-        return f"{self.message} {self.hint}".strip()
+        return Advice(self.message, self.hint)
 
 
 class InternalError(EtcdTuiError):

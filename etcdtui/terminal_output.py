@@ -15,6 +15,9 @@ from contextlib import suppress
 from enum import Enum
 from typing import Self, TextIO
 
+from etcdtui.advice_text import ShellCommand, list_commands, list_parts
+from etcdtui.guidance.step_text import format_manual_command
+
 _LINE_PREFIX_PATTERN = re.compile(r" *(?:[^\w\s] |\w+ {2,})?")  # indentation, plus a symbol or a first column
 # A trailing command stays on one line so that it can be copied.
 _TRAILING_COMMAND_PATTERN = re.compile(
@@ -93,18 +96,35 @@ def apply_colours(line: str, stream: TextIO | None = None, *, laid_out: str | No
 
 
 def wrap_for_terminal(line: str, stream: TextIO | None = None, *, column: int = 0) -> str:
-    """Wrap a line at word boundaries and colour it if it goes to a terminal. Otherwise return it unchanged.
+    """Wrap a line at word boundaries and colour it if it goes to a terminal. Otherwise it is not wrapped.
 
     Continuation lines are aligned with the start of the text, or with ``column`` for the last column of a
-    table.
+    table. Each command that the line holds gets a line of its own, which is never wrapped.
     """
+    line = line if isinstance(line, ColouredText) else ColouredText(line)
+    prefix = _LINE_PREFIX_PATTERN.match(line)
+    text_column = column or line.text_column or (prefix.end() if prefix else 0)
+    if not list_commands(*(text for text, _ in line.spans)):
+        return _wrap_sentences(line, stream, text_column)
+    indent = " " * text_column
+    rows: list[str] = []
+    sentences = ColouredText()
+    for text, tone in line.spans:
+        for part in list_parts(text):
+            if not isinstance(part, ShellCommand):
+                sentences = ColouredText(sentences, (part, tone))
+                continue
+            command = ColouredText(indent or "  ", (format_manual_command(part, part.host), Tone.ACTION))
+            rows += [_wrap_sentences(sentences, stream, text_column), apply_colours(command, stream)]
+            sentences = ColouredText(indent)
+    rows.append(_wrap_sentences(sentences, stream, text_column))
+    return "\n".join(filter(str.strip, rows))
+
+
+def _wrap_sentences(line: ColouredText, stream: TextIO | None, text_column: int) -> str:
     width = shutil.get_terminal_size().columns
     if len(line) <= width or not is_terminal(sys.stdout if stream is None else stream):
         return apply_colours(line, stream)
-    if isinstance(line, ColouredText):
-        column = column or line.text_column
-    prefix = _LINE_PREFIX_PATTERN.match(line)
-    text_column = column or (prefix.end() if prefix else 0)
     indent = " " * min(text_column, max(0, width - MIN_TEXT_WIDTH))
     # The spaces of a trailing command become NUL characters for a moment, so that it is not broken up.
     protected = _TRAILING_COMMAND_PATTERN.sub(lambda command: command[0].replace(" ", "\0"), line)
@@ -165,12 +185,12 @@ def print_wrapped(message: str, stream: TextIO | None = None) -> None:
 
 def print_error(message: str) -> None:
     """Print a sanitized message about a failure to standard error."""
-    print_wrapped(ColouredText(("etcdtui:", Tone.BAD), f" {message}"), sys.stderr)
+    print_wrapped(ColouredText(("etcdtui:", Tone.BAD), " ", message), sys.stderr)
 
 
 def print_warning(message: str) -> None:
     """Print a sanitized message about a problem that does not end the command to standard error."""
-    print_wrapped(ColouredText(("etcdtui:", Tone.WARN), f" {message}"), sys.stderr)
+    print_wrapped(ColouredText(("etcdtui:", Tone.WARN), " ", message), sys.stderr)
 
 
 class StatusLine:

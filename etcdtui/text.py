@@ -11,7 +11,10 @@ import unicodedata
 from collections.abc import Sequence
 from functools import lru_cache
 
+from etcdtui.advice_text import Advice, ShellCommand
+
 MAX_TEXT_LENGTH = 400  # characters of untrusted text
+MAX_COMMAND_LENGTH = 20_000  # characters
 MAX_DAYS_WITH_HOURS = 9  # longer durations are shown in whole days
 
 
@@ -19,8 +22,13 @@ def sanitize(text: str, limit: int = MAX_TEXT_LENGTH) -> str:
     """Make untrusted text safe to print on one line of a terminal.
 
     Control characters are shown as ``\\x1b``, line breaks and tabs become spaces, invisible characters are
-    removed, and text longer than ``limit`` characters is shortened with an ellipsis.
+    removed, and text longer than ``limit`` characters is shortened with an ellipsis. Commands stay
+    separate values, and have a limit of their own.
     """
+    if isinstance(text, Advice):
+        return Advice(*(sanitize(part, limit) for part in text.parts))
+    if isinstance(text, ShellCommand):
+        return ShellCommand(sanitize(str(text), MAX_COMMAND_LENGTH), sanitize(text.host))
     if len(text) <= limit and text.isprintable():  # nearly all text, and every redraw has a lot of it
         return str(text)
     sanitized = text[: limit + 1]

@@ -2,12 +2,19 @@
 
 from __future__ import annotations
 
+from etcdtui.advice_text import list_commands
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 
 
 def format_manual_command(command: str, host: str) -> str:
     """The host is a comment, so that it may be copied with the command."""
     return f"$ {command}   # on {host}" if host else f"$ {command}"
+
+
+def commands_to_json(*texts: str) -> dict[str, object]:
+    """Return the JSON fields for the commands that the texts hold."""
+    commands = list_commands(*texts)
+    return {"command": commands[0] if commands else None, "commands": commands}
 
 
 def list_step_details(step: NextStep | None, shown_text: str) -> list[str]:

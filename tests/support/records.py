@@ -5,6 +5,7 @@ from pathlib import Path
 
 import msgspec
 
+from etcdtui.advice_text import encode_as_text
 from etcdtui.config.operator_process import OperatorProcess
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.registry import rebuild_procedure
@@ -14,7 +15,7 @@ RELEASED = Path(__file__).parents[1] / "data" / "released"
 
 def serialize_decision(decision):
     """Return a decision as the parameters of a journal header."""
-    return json.loads(json.dumps(msgspec.to_builtins(decision)))
+    return json.loads(json.dumps(msgspec.to_builtins(decision, enc_hook=encode_as_text)))
 
 
 def make_record(

@@ -38,14 +38,14 @@ def list_dependencies(imports: dict[str, set[str]], package: str) -> set[str]:
 
 @pytest.mark.parametrize("package", ["model", "etcd", "guidance", "errors", "redaction"])
 def test_model_and_parsers_import_only_the_standard_library(imports, package):
-    allowed = {f"etcdtui.{name}" for name in ("model", "etcd", "text", "errors", "guidance")}
+    allowed = {f"etcdtui.{name}" for name in ("model", "etcd", "text", "advice_text", "errors", "guidance")}
     allowed |= {"crc32c"} if package == "etcd" else set()  # etcd's hash of a snapshot
     allowed |= {"etcdtui.redaction"} if package == "etcd" else set()  # for the lines that it quotes from logs
     assert list_dependencies(imports, f"etcdtui.{package}") <= allowed
 
 
-def test_text_module_depends_only_on_humanize(imports):
-    assert list_dependencies(imports, "etcdtui.text") == {"humanize"}
+def test_text_module_needs_no_library_but_humanize(imports):
+    assert list_dependencies(imports, "etcdtui.text") == {"humanize", "etcdtui.advice_text"}
 
 
 def test_every_imported_package_is_declared_for_users(imports):

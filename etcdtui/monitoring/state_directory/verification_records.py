@@ -12,6 +12,7 @@ from contextlib import suppress
 from functools import lru_cache
 from pathlib import Path
 
+from etcdtui.advice_text import encode_as_text
 from etcdtui.config.user import get_state_directory
 from etcdtui.local_files import ensure_private_directory, translate_os_errors, write_file_atomically
 from etcdtui.model.backups.copy_readings import CopyReading
@@ -43,7 +44,7 @@ def save_record(reading: CopyReading) -> None:
     path = _get_record_path(reading.files)
     ensure_private_directory(path.parent)
     _remove_orphaned_records()
-    write_file_atomically(path, msgspec.json.encode(reading))
+    write_file_atomically(path, msgspec.json.encode(reading, enc_hook=encode_as_text))
 
 
 def remove_record(files: tuple[ListedFile, ...]) -> None:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 import msgspec
 
+from etcdtui.advice_text import encode_as_text
 from etcdtui.config.operator_process import OperatorProcess, get_current_process
 from etcdtui.openshift.host.lock_state import MAX_RECORD_BYTES
 from etcdtui.parallel import Value, call_for_each
@@ -47,7 +48,7 @@ def keep_finished_run(procedure: Procedure, cluster: ClusterAccess, history: Run
     run = FinishedRun(procedure.id, procedure.kind, procedure.title, who, started_at, cluster.now(), record)
     hosts = [host for host in _list_hosts(cluster) if host in history.locked_hosts]
     with suppress(UnicodeError):  # as in a file name
-        data = msgspec.json.encode(run)
+        data = msgspec.json.encode(run, enc_hook=encode_as_text)
         _run_on_hosts(cluster, hosts, "records/keep", (run.id, str(len(data)), str(MAX_KEPT_RUNS)), data)
 
 

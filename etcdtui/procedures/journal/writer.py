@@ -22,6 +22,7 @@ from typing import Any, Protocol
 import msgspec
 
 from etcdtui import __version__
+from etcdtui.advice_text import encode_as_text
 from etcdtui.config.operator_process import OperatorProcess, get_current_process
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import NotAllowed
@@ -139,7 +140,7 @@ class Journal:
                 writer.write(
                     now,
                     "header",
-                    **msgspec.to_builtins(procedure.make_header()),
+                    **msgspec.to_builtins(procedure.make_header(), enc_hook=encode_as_text),
                     **asdict(who),
                     version=__version__,
                 )

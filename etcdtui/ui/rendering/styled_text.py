@@ -20,6 +20,8 @@ from textual.color import Color, ColorParseError
 from textual.strip import Strip
 from textual.widget import Widget
 
+from etcdtui.advice_text import Advice, ShellCommand, list_commands, list_parts
+from etcdtui.ui.rendering.command_lines import break_command
 from etcdtui.ui.rendering.host_roots import are_host_roots_hidden, strip_host_roots
 
 
@@ -214,7 +216,46 @@ def to_strip(line: Line, width: int, styles: Palette, base: Style) -> Strip:
 
 
 def wrap_line(line: Line, width: int, indent: int = 0) -> list[Line]:
-    """Wrap at spaces to at most ``width`` cells; continuation lines are indented by ``indent``."""
+    """Wrap at spaces to at most ``width`` cells; continuation lines are indented by ``indent``.
+
+    Each command that the line holds starts a line of its own.
+    """
+    if not any(isinstance(text, Advice | ShellCommand) for text, _ in line):
+        return _wrap_sentences(line, width, indent)
+    lines: list[Line] = []
+    sentences: Line = ()
+    for text, role in line:
+        for part in list_parts(text):
+            if isinstance(part, ShellCommand):
+                lines += [*_wrap_sentences(sentences, width, indent), *wrap_command(part, width, indent)]
+                sentences = plain_line(" " * indent)
+            else:
+                sentences += ((part, role),)
+    lines += _wrap_sentences(sentences, width, indent)
+    return [row for row in lines if to_plain_text(row).strip()] or [()]
+
+
+def wrap_command(command: ShellCommand, width: int, indent: int) -> list[Line]:
+    """Render a command after a prompt. Its host is a comment, so that it may be copied with it."""
+    margin = " " * indent
+    lines: list[Line] = []
+    for text in break_command(strip_host_roots(str(command)), width - indent - 2):
+        prompt = "  " if lines else "$ "
+        lines += _wrap_sentences(((margin + prompt, Role.MUTED), (text, Role.STRONG)), width, indent + 2)
+    if not command.host or not lines:
+        return lines
+    note = f"# on {command.host}"
+    if measure_width(last := (*lines[-1], (f"   {note}", Role.MUTED))) <= width:
+        return [*lines[:-1], last]
+    return lines + _wrap_sentences(muted_line(f"{margin}  {note}"), width, indent + 2)
+
+
+def join_commands(paragraphs: Iterable[Paragraph]) -> str:
+    """Return the commands that the paragraphs hold, one on each line, for the clipboard."""
+    return "\n".join(list_commands(*(text for paragraph in paragraphs for text, _ in paragraph.line)))
+
+
+def _wrap_sentences(line: Line, width: int, indent: int) -> list[Line]:
     line = _shorten_paths(line)
     if measure_width(line) <= width:
         return [line]

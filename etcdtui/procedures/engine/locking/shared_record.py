@@ -12,6 +12,7 @@ from typing import Any
 import msgspec
 
 from etcdtui import __version__
+from etcdtui.advice_text import encode_as_text
 from etcdtui.model.cluster.lock import RunProgress, RunState
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.host.lock_state import MAX_RECORD_BYTES, format_progress
@@ -141,7 +142,7 @@ class RunPublisher:
 
     @cached_property
     def _parameters(self) -> dict[str, Any]:
-        return dict(redact_secrets(msgspec.to_builtins(self._procedure.decision)))
+        return dict(redact_secrets(msgspec.to_builtins(self._procedure.decision, enc_hook=encode_as_text)))
 
     def _pack_record(self, acting: str) -> bytes:
         procedure, (count, entries) = self._procedure, self._entries
@@ -161,7 +162,7 @@ class RunPublisher:
             self._history.predecessors,
         )
         try:
-            text = msgspec.json.encode(record)
+            text = msgspec.json.encode(record, enc_hook=encode_as_text)
         except UnicodeError:  # as in a file name; the run itself must go on
             return b""
         data = zlib.compress(text, 1)

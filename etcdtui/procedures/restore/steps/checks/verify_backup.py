@@ -9,6 +9,7 @@ from pathlib import Path
 
 import msgspec
 
+from etcdtui.advice_text import encode_as_text
 from etcdtui.errors import NotFound, UnexpectedOutput
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.guidance.check_result import CheckResult
@@ -210,9 +211,11 @@ def _compare_with_plan(
     )
     member_ids = [member.id for member in facts.members]
     step_facts = {
-        COLLECTED_BACKUP_FACT: msgspec.to_builtins(verified),
+        COLLECTED_BACKUP_FACT: msgspec.to_builtins(verified, enc_hook=encode_as_text),
         COUNTED_FACT: is_same_cluster(member_ids, decision.newest_member_ids) is not False,
-        _RISKS_FACT: msgspec.to_builtins(_list_risks(decision, cluster, origin, facts)),
+        _RISKS_FACT: msgspec.to_builtins(
+            _list_risks(decision, cluster, origin, facts), enc_hook=encode_as_text
+        ),
     }
     return CheckResult(True, verdict, step_facts)
 

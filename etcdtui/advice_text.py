@@ -1,0 +1,85 @@
+"""Text for people that holds its commands as separate values, so that no output has to search for them.
+
+Both classes are strings, so they fit every ``message``, ``hint`` and ``reason``. Their string value is the
+one-line form that logs and records store. An f-string keeps only that form, so combine them with ``Advice``.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Self
+
+
+class ShellCommand(str):
+    """A command that the user may run. ``host`` is where, unless that can be anywhere."""
+
+    host: str
+
+    def __new__(cls, text: str, host: str = "") -> Self:
+        command = super().__new__(cls, text)
+        command.host = host
+        return command
+
+
+class Advice(str):
+    """Sentences and commands in their order. Empty parts are left out, and sentences are joined by spaces."""
+
+    parts: tuple[str, ...]
+
+    def __new__(cls, *texts: str) -> Self:
+        parts: list[str] = []
+        for part in (part for text in texts for part in list_parts(text) if part):
+            if not parts or isinstance(part, ShellCommand) or isinstance(parts[-1], ShellCommand):
+                parts.append(part)
+            else:
+                parts[-1] += f" {part}"
+        advice = super().__new__(cls, " ".join(parts))
+        advice.parts = tuple(parts)
+        return advice
+
+
+def list_parts(text: str) -> tuple[str, ...]:
+    return text.parts if isinstance(text, Advice) else (text,)
+
+
+def list_commands(*texts: str) -> list[ShellCommand]:
+    """Return the commands that the texts hold, each once."""
+    parts = (part for text in texts for part in list_parts(text))
+    return list(dict.fromkeys(part for part in parts if part and isinstance(part, ShellCommand)))
+
+
+def attach_command(sentence: str, command: str, host: str = "") -> Advice:
+    """Return a sentence, which has no final punctuation yet, followed by its command if there is one."""
+    if not command:
+        return punctuate(sentence)
+    return Advice(punctuate(sentence, ":"), ShellCommand(command, host))
+
+
+def punctuate(text: str, mark: str = ".") -> Advice:
+    """Add the final punctuation, which a command never gets."""
+    *others, last = list_parts(text) or ("",)
+    return Advice(*others, last if isinstance(last, ShellCommand) else last.removesuffix(".") + mark)
+
+
+def change_sentences(text: str, change: Callable[[str], str]) -> Advice:
+    """Apply ``change`` to everything but the commands."""
+    return Advice(*(part if isinstance(part, ShellCommand) else change(part) for part in list_parts(text)))
+
+
+def fill_template(template: str, **values: str) -> Advice:
+    """Like ``str.format``, for both sentences and commands."""
+    return Advice(
+        *(
+            ShellCommand(part.format(**values), part.host)
+            if isinstance(part, ShellCommand)
+            else part.format(**values)
+            for part in list_parts(template)
+        )
+    )
+
+
+def encode_as_text(value: object) -> str:
+    """The ``enc_hook`` for msgspec, which rejects subclasses of ``str``."""
+    if isinstance(value, Advice | ShellCommand):
+        return str(value)
+    raise TypeError(f"{type(value).__name__} cannot be stored")
