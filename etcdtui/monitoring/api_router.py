@@ -1,4 +1,11 @@
-"""Chooses for each request to the API between the user's login and the oc of a host."""
+"""Chooses for each request to the API between the user's login and the oc of a host.
+
+A 403 counts until the same request is allowed or etcdtui ends, even if the login expires meanwhile. One for a
+quota or a terminating namespace does not count, nor does one for exec, a debug pod or the audit log.
+
+A host must have the cluster ID that the API or etcd reported. Before the first answer, its address for the
+API must also be the api. name in the user's kubeconfig, if there is one.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,9 @@
 """How long a command waits for the sources of a cluster that it has just opened.
 
 A source that is merely late is waited for within a limit. After that, the view says that it was not read.
+
+doctor and a restore wait for the whole ConnectTimeout of every host whose last login has not failed, and
+other commands until etcd can be queried. status --timeout keeps its own limit.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Profiles all members at once, each from its own host. Any part that fails is left out of the profile.
 
 The parts record each measurement as they make it, so the profile has what was measured by its deadline.
+
+From 10 writes per second, it watches all keys for at most 1.5 seconds, 300 writes or 8 MiB. The values pass
+through memory, but only their size is kept. It reads at most 5,000 lines of etcd's log.
 """
 
 from __future__ import annotations

@@ -2,6 +2,9 @@
 
 An approval admits a machine to the cluster, so everything must match: signer, requestor, name, usages and
 addresses. Requests that do not match are reported and left to the user and ``oc``.
+
+The server's table shows which requests are pending. The oc of a host cannot ask for a table. Then, or if over
+10 requests are pending, only the first 100 are read, unless the rules need all of them.
 """
 
 from __future__ import annotations

@@ -1,4 +1,8 @@
-"""Compresses what a command on a host prints or reads, with a compressor that the host chooses."""
+"""Compresses what a command on a host prints or reads, with a compressor that the host chooses.
+
+Offsets and digests are those of the plain file, so a transfer can resume with another compressor or with
+none.
+"""
 
 from __future__ import annotations
 

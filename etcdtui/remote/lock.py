@@ -2,6 +2,10 @@
 
 A lock belongs to a run, identified by its id, so a run that is resumed in another process recognises its own
 lock.
+
+Beside it, lock.run has the run's decision and progress, without credentials and in at most 260 KiB, and is
+removed with the lock. A takeover leaves lock.lost.ID, which keeps the first machine out. On a full disk, an
+existing lock is confirmed or overwritten in place, but has no lock.run, and a finished run leaves no record.
 """
 
 from __future__ import annotations

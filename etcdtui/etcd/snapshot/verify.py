@@ -4,6 +4,9 @@ A snapshot is a bbolt database as of one read transaction, followed by its SHA-2
 ``snapshot status`` up to etcd 3.7 checks only the structure: it accepts files with flipped bits or
 without the digest. ``snapshot restore`` checks only the digest. Here both are checked, in at most two
 passes and with little memory for any file size.
+
+A copy of a database file has no digest, so its result is unknown, whereas a snapshot that has lost its digest
+fails. In doubt, a file named *.db or snapshot* counts as a snapshot.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Judges a host's disk, clock and certificates. These problems can exist beside any other."""
+"""Judges a host's disk, clock and certificates. These problems can exist beside any other.
+
+A host needs no time server if it uses PTP or chrony's local directive.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Rules about the hosts of a restore. A fault that shows only after the stop would prolong the outage."""
+"""Rules about the hosts of a restore. A fault that shows only after the stop would prolong the outage.
+
+A fault that keeps pods from stopping refuses the plan on any host. One with which no etcd runs refuses the
+recovery host, and needs a phrase on the others. On a host without a member, only the runtime is checked.
+"""
 
 from __future__ import annotations
 

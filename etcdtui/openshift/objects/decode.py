@@ -1,4 +1,7 @@
-"""Decodes a stored value into the object that the API server would print. No I/O."""
+"""Decodes a stored value into the object that the API server would print. No I/O.
+
+It reads no CBOR, and adds none of the API server's defaults.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Turns an object into a manifest, without the fields that the server sets or its secrets. No I/O."""
+"""Turns an object into a manifest, without the fields that the server sets or its secrets. No I/O.
+
+The API may accept a masked template, but not the objects that are made from it.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Prune old backups on hosts, on this machine and in stores. They are listed before they are removed."""
+"""Prune old backups on hosts, on this machine and in stores. They are listed before they are removed.
+
+During a long removal, it checks every few seconds whether the rules still keep the same backups.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Check the last verified backup and the last rehearsed backup. This module does no I/O."""
+"""Check the last verified backup and the last rehearsed backup. This module does no I/O.
+
+A rehearsal is recorded in the manifest of its backup, so that record is pruned with the backup.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
 """Check one host: SSH, sudo, OpenShift's scripts, the job directory, and disk space for a backup.
 
 The checks stop at a failure that the later ones would only repeat.
+
+cluster-restore.sh is recognised by its commands. cluster-backup.sh only has to be executable.
 """
 
 from __future__ import annotations

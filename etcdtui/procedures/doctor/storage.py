@@ -1,4 +1,7 @@
-"""Check where backups and the journal are stored: local directories, stores, and their encryption keys."""
+"""Check where backups and the journal are stored: local directories, stores, and their encryption keys.
+
+A server that only accepts HTTP PUT fails the check, because its files cannot be listed.
+"""
 
 from __future__ import annotations
 

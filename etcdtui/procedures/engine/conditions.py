@@ -1,4 +1,8 @@
-"""Helpers for declaring a procedure's conditions, and the three states that a check can report."""
+"""Helpers for declaring a procedure's conditions, and the three states that a check can report.
+
+A procedure leaves out only the conditions that it has ended itself, such as the cause that it has repaired.
+Only another run's lock may keep the quorum guard from being turned on.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
 """Records which parts of the API a check reads, so that a wait polls only those.
 
 Nothing is declared, because checks read most parts through the assessment, whose rules change.
+
+The checks before a change never get such a partial poll.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""Decides which missing objects a controller or OLM creates, so that a recovery does not."""
+"""Decides which missing objects a controller or OLM creates, so that a recovery does not.
+
+If an owner was never deleted, what it no longer creates is skipped.
+"""
 
 from __future__ import annotations
 

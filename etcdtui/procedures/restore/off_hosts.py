@@ -1,4 +1,8 @@
-"""Looks for signs of life on the hosts that a restore takes to be powered off."""
+"""Looks for signs of life on the hosts that a restore takes to be powered off.
+
+A host is not off if its SSH port accepts or refuses a connection. A refusal by a jump host or a tunnel proves
+nothing.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,10 @@
 
 A script that raises it on request starts a pod that passes two extra flags to etcd. An etcd without those
 flags would never start.
+
+From OpenShift 4.18, the scripts add 1.2 times maxRaftIndex in revision.json, or 0.2 times in a quorum
+restore, so etcdtui sets that number once etcd has stopped. On 4.12 to 4.17, they add a billion on request. If
+that is too little, and before 4.12, the host's etcdutl raises the revision in a copy of the snapshot.
 """
 
 from __future__ import annotations

@@ -1,6 +1,9 @@
 """Adapt another machine's decision to this one.
 
 It keeps what was chosen. Whatever names a program, a local file or a store comes from this machine instead.
+
+A restore then fetches its backup from a host, a replacement asks if only the first machine had a fresh one,
+and uploads to unknown stores are left out.
 """
 
 from __future__ import annotations

@@ -1,4 +1,10 @@
-"""When restarts of etcd count as a loop, and which members must be probed to find out."""
+"""When restarts of etcd count as a loop, and which members must be probed to find out.
+
+Whatever the exit code, a loop takes 3 restarts of the pod and a last run of under 2 minutes, and ends once
+etcd has run twice as long. If the kubelet's journal blames a probe for two of them, runs of up to 15 minutes
+count, and the warning lasts at least 5 minutes. The journal is read only on the host. Rollouts and reboots do
+not count.
+"""
 
 from __future__ import annotations
 

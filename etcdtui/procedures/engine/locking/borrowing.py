@@ -1,4 +1,8 @@
-"""Decides when a repair may borrow the lock of a waiting restore or replacement, and when it loses it."""
+"""Decides when a repair may borrow the lock of a waiting restore or replacement, and when it loses it.
+
+The repair replaces the lock, and puts it back at its end. So does whoever meets a borrowed lock that has been
+silent or unanswered for five minutes.
+"""
 
 from __future__ import annotations
 

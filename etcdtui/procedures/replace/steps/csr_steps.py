@@ -1,4 +1,7 @@
-"""Approves the certificate requests of the new host. Other requests are left alone."""
+"""Approves the certificate requests of the new host. Other requests are left alone.
+
+The serving certificate of a host whose client certificate the user approved needs no question.
+"""
 
 from __future__ import annotations
 

@@ -3,6 +3,9 @@
 After an installer has run, the operator takes any ready pod with the target's label for the new one, and goes
 on to the next node. The restore pod has the label of the host's last installation, and a restored operator
 uses those numbers again. If they meet, it restarts a second member while the first is still stopping.
+
+Until the pod is replaced, the operator may report it as a missing static pod. The API servers' operators also
+reuse their numbers, so from OpenShift 4.18 their first rollouts can overlap and briefly interrupt the API.
 """
 
 from __future__ import annotations

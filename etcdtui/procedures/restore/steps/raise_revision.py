@@ -2,6 +2,10 @@
 
 Only then are old watches ended, so that clients list again. OpenShift's scripts add an amount to the revision
 of the restored data, which falls short if an earlier restore has raised it since.
+
+The highest revision is looked for in the hosts' databases, the API servers' caches, the backups and the
+journal. The margin above it covers the writes of hosts that are off, but not a restore that only they and no
+reachable API server have seen.
 """
 
 from __future__ import annotations

@@ -1,4 +1,7 @@
-"""The steps on the recovery host: verify and copy the backup, copy the current data, run the script."""
+"""The steps on the recovery host: verify and copy the backup, copy the current data, run the script.
+
+Current data that cannot be read is renamed instead of copied. Such a host is the last choice for a restore.
+"""
 
 from __future__ import annotations
 

@@ -4,6 +4,9 @@ The operator's installer writes etcd's manifest regardless of what is there. It 
 that was just stopped, or replace the restore pod.
 
 A rollout itself causes elections and brief outages of the API, so neither shows that it is over.
+
+Once a rollout was seen, only a new answer from the API or a lasting loss of quorum ends the wait. If the user
+skips a stuck rollout, later steps still wait for a running installer.
 """
 
 from __future__ import annotations

@@ -3,6 +3,8 @@
 It uses the host's own script, or etcdctl while a restore pod runs. Neither needs quorum. If no backup is
 possible, the restore continues, because the data itself is kept on every host. If a planned backup has to be
 skipped, the user confirms that.
+
+OpenShift's script fails beside a restore pod, which is why etcdctl stands in.
 """
 
 from __future__ import annotations

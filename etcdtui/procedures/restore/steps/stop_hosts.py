@@ -2,6 +2,8 @@
 
 All manifests are moved before any container is stopped. OpenShift's scripts need no order among the pods, and
 skip a manifest that is gone. They only require that all have stopped before any data is moved.
+
+OpenShift's disable-etcd.sh is not used, because it waits for one host at a time.
 """
 
 from __future__ import annotations

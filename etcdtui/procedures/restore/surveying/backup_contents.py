@@ -1,4 +1,8 @@
-"""Reads the revision and the cluster of the newest unverified backups, a few pages each and in place."""
+"""Reads the revision and the cluster of the newest unverified backups, a few pages each and in place.
+
+This only serves the choice. What the user confirms comes from the run's verification, which also counts the
+loss for older and encrypted backups.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Reads the etcd databases on a host for the list of all data: the member's own, and those moved aside."""
+"""Reads the etcd databases on a host for the list of all data: the member's own, and those moved aside.
+
+A database is as old as the last Lease in it, whatever the time of its file. While no member answers, the
+OpenShift cluster ID in it decides where it belongs, not a saved member list.
+"""
 
 from __future__ import annotations
 
