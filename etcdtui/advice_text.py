@@ -7,6 +7,7 @@ one-line form that logs and records store. An f-string keeps only that form, so 
 from __future__ import annotations
 
 from collections.abc import Callable
+from itertools import pairwise
 from typing import Self
 
 
@@ -33,9 +34,18 @@ class Advice(str):
                 parts.append(part)
             else:
                 parts[-1] += f" {part}"
-        advice = super().__new__(cls, " ".join(parts))
+        advice = super().__new__(cls, _join_on_one_line(parts))
         advice.parts = tuple(parts)
         return advice
+
+
+def _join_on_one_line(parts: list[str]) -> str:
+    line = parts[0] if parts else ""
+    for previous, part in pairwise(parts):
+        if isinstance(previous, ShellCommand):
+            line += "." if part[0].isupper() else ","
+        line += f" {part}"
+    return line
 
 
 def list_parts(text: str) -> tuple[str, ...]:
@@ -64,6 +74,19 @@ def punctuate(text: str, mark: str = ".") -> Advice:
 def change_sentences(text: str, change: Callable[[str], str]) -> Advice:
     """Apply ``change`` to everything but the commands."""
     return Advice(*(part if isinstance(part, ShellCommand) else change(part) for part in list_parts(text)))
+
+
+def lower_first(text: str) -> Advice:
+    return _change_first_letter(text, str.lower)
+
+
+def upper_first(text: str) -> Advice:
+    return _change_first_letter(text, str.upper)
+
+
+def _change_first_letter(text: str, change: Callable[[str], str]) -> Advice:
+    first, *others = list_parts(text) or ("",)
+    return Advice(change_sentences(first, lambda sentence: change(sentence[:1]) + sentence[1:]), *others)
 
 
 def fill_template(template: str, **values: str) -> Advice:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from etcdtui.advice_text import Advice
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.guidance.refusals import Refusal
 
@@ -54,7 +54,7 @@ def suggest_installing_extra(name: str) -> str:
 
     It does not say "pip install", which would miss etcdtui's environment under pipx or uv.
     """
-    return f"Install etcdtui with the [{name}] extra (see etcdtui help install)."
+    return Advice(f"Install etcdtui with the [{name}] extra. See", ShellCommand("etcdtui help install"))
 
 
 class Unreachable(EtcdTuiError):
@@ -204,7 +204,7 @@ class NotAllowed(EtcdTuiError):
         next_step: NextStep | None = None,
     ) -> None:
         if not hint and next_step:
-            hint = next_step.message
+            hint = next_step.instruction
         super().__init__(message, hint)
         self.code = code
         self.next_step = next_step

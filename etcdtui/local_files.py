@@ -18,6 +18,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import Cancelled, EtcdTuiError, NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.text import format_size
@@ -259,7 +260,7 @@ def ensure_private_directory(directory: Path) -> None:
         raise NotAllowed(
             f"{directory} is accessible to others (mode {mode:o}), "
             "but a backup contains all of the cluster's secrets.",
-            f"Choose another directory, or run: chmod 700 {directory}",
+            Advice("Choose another directory, or run:", ShellCommand(f"chmod 700 {directory}")),
             code=Refusal.UNSAFE_FILE,
         )
 

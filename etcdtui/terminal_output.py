@@ -19,10 +19,6 @@ from etcdtui.advice_text import ShellCommand, list_commands, list_parts
 from etcdtui.guidance.step_text import format_manual_command
 
 _LINE_PREFIX_PATTERN = re.compile(r" *(?:[^\w\s] |\w+ {2,})?")  # indentation, plus a symbol or a first column
-# A trailing command stays on one line so that it can be copied.
-_TRAILING_COMMAND_PATTERN = re.compile(
-    r"(?<=: )etcdtui(?: --\w+ (?:'[^']*'|\S+))*(?: (?:'[^']*'|[\w.:/-]+)){1,4}$|(?<=  )\$ .*"
-)
 PROGRESS_BAR_WIDTH = 16  # columns
 MIN_WRAP_WIDTH = 40  # columns
 MIN_TEXT_WIDTH = 20  # columns that the indentation of a continuation line must leave free
@@ -126,16 +122,14 @@ def _wrap_sentences(line: ColouredText, stream: TextIO | None, text_column: int)
     if len(line) <= width or not is_terminal(sys.stdout if stream is None else stream):
         return apply_colours(line, stream)
     indent = " " * min(text_column, max(0, width - MIN_TEXT_WIDTH))
-    # The spaces of a trailing command become NUL characters for a moment, so that it is not broken up.
-    protected = _TRAILING_COMMAND_PATTERN.sub(lambda command: command[0].replace(" ", "\0"), line)
     wrapped = textwrap.fill(
-        protected,
+        line,
         max(width, MIN_WRAP_WIDTH),
         subsequent_indent=indent,
         break_long_words=False,
         break_on_hyphens=False,
     )
-    return apply_colours(line, stream, laid_out=wrapped.replace("\0", " "))
+    return apply_colours(line, stream, laid_out=wrapped)
 
 
 def truncate_to_terminal(line: str, reserved_columns: int = 0) -> str:

@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from urllib.parse import urlsplit
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.cli.cluster import make_cluster, read_configured_clusters
 from etcdtui.config.cluster_names import KubeconfigServer, derive_cluster_name
 from etcdtui.config.clusters import ClusterConfig
@@ -101,7 +102,7 @@ class Contexts:
         def configure_context(name: str) -> ClusterConfig:
             if not servers[name].host:
                 message = f"The context {sanitize(name, 80)} has no server."
-                raise ConfigError(message, "Log in again with oc login.")
+                raise ConfigError(message, Advice("Log in again:", ShellCommand("oc login")))
             config = select_listed_context(self._kubeconfig, name, configured)
             return replace(config, read_only=True) if problem else config
 

@@ -12,6 +12,7 @@ from contextlib import contextmanager, suppress
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import load_cluster_config, make_cluster, require_valid_kubeconfig_flags
 from etcdtui.cli.options import EXIT_INTERNAL_ERROR
 from etcdtui.cli.saved_files import has_terminal, load_saved_files
@@ -44,12 +45,21 @@ def _suspend_garbage_collection() -> Iterator[None]:
 def run_dashboard(options: argparse.Namespace) -> int:
     """Open the dashboard, which is what ``etcdtui`` does without a command."""
     if "saved_paths" in options:
-        _require_terminal(f"In a script, use {format_cli_command('status --from PATH')}", options.saved_paths)
+        _require_terminal(
+            Advice("In a script, use", format_cli_command("status --from PATH")), options.saved_paths
+        )
     if saved := load_saved_files(options, needs_keys=True):
         return _show_saved_cluster(saved, mouse=not options.no_mouse)
     config = load_cluster_config(options)
     require_valid_kubeconfig_flags(options, config)
-    _require_terminal(f"In a script, use {format_cli_command('status')} or {format_cli_command('journal')}")
+    _require_terminal(
+        Advice(
+            "In a script, use",
+            format_cli_command("status"),
+            "For past runs, use",
+            format_cli_command("journal"),
+        )
+    )
     return _run_with_context_switching(options, config)
 
 

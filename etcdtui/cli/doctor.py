@@ -11,6 +11,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
+from etcdtui.advice_text import list_commands
 from etcdtui.cli.cluster import load_cluster_config, make_cluster, require_valid_kubeconfig_flags
 from etcdtui.cli.name_fields import names_to_json
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, list_cluster_options
@@ -107,7 +108,7 @@ def format_results(cluster: str, results: Sequence[DoctorResult], hosts: Collect
         if hidden_count > 0:
             notes.append(f"and {hidden_count} more: see --json")
         notes.append(result.remedy)
-        yield from (wrap_for_terminal(_INDENT + sanitize(note)) for note in notes if note)
+        yield from (wrap_for_terminal(ColouredText(_INDENT, sanitize(note))) for note in notes if note)
         for command in result.commands:
             yield apply_colours(
                 ColouredText((f"{_INDENT}  {sanitize(shlex.join(command), 4000)}", Tone.ACTION))
@@ -133,4 +134,5 @@ def _result_to_json(result: DoctorResult) -> dict[str, Any]:
         "details": result.details,
         "cure": result.remedy or None,
         "commands": [shlex.join(command) for command in result.commands],
+        "command": next(iter(list_commands(result.remedy)), None),
     }

@@ -14,6 +14,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Final
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.backup.automatic_fetch import fetch_if_missing
 from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_path
 from etcdtui.cli.backup.verify import show_progress
@@ -93,7 +94,7 @@ def _run_extract_command(options: argparse.Namespace) -> int:
             except NotAllowed as error:
                 if error.code is not Refusal.DATA_MISSING:
                     raise
-                print_error(sanitize(f"{error.message} {_suggest_listing(options.backup)}", 2000))
+                print_error(sanitize(Advice(error.message, _suggest_listing(options.backup)), 2000))
                 return EXIT_INCOMPLETE
             if options.file:
                 _write_file(extraction, options.file)
@@ -202,7 +203,7 @@ def _describe_written_objects(done: int, total: int) -> str:
 
 
 def _suggest_listing(backup: str) -> str:
-    return f"To list its kinds and namespaces, run: {format_cli_command('verify --contents', backup)}"
+    return Advice("To list its kinds and namespaces, run:", format_cli_command("verify --contents", backup))
 
 
 def _list_notes(report: ExtractionReport, options: argparse.Namespace) -> Iterator[str]:
@@ -210,7 +211,7 @@ def _list_notes(report: ExtractionReport, options: argparse.Namespace) -> Iterat
     if not report.selected_count:
         in_namespace = f" in the namespace {options.namespace}" if options.namespace else ""
         wanted = options.what or "object"
-        yield f"This backup has no {wanted}{in_namespace}. {_suggest_listing(options.backup)}"
+        yield Advice(f"This backup has no {wanted}{in_namespace}.", _suggest_listing(options.backup))
     if report.document_count and options.file:
         yield f"Wrote {format_large_count(report.document_count, 'object')} to {options.file}."
     if report.unselected_kinds:

@@ -16,6 +16,7 @@ from importlib import import_module
 from itertools import groupby
 
 from etcdtui import __version__
+from etcdtui.advice_text import Advice
 from etcdtui.cli import dashboard
 from etcdtui.cli.options import (
     EXIT_ERROR,
@@ -125,7 +126,7 @@ def _run_command(options: argparse.Namespace, args: Sequence[str], cleanup: Exit
     except EtcdTuiError as error:
         log.info("%s", error.message, exc_info=True)
         log_hint = suggest_log_file() if isinstance(error, Unreachable | AuthFailed | TlsFailed) else ""
-        print_error(f"{sanitize(str(error), 4000)} {log_hint}".rstrip())
+        print_error(Advice(sanitize(str(error), 4000), log_hint))
         return EXIT_USAGE if isinstance(error, ConfigError) else options.error_exit_code
     except KeyboardInterrupt:
         return EXIT_INTERRUPTED

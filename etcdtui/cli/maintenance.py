@@ -7,6 +7,7 @@ import json
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import load_cluster_config, print_probe_error, require_usable_kubeconfig
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import (
@@ -17,6 +18,7 @@ from etcdtui.cli.session import (
     open_cluster,
 )
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.step_text import commands_to_json
 from etcdtui.model.sources.wait_limits import (
     DIAGNOSIS_TIMEOUT,
 )
@@ -82,13 +84,29 @@ def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int
 def _verdict_to_json(verdict: MaintenanceVerdict) -> dict[str, Any]:
     reasons: list[dict[str, Any]] = [
         *(
-            {"weight": "no", "sentence": blocker.message, "code": blocker.code}
+            {
+                "weight": "no",
+                "sentence": blocker.message,
+                "code": blocker.code,
+                **commands_to_json(blocker.hint),
+            }
             for blocker in verdict.blockers
         ),
-        *({"weight": "warning", "sentence": warning.message, "code": None} for warning in verdict.warnings),
-        *({"weight": "ok", "sentence": sentence, "code": None} for sentence in verdict.passed_checks),
+        *(
+            {"weight": "warning", "sentence": warning.message, "code": None, **commands_to_json(warning.hint)}
+            for warning in verdict.warnings
+        ),
+        *(
+            {"weight": "ok", "sentence": sentence, "code": None, **commands_to_json()}
+            for sentence in verdict.passed_checks
+        ),
     ]
-    return {"allowed": verdict.allowed, "sentence": verdict.message, "reasons": reasons}
+    return {
+        "allowed": verdict.allowed,
+        "sentence": verdict.message,
+        **commands_to_json(verdict.message),
+        "reasons": reasons,
+    }
 
 
 def _format_rows(verdict: MaintenanceVerdict) -> Iterator[ColouredText]:
@@ -99,7 +117,7 @@ def _format_rows(verdict: MaintenanceVerdict) -> Iterator[ColouredText]:
         symbol = ("✗", Tone.BAD) if obstacle.is_blocking else ("▲", Tone.WARN)
         yield ColouredText("  ", symbol, f" {sanitize(obstacle.sentence, 2000)}")
         if obstacle.hint:
-            yield ColouredText(f"    → {sanitize(obstacle.hint, 2000)}")
+            yield ColouredText(Advice("    →", sanitize(obstacle.hint, 2000)))
     if verdict.allowed:
         for sentence in verdict.passed_checks:
             yield ColouredText("  ", ("●", Tone.GOOD), f" {sanitize(sentence, 2000)}")

@@ -6,6 +6,7 @@ import argparse
 import json
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.advice_text import Advice, attach_command
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.cli.runs.dry_run import (
@@ -74,7 +75,7 @@ def _run_replace_command(options: argparse.Namespace) -> int:
     if not options.dry_run:
         raise ConfigError(
             "A replacement needs your decisions, so it only runs in the dashboard.",
-            f"{_advise_running(options.node, options)} To see the plan here, add --dry-run.",
+            Advice(_advise_running(options.node, options), "To see the plan here, add --dry-run."),
         )
     server = read_manifest(options.manifest) if options.manifest else ServerChoice(spare=options.spare)
     with open_cluster(load_cluster_config(options)) as (cluster, operations):
@@ -115,8 +116,8 @@ def _advise_running(node: str, options: argparse.Namespace) -> str:
     key = WriteKey.EXCHANGE if options.exchange else WriteKey.REPLACE
     if options.retire:
         key = WriteKey.RETIRE
-    command = f"{key.command} {sanitize(node)}".strip()
-    return f"To run it, start {format_cli_command()} and type {command} there."
+    typed = f"{key.command} {sanitize(node)}".strip()
+    return attach_command(f"To run it, start etcdtui and type {typed} there", format_cli_command())
 
 
 def _print_replace_refusal(refusal: NotAllowed, view: ClusterView, as_json: bool) -> None:

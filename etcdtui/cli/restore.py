@@ -8,6 +8,7 @@ import os
 import sys
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.backup.automatic_fetch import fetch_if_packed
 from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_stamp
 from etcdtui.cli.cluster import load_cluster_config
@@ -72,8 +73,12 @@ def _run_restore_command(options: argparse.Namespace) -> int:
     if not options.dry_run:
         raise ConfigError(
             "A restore needs your decisions, so it only runs in the dashboard.",
-            f"Start {format_cli_command()} and type :restore there. "
-            f"To see the plan, run: {format_key(WriteKey.RESTORE)}",
+            Advice(
+                "Start etcdtui and type :restore there:",
+                format_cli_command(),
+                "To see the plan, run:",
+                format_key(WriteKey.RESTORE),
+            ),
         )
     if options.quorum and options.backup:
         raise ConfigError(

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
 from etcdtui.cli.session import EXIT_FAILED, EXIT_OK, open_cluster, print_refusal, run_to_completion
@@ -58,7 +59,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
 def _run_resume_command(options: argparse.Namespace) -> int:
     if options.adopt and not options.id:
         raise ConfigError(
-            "--adopt needs the ID of a run.", f"To list the runs: {format_cli_command('journal')}"
+            "--adopt needs the ID of a run.", Advice("To list the runs:", format_cli_command("journal"))
         )
     if options.take_over and options.id:
         raise ConfigError("--take-over needs no ID.", "Leave it out: only one run can have the lock.")
@@ -115,7 +116,7 @@ def resume_procedure(
             else:
                 interrupted = list(operations.list_interrupted_runs())
                 for unattributed_run in operations.list_unattributed_runs():
-                    print_wrapped(f"etcdtui: {unattributed_run.message}", sys.stderr)
+                    print_wrapped(Advice("etcdtui:", unattributed_run.message), sys.stderr)
                 if not interrupted and (notice := sanitize(_describe_foreign_run(operations), 4000)):
                     if not as_json:
                         print_wrapped(notice)
@@ -136,7 +137,7 @@ def resume_procedure(
             print_wrapped(sanitize(f"{interruption.message} {interruption.current_state}".strip(), 4000))
             if interruption.should_close:
                 print_wrapped(
-                    f"Every member is healthy. To close the run: {format_cli_command('resume --close')}"
+                    Advice("Every member is healthy. To close the run:", format_cli_command("resume --close"))
                 )
         return run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
 
@@ -162,9 +163,9 @@ def _close_run(operations: Operations, run: Interruption, as_json: bool) -> int:
 def _require_foreign_run(operations: Operations) -> Interruption:
     if run := operations.find_foreign_run():
         return run
-    hint = f"See the cluster's state: {format_cli_command('status')}"
+    hint = Advice("See the cluster's state:", format_cli_command("status"))
     if operations.list_interrupted_runs():
-        hint = f"To continue your own run: {format_cli_command('resume')}"
+        hint = Advice("To continue your own run:", format_cli_command("resume"))
     raise NotAllowed("No host that answers over SSH has a run to take over.", hint, code=Refusal.BAD_REQUEST)
 
 
@@ -177,9 +178,9 @@ def _describe_foreign_run(operations: Operations) -> str:
         return ""
     if run.should_close:
         command = format_cli_command("resume --close --take-over", run.takeover_phrase)
-        return f"{run.message} Every member is healthy. To close it, run: {command}"
+        return Advice(f"{run.message} Every member is healthy. To close it, run:", command)
     command = format_cli_command("resume --take-over", run.takeover_phrase)
-    return f"{run.message} To take it over, run: {command}"
+    return Advice(f"{run.message} To take it over, run:", command)
 
 
 def _print_interruptions(interruptions: Sequence[Interruption], cluster: str, as_json: bool) -> None:
@@ -198,4 +199,4 @@ def _print_interruptions(interruptions: Sequence[Interruption], cluster: str, as
     for interruption in interruptions:
         state = sanitize(f"{interruption.message} {interruption.current_state}", 4000).rstrip()
         print(wrap_for_terminal(f"{interruption.id:<{width}}  {state}", column=width + 2))
-    print_wrapped(f"To continue one of them, run: {format_cli_command('resume ID')}")
+    print_wrapped(Advice("To continue one of them, run:", format_cli_command("resume ID")))

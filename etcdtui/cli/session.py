@@ -9,6 +9,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import make_cluster
 from etcdtui.cli.options import suggest_log_file
 from etcdtui.cli.runs.dry_run import print_lines, refusal_details_to_json
@@ -77,7 +78,7 @@ def list_members(view: ClusterView) -> tuple[Member, ...]:
         )
     raise NotAllowed(
         "The member list is not available.",
-        advise_on_api_access(view) or f"To see why, run: {format_cli_command('status')}",
+        advise_on_api_access(view) or Advice("To see why, run:", format_cli_command("status")),
         code=Refusal.STALE_DATA,
     )
 
@@ -102,7 +103,7 @@ def find_node(view: ClusterView, name: str) -> ClusterNode:
     known_names = join_with_and(sorted(sanitize(node.name) for node in nodes))
     raise ConfigError(
         f"There is no node or member called {sanitize(name)}. Known names: {known_names}.",
-        f"Use a node name from: {format_cli_command('status')}",
+        Advice("Use a node name from:", format_cli_command("status")),
     )
 
 
@@ -137,7 +138,7 @@ def run_to_completion(
         return EXIT_OK
     if operations.can_resume(procedure.id):
         print_wrapped(
-            f"etcdtui: To continue it, run: {format_cli_command('resume', procedure.id)}", sys.stderr
+            Advice("etcdtui: To continue it, run:", format_cli_command("resume", procedure.id)), sys.stderr
         )
     return EXIT_FAILED
 
@@ -152,7 +153,7 @@ def print_refusal(refusal: NotAllowed, view: ClusterView, as_json: bool) -> None
         print(json.dumps(event | refusal_details_to_json(refusal, view)))
     else:
         log_hint = suggest_log_file() if refusal.code in _CONNECTION_REFUSALS else ""
-        message = f"{sanitize(str(refusal), 4000)} {log_hint}".rstrip()
+        message = Advice(sanitize(str(refusal), 4000), log_hint)
         print(wrap_for_terminal(ColouredText(("refused   ", Tone.BAD), message)))
         print_lines(format_refusal_details(refusal))
         print_unread_sources(view)

@@ -12,11 +12,12 @@ from functools import lru_cache
 from pathlib import Path
 from typing import Any
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.config.text_files import MAX_KUBECONFIG_BYTES, describe_paste_artifact, read_text
 from etcdtui.errors import ConfigError
 from etcdtui.text import describe_exception, sanitize
 
-CHECK_HINT = "Check the kubeconfig with: kubectl config view"
+CHECK_HINT = Advice("Check the kubeconfig with:", ShellCommand("kubectl config view"))
 
 _PATH_KEYS = ("certificate-authority", "client-certificate", "client-key", "tokenFile")
 _BOOLEAN_KEYS = ("insecure-skip-tls-verify", "disable-compression")

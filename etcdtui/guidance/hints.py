@@ -6,6 +6,7 @@ import shlex
 from dataclasses import dataclass
 from enum import Enum
 
+from etcdtui.advice_text import Advice, ShellCommand, attach_command
 from etcdtui.guidance.write_keys import WriteKey
 
 
@@ -40,7 +41,7 @@ class HintStyle:
     def format_cli_command(self, subcommand: str = "", *arguments: str) -> str:
         """Format an etcdtui command that targets the cluster. ``arguments`` are quoted for a shell."""
         cluster_options = self.cluster_options or ()
-        return shlex.join(("etcdtui", *cluster_options, *subcommand.split(), *arguments))
+        return ShellCommand(shlex.join(("etcdtui", *cluster_options, *subcommand.split(), *arguments)))
 
     def format_command(self, key: WriteKey) -> str:
         """Format the key's command line, or its ``:`` command if it exists only in the dashboard."""
@@ -48,7 +49,7 @@ class HintStyle:
 
     def format_help_command(self, page: str) -> str:
         """Format the command that opens a page of the manual."""
-        return self.choose_wording(f":help {page}", f"etcdtui help {page}")
+        return self.choose_wording(f":help {page}", ShellCommand(f"etcdtui help {page}"))
 
     def format_key_hint(self, key: str, command: str) -> str:
         """Return ``key`` in the dashboard, and ``command`` on the command line.
@@ -66,7 +67,7 @@ class HintStyle:
     def format_write_key(self, key: WriteKey, read_only: bool) -> str:
         """Return the key or its command. In read-only mode, return a manual command or a help page."""
         if read_only:
-            return key.manual_command or self.format_help_command(key.page)
+            return ShellCommand(key.manual_command) or self.format_help_command(key.page)
         return self.format_key(key)
 
     def format_instruction(self, key: WriteKey, goal: str, read_only: bool) -> str:
@@ -84,9 +85,9 @@ class HintStyle:
     def advise_diagnosis(self, node: str, warning: str = "") -> str:
         """Return a complete instruction to diagnose a node. A command comes last so that it can be copied."""
         return self.choose_wording(
-            f"Press Enter on {node} to diagnose it. {warning}",
-            f"{warning} To see why, run: {self.format_cli_command('diagnose', node)}",
-        ).strip()
+            f"Press Enter on {node} to diagnose it. {warning}".strip(),
+            Advice(warning, "To see why, run:", self.format_cli_command("diagnose", node)),
+        )
 
     def format_repair_hint(self, row: str, read_only: bool, node: str = "NODE") -> str:
         """Return how to repair a member: the key to press on ``row``, or the command.
@@ -116,6 +117,20 @@ class HintStyle:
 DASHBOARD_HINTS = HintStyle()
 
 
+def cite_hint(before: str, hint: str, after: str = ".") -> str:
+    """Return a sentence with a key in brackets, or else with the shell command after it."""
+    if isinstance(hint, ShellCommand):
+        return attach_command(before + after, hint)
+    return f"{before} ({hint}){after}"
+
+
+def explain_hint(hint: str, effect: str) -> str:
+    """Say what a key or a command does. ``effect`` is a phrase such as "shows what fills it"."""
+    if isinstance(hint, ShellCommand):
+        return Advice(f"This command {effect}:", hint)
+    return f"{hint} {effect}."
+
+
 def _format_instruction(goal: str, hint: str, *, only_explains: bool) -> str:
     """Combine a key or command with its goal. A shell command comes last so that it can be copied.
 
@@ -123,10 +138,6 @@ def _format_instruction(goal: str, hint: str, *, only_explains: bool) -> str:
     """
     if only_explains:
         goal = f"see how to {goal}"
-    if hint.startswith(":"):
-        return f"Run {hint} to {goal}."
-    first_word, _, _ = hint.partition(" ")
-    is_key = len(first_word) == 1 or first_word == "Enter"
-    if is_key:
-        return f"Press {hint} to {goal}."
-    return f"To {goal}, run: {hint}"
+    if isinstance(hint, ShellCommand):
+        return Advice(f"To {goal}, run:", hint)
+    return f"{'Run' if hint.startswith(':') else 'Press'} {hint} to {goal}."

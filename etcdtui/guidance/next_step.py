@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.advice_text import Advice, ShellCommand, attach_command, list_commands, list_parts
 from etcdtui.text import format_duration
 
 
@@ -41,13 +42,24 @@ class NextStep:
     fallback: NextStep | None = None  # if a manual step turns out to be impossible
     is_due: bool = True  # if not, it is shown with its finding, but is not yet a step for the cluster
     changes_nothing: bool = False  # a manual step that is safe beside a running procedure
+    is_command_held: bool = False  # the message's command is unsafe until the user has done the rest
+
+    @property
+    def instruction(self) -> str:
+        """The message, with the command of a manual step and its host."""
+        if self.kind is not NextStepKind.MANUAL or not self.command or self.command.startswith(":"):
+            return self.message
+        command = ShellCommand(self.command, self.host)
+        if command not in list_commands(self.message):
+            return Advice(self.message, command)
+        return Advice(*(command if part == command else part for part in list_parts(self.message)))
 
 
 def make_manual_step(
     message: str, command: str = "", *, is_due: bool = True, changes_nothing: bool = False
 ) -> NextStep:
     """Return a step that the user takes without etcdtui. Its ``command`` is appended to the message."""
-    message = f"{message}: {command}" if command else message
+    message = attach_command(message, command) if command else message
     return NextStep(
         NextStepKind.MANUAL, message, command=command, is_due=is_due, changes_nothing=changes_nothing
     )
@@ -58,5 +70,5 @@ def make_wait(seconds: float, later_step: str = "") -> NextStep:
 
     ``later_step`` is for a wait whose start is not recorded, so that only the user can time it.
     """
-    message = f"Wait up to {format_duration(seconds)}, and do not reboot other nodes. {later_step}"
-    return NextStep(NextStepKind.WAIT, message.rstrip(), wait_seconds=seconds)
+    message = f"Wait up to {format_duration(seconds)}, and do not reboot other nodes."
+    return NextStep(NextStepKind.WAIT, Advice(message, later_step), wait_seconds=seconds)

@@ -2,8 +2,8 @@
 
 from __future__ import annotations
 
-from etcdtui.advice_text import list_commands
-from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.advice_text import Advice, list_commands
+from etcdtui.guidance.next_step import NextStep
 
 
 def format_manual_command(command: str, host: str) -> str:
@@ -21,19 +21,14 @@ def list_step_details(step: NextStep | None, shown_text: str) -> list[str]:
     """Return a line for each part of the step that ``shown_text`` lacks. The lines are not sanitized."""
     if step is None:
         return []
-    lines = _list_missing_parts(step, shown_text, "Next step: ")
+    lines = _list_missing_parts(step, shown_text, "Next step:")
     if step.fallback is not None:
-        lines += _list_missing_parts(step.fallback, " ".join((shown_text, *lines)), "If that is impossible: ")
+        lines += _list_missing_parts(step.fallback, Advice(shown_text, *lines), "If that is impossible:")
     return lines
 
 
 def _list_missing_parts(step: NextStep, shown_text: str, lead_in: str) -> list[str]:
-    lines = []
     if step.message.removesuffix(".").casefold() not in shown_text.casefold():
-        lines.append(f"{lead_in}{step.message}")
-    if step.kind is NextStepKind.MANUAL and step.command:
-        if step.command not in f"{shown_text} {step.message}":
-            lines.append(format_manual_command(step.command, step.host))
-        elif step.host:
-            lines.append(f"Run that command on {step.host}.")
-    return lines
+        return [Advice(lead_in, step.instruction)]
+    shown_commands = list_commands(shown_text)
+    return [command for command in list_commands(step.instruction) if command not in shown_commands]

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import CommandFailed, ConfigError, EtcdTuiError, NotAllowed, TimedOut, Unreachable
 from etcdtui.lab import paths
 from etcdtui.lab.hosts.certificates import write_private_file
@@ -58,7 +59,7 @@ def send_action(
         ) from exc
     except (OSError, ValueError) as exc:
         raise Unreachable(
-            f"The lab in {directory} is not responding: {exc}.", "Is `etcdtui lab up` still running there?"
+            f"The lab in {directory} is not responding: {exc}.", "Is it still running there?"
         ) from exc
     if response.get("ok"):
         return str(response.get("text", ""))
@@ -73,7 +74,8 @@ def read_lab_file(directory: Path) -> dict[str, Any]:
         return dict(json.loads(paths.get_lab_file_path(directory).read_text(encoding="utf-8")))
     except (OSError, ValueError) as exc:
         raise ConfigError(
-            f"There is no running lab in {directory}.", f"Start one with: etcdtui lab up {directory}"
+            f"There is no running lab in {directory}.",
+            Advice("Start one with:", ShellCommand(f"etcdtui lab up {directory}")),
         ) from exc
 
 

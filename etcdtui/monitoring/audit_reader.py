@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Protocol
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import Forbidden, NotFound, TimedOut, UnexpectedOutput, Unreachable
 from etcdtui.model.cluster.measurements.profile import AuditSample
 from etcdtui.model.cluster.view import ClusterView, HostView
@@ -68,7 +69,9 @@ def _read_host_log(cluster: AuditedCluster, host: HostView) -> bytes:
 def _read_through_api(cluster: AuditedCluster, node: str) -> bytes:
     """Only the message of an error is shown, so each includes the next step."""
     api = cluster.get_login_client()
-    manual_step = f"Read it with: oc adm node-logs {node} --path=kube-apiserver/audit.log"
+    manual_step = Advice(
+        "Read it with:", ShellCommand(f"oc adm node-logs {node} --path=kube-apiserver/audit.log")
+    )
     try:
         log_tail = api.get_tail(audit_log.format_api_path(node), audit_log.API_TAIL_BYTES, _API_TIMEOUTS)
     except Forbidden as error:
@@ -82,8 +85,8 @@ def _read_through_api(cluster: AuditedCluster, node: str) -> bytes:
     except NotFound as error:
         raise NotFound(f"The API serves no {audit_log.AUDIT_LOG_PATH} for {node}. Try SSH.") from error
     except TimedOut as error:
-        raise TimedOut(f"{_describe_timeout(node)} {manual_step}") from error
+        raise TimedOut(Advice(_describe_timeout(node), manual_step)) from error
     except UnexpectedOutput as error:
-        message = f"The API did not send the end of the audit log of {node}. {manual_step}"
+        message = Advice(f"The API did not send the end of the audit log of {node}.", manual_step)
         raise UnexpectedOutput(message) from error
     return audit_log.extract_requests(log_tail)

@@ -14,6 +14,7 @@ from dataclasses import replace
 from functools import partial
 from pathlib import Path
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import Cancelled, NotAllowed, Unreachable
 from etcdtui.etcd.gateway_api import parse_json_response
 from etcdtui.etcd.snapshot.contents import SnapshotReader
@@ -51,7 +52,7 @@ def measure_live_space(
 
     Raises NotAllowed, Cancelled, LocalFileError, and the errors of the connection to etcd.
     """
-    fallback_hint = f"Measure a backup instead: {format_cli_command('space BACKUP')}"
+    fallback_hint = Advice("Measure a backup instead:", format_cli_command("space BACKUP"))
     with _open_temporary_snapshot(get_host, view, progress, cancelled, fallback_hint) as path:
         return measure_space(path, partial(progress, KEYS_PHASE), cancelled)
 
@@ -62,7 +63,7 @@ def take_live_inventory(
     """Measure the running cluster and list its keys. Raises the same errors as ``measure_live_space``."""
     fallback_hint = get_hint_style().choose_wording(
         "Explore a backup instead: open it from :backups, then press e.",
-        f"Measure a backup instead: {format_cli_command('space BACKUP')}",
+        Advice("Measure a backup instead:", format_cli_command("space BACKUP")),
     )
     with _open_temporary_snapshot(get_host, view, progress, cancelled, fallback_hint) as path:
         return take_inventory(path, partial(progress, KEYS_PHASE), cancelled)

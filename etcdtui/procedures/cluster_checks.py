@@ -4,8 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -31,8 +33,10 @@ def refuse_unconfirmed_member_list(view: ClusterView) -> CheckResult:
     """Return the refusal for a member list that no quorum has confirmed just now."""
     if assess_cluster(view).health.level is HealthLevel.NO_QUORUM:
         return refuse_as_unknown(
-            "The member list cannot be confirmed, because the cluster has no quorum. "
-            f"Diagnose a failed member ({format_diagnosis_hint('its row')}), then try again.",
+            Advice(
+                "The member list cannot be confirmed, because the cluster has no quorum.",
+                cite_hint("Diagnose a failed member", format_diagnosis_hint("its row"), ", then try again."),
+            ),
             Refusal.NO_QUORUM,
         )
     return refuse_as_unknown(f"The member list cannot be confirmed now. {CONNECTION_ADVICE}")

@@ -6,6 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from itertools import pairwise
 
+from etcdtui.advice_text import Advice
 from etcdtui.config.user import get_backups_directory
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command, format_key
@@ -140,7 +141,7 @@ class Interruptions:
         self._cluster.refresh_view(SETTLE_TIMEOUT_SECONDS)
         shared = self._find_foreign_run()
         if shared is None or shared.lock.run != interruption.id:
-            hint = f"See the cluster's state: {format_cli_command('status')}"
+            hint = Advice("See the cluster's state:", format_cli_command("status"))
             raise NotAllowed("No host that answers has that run any more.", hint, code=Refusal.RUN_ENDED)
         run = self._journal.read_run(take_over_run(self._cluster, self._journal, shared.lock))
         return replace(
@@ -199,7 +200,7 @@ class Interruptions:
             raise NotAllowed(
                 f"{title} was recorded under the name {sanitize(run.recorded_cluster)}, which other clusters "
                 f"may also have used. Nothing shows that it ran on {self._cluster.name}.",
-                f"If you know that it did: {self._journal.format_adopt_command(run)}",
+                Advice("If you know that it did:", self._journal.format_adopt_command(run)),
                 code=Refusal.OTHER_CLUSTER,
             )
         if run.cluster != self._cluster.name:
@@ -237,9 +238,11 @@ class Interruptions:
         return [
             UnclearRun(
                 run.id,
-                f"“{sanitize(run.title)}” was interrupted under the former name {sanitize(run.cluster)}, "
-                "on this cluster or another one. "
-                f"If it was this one: {self._journal.format_adopt_command(run)}",
+                Advice(
+                    f"“{sanitize(run.title)}” was interrupted under the former name "
+                    f"{sanitize(run.cluster)}, on this cluster or another one. If it was this one:",
+                    self._journal.format_adopt_command(run),
+                ),
             )
             for run in self._list_unattributed_runs()
         ]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterable, Sequence
 from dataclasses import dataclass, replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import AcceptableRisk, list_risks
@@ -113,7 +114,7 @@ def check_no_new_risk(
     obstacles = intent.list_obstacles(observe_for(context, intent.action, ObstacleKind.RISK))
     if risk := _find_new_risk(obstacles, accepted):
         advice = "Try again when that has ended. If it lasts, end this run and accept it in a new plan."
-        return CheckResult(False, f"{risk.sentence} {advice}", code=Refusal(risk.key))
+        return CheckResult(False, Advice(risk.sentence, advice), code=Refusal(risk.key))
     return _check_sources(obstacles, expects_api)
 
 

@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.step_text import format_manual_command, list_step_details
 from etcdtui.procedures.engine.phases import group_into_phases
@@ -48,7 +49,7 @@ def format_plan_lines(procedure: Procedure) -> Iterator[TextLine]:
     """Yield the plan, phase by phase."""
     yield TextLine(f"{procedure.title} (plan: nothing has run)", LineKind.HEADING)
     if procedure.warning:
-        yield TextLine(f"▲ {procedure.warning}", LineKind.WARNING, indent=2)
+        yield TextLine(Advice("▲", procedure.warning), LineKind.WARNING, indent=2)
     if manual := procedure.alternative_command:
         yield TextLine(format_manual_command(manual.command, manual.host), LineKind.COMMAND, indent=4)
     step_count = format_count(len(procedure.steps), "step")
@@ -56,7 +57,7 @@ def format_plan_lines(procedure: Procedure) -> Iterator[TextLine]:
     if has_time_estimates(procedure):
         length = ("Time", f"about {format_duration(estimate_total_seconds(procedure))} in {step_count}")
     for label, fact in (*procedure.summary, *procedure.identity_summary, *procedure.unread_summary, length):
-        yield TextLine(f"{label:<9} {fact}", indent=2)
+        yield TextLine(Advice(f"{label:<9}", fact), indent=2)
     yield TextLine()
     for number, phase in enumerate(group_into_phases(procedure.steps), 1):
         yield TextLine(f"{number:>3}  {phase.title}", LineKind.STEP)
@@ -87,7 +88,7 @@ def format_step_lines(procedure: Procedure) -> Iterator[TextLine]:
 
 
 def format_refusal_lines(refusal: NotAllowed) -> Iterator[TextLine]:
-    yield TextLine(f"refused   {refusal}", LineKind.REFUSED)
+    yield TextLine(Advice("refused  ", str(refusal)), LineKind.REFUSED)
     yield from format_refusal_details(refusal)
 
 

@@ -10,6 +10,7 @@ from typing import Any, get_type_hints
 
 import msgspec
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.etcd.commands import upgrade_legacy_script
 from etcdtui.guidance.current_hints import format_cli_command
@@ -54,7 +55,7 @@ def rebuild_procedure(run: RunRecord) -> Procedure:
     except DAMAGED_RECORD_ERRORS as exc:
         raise NotAllowed(
             f"The record of “{run.title}” is damaged: {exc}.",
-            f"Abandon it, and check the hosts for what it ran: {format_cli_command('journal', run.id)}",
+            Advice("Abandon it, and check the hosts for what it ran:", format_cli_command("journal", run.id)),
             code=Refusal.UNREADABLE_RECORD,
         ) from exc
 

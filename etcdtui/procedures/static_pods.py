@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Final, TypeVar
 
+from etcdtui.advice_text import Advice, ShellCommand, attach_command
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift.host.printed_values import group_by_keyword
@@ -65,7 +66,7 @@ def read_pods(context: ClusterAccess, target: PodTarget) -> HostPods:
     if state is None:
         raise Unreachable(
             f"The containers on {target.host} could not be listed.",
-            "Check there that CRI-O is running: sudo systemctl status crio",
+            Advice("Check there that CRI-O is running:", ShellCommand("sudo systemctl status crio")),
         )
     return state
 
@@ -115,7 +116,7 @@ def start_pods(context: StepContext, report: Reporter, targets: Sequence[PodTarg
         result = _start_kubelets(context, waiting, running=True)
         if not result.allowed:
             return result
-        report.log(f"{result.reason} It usually starts the pods within 30 s.")
+        report.log(Advice(result.reason, "It usually starts the pods within 30 s."))
         restarted += waiting
     if restarted:
         return CheckResult(
@@ -186,8 +187,11 @@ def _start_kubelets(context: StepContext, targets: Sequence[PodTarget], *, runni
         if not result.ok:
             return CheckResult(
                 False,
-                f"The kubelet on {target.host} failed to start: {result.reason}. "
-                "Fix that, then try again. To see why, run there: sudo journalctl -u kubelet",
+                attach_command(
+                    f"The kubelet on {target.host} failed to start: {result.reason}. "
+                    "Fix that, then try again. To see why, run there",
+                    "sudo journalctl -u kubelet",
+                ),
             )
     return CheckResult(
         True,

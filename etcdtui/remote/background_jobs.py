@@ -18,6 +18,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Literal
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.config.user import get_user_name
 from etcdtui.errors import CommandFailed, ConfigError, NotAllowed, UnexpectedOutput
 from etcdtui.guidance.refusals import Refusal
@@ -183,8 +184,8 @@ def describe_script_failure(result: CommandResult, directory: str) -> tuple[str,
         return result.reason, ""
     path = directory.rstrip("/")
     move_command = shlex.join(("sudo", "mv", "-T", path, f"{path}.untrusted"))
-    hint = f"Check who created it, then move it away on that host: {move_command}"
-    return f"{path} cannot be trusted, {result.reason}", hint
+    hint = Advice("Check who created it, then move it away on that host:", ShellCommand(move_command))
+    return Advice(f"{path} cannot be trusted,", result.reason), hint
 
 
 def _run_job_script(

@@ -10,6 +10,7 @@ from dataclasses import replace
 from typing import Any
 from urllib.parse import urlencode
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import (
     AuthFailed,
     Conflict,
@@ -86,7 +87,7 @@ class HostApiClient(BaseApiClient):
         if etcd_answer.status and host_oc.has_etcd_check_failed(etcd_answer.errors):
             raise Unreachable(
                 f"The API {self.server} is running, but cannot use etcd.",
-                f"See {format_help_command('api-down')}",
+                Advice("See", format_help_command("api-down")),
             )
 
     def prefetch(self, requests: Sequence[tuple[str, Query | None]]) -> None:
@@ -175,7 +176,7 @@ class HostApiClient(BaseApiClient):
             raise self._make_connection_error(request, answer)
         error = api_errors.make_status_error(self.server, "that node's kubeconfig", request, *response)
         if isinstance(error, AuthFailed):
-            error.hint = f"Its certificate may have expired. See {format_help_command('api-down')}"
+            error.hint = Advice("Its certificate may have expired. See", format_help_command("api-down"))
         raise error
 
     def _make_connection_error(self, request: ApiRequest, answer: OcAnswer) -> EtcdTuiError:
@@ -190,7 +191,7 @@ class HostApiClient(BaseApiClient):
         if fault is ConnectionFault.TLS:
             return TlsFailed(
                 f"The TLS handshake with the API {self.server} failed: {reason}.{write_note}",
-                f"See {format_help_command('api-down')}",
+                Advice("See", format_help_command("api-down")),
             )
         if request.is_write:
             return api_errors.make_unconfirmed_write_error(self.server, request, f"oc failed ({reason})")

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
@@ -52,7 +53,7 @@ class GuardedRunner:
             self.on_refusal()
             raise NotAllowed(
                 f"{self.host} did not run the command, because this run no longer has its lock.",
-                f"Try again, or see who has it: {format_cli_command('status')}",
+                Advice("Try again, or see who has it:", format_cli_command("status")),
                 code=Refusal.LOCKED,
             )
         return CommandResult(tuple(argv), result.status, result.stdout, result.stderr)

@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import Final
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import (
     Cancelled,
     CommandFailed,
@@ -74,7 +75,7 @@ def upload_to_host(
             upload.failures += 1
             if upload.failures > len(RETRY_DELAYS) * (STARTED_RETRY_FACTOR if upload.sent_bytes else 1):
                 if upload.sent_bytes:
-                    exc.hint = f"{exc.hint} The partial upload is kept there for the next attempt.".strip()
+                    exc.hint = Advice(exc.hint, "The partial upload is kept there for the next attempt.")
                 raise
             delay = RETRY_DELAYS[min(upload.failures, len(RETRY_DELAYS)) - 1]
             meter.update(upload.sent_bytes, f"{sanitize(exc.message, 160)} Trying again in {delay:g} s.")

@@ -11,6 +11,7 @@ from collections.abc import Iterator, Mapping
 from dataclasses import dataclass
 from pathlib import Path
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import ConfigError, NotFound
 from etcdtui.local_files import (
     BLOCK_BYTES,
@@ -237,7 +238,7 @@ class DirectoryStore:
 
     def _make_fault(self, error: LocalFileError) -> StoreFault:
         error_class = StoreFull if error.disk_full else StoreFault
-        return error_class(f"{self._name}: {error.message}", f"{error.hint} The local copy is kept.".strip())
+        return error_class(f"{self._name}: {error.message}", Advice(error.hint, "The local copy is kept."))
 
 
 def _raise_unless_missing(error: OSError) -> None:

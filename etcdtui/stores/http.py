@@ -17,6 +17,7 @@ from urllib.parse import parse_qs, unquote, urljoin, urlsplit
 import urllib3
 import urllib3.exceptions
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import (
     AuthFailed,
     ConfigError,
@@ -194,7 +195,7 @@ def make_transport_error(
         )
     error = _convert_transport_error(error_prefix, host, exc)
     if error and proxy:
-        error.hint = f"{error.hint} {proxies.describe_route(proxy)}"
+        error.hint = Advice(error.hint, proxies.describe_route(proxy))
     return error
 
 

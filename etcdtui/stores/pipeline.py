@@ -9,6 +9,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Protocol, TypeVar
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import Cancelled, ConnectionDropped, EtcdTuiError, NotAllowed
 from etcdtui.local_files import (
     CancelEvent,
@@ -98,7 +99,7 @@ class Download:
                     f"{format_size(partial_file.length)} of {format_size(source.size)} are kept in "
                     f"{partial_file.part_path}"
                 )
-                error.hint = f"{error.hint} {progress_note}; the next attempt resumes from there.".lstrip()
+                error.hint = Advice(error.hint, f"{progress_note}; the next attempt resumes from there.")
             raise
 
     def commit(self) -> None:

@@ -11,6 +11,7 @@ from itertools import groupby
 from pathlib import Path
 from typing import Final
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import ConfigError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
@@ -111,8 +112,10 @@ class LocalBackupMatch:
             stamp = STAMP_PATTERN.search(self.file)
             return NotAllowed(
                 f"{path} is encrypted, so its contents cannot be inspected.",
-                "Decrypt it with age -d, or fetch, decrypt and verify the backup from its store with "
-                f"{format_cli_command('fetch', stamp[0] if stamp else 'STAMP')}",
+                Advice(
+                    "Decrypt it with age -d, or fetch, decrypt and verify the backup from its store with",
+                    format_cli_command("fetch", stamp[0] if stamp else "STAMP"),
+                ),
                 code=Refusal.ENCRYPTED,
             )
         is_inside_archive = self.display_path != self.directory
@@ -165,7 +168,7 @@ def find_local_backups(
     if STAMP_PATTERN.fullmatch(reference):
         raise ConfigError(
             f"The files of {reference} are not on this machine.",
-            f"To download it, select its cluster and run: {format_cli_command('fetch', reference)}",
+            Advice("To download it, select its cluster and run:", format_cli_command("fetch", reference)),
         )
     raise make_not_found_error(reference)
 
@@ -189,8 +192,10 @@ def make_not_found_error(reference: str) -> ConfigError:
     return ConfigError(
         f"{sanitize(reference) or 'An empty name'} is not a file, a directory with a backup, "
         "or a backup on this machine.",
-        "Specify a snapshot file, the directory of a backup, "
-        f"or a time stamp from {format_cli_command('backups')}",
+        Advice(
+            "Specify a snapshot file, the directory of a backup, or a time stamp from",
+            format_cli_command("backups"),
+        ),
     )
 
 

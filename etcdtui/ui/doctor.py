@@ -9,6 +9,7 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.binding import BindingType
 
+from etcdtui.advice_text import ShellCommand
 from etcdtui.procedures.backup.local_backups import ReadProgress
 from etcdtui.procedures.doctor.results import (
     STATE_SYMBOLS,
@@ -143,7 +144,7 @@ def _render_command(command: Sequence[str], *, read_only: bool) -> Line:
     """Render a command for a shell. An etcdtui command becomes its equivalent in the dashboard."""
     program, subcommand, *arguments = (*command, "")
     if program != "etcdtui" or subcommand not in _DASHBOARD_STEPS:
-        return ("  $ ", Role.KEY), (sanitize(shlex.join(command), 4000), Role.STRONG)
+        return ((sanitize(ShellCommand(shlex.join(command))), Role.STRONG),)
     name, continuation = _DASHBOARD_STEPS[subcommand]
     app_command = find_command_by_name(name)
     is_disabled = read_only and app_command is not None and app_command.changes_cluster

@@ -6,14 +6,25 @@ from collections.abc import Mapping
 from dataclasses import replace
 from functools import lru_cache
 
+from etcdtui.advice_text import change_sentences
+from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.sources.evidence_rows import EvidenceRows, lay_out_evidence
 from etcdtui.text import sanitize
+from etcdtui.ui.rendering.host_roots import abbreviate_lab_directory
 from etcdtui.ui.rendering.long_names import replace_names
-from etcdtui.ui.rendering.prose import shorten_prose
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.rendering.symbols import SEVERITY_SYMBOLS
 from etcdtui.ui.widgets.item_list import ListEntry
+
+
+def shorten_step(step: NextStep, short_names: Mapping[str, str]) -> str:
+    """Return the step's message. Only a step that etcdtui takes at a key press gets short names.
+
+    Whatever is typed or done by hand needs the whole name: in a console, its prefix tells clusters apart.
+    """
+    names = short_names if step.kind in (NextStepKind.DIAGNOSE, NextStepKind.REPAIR) else {}
+    return change_sentences(step.message, lambda text: abbreviate_lab_directory(replace_names(text, names)))
 
 
 def shorten_finding(finding: Finding, short_names: Mapping[str, str]) -> Finding:
@@ -22,8 +33,7 @@ def shorten_finding(finding: Finding, short_names: Mapping[str, str]) -> Finding
     return replace(
         finding,
         summary=replace_names(finding.summary, short_names),
-        caution=shorten_prose(finding.caution, short_names),
-        step=step and replace(step, message=shorten_prose(step.message, short_names)),
+        step=step and replace(step, message=shorten_step(step, short_names)),
     )
 
 

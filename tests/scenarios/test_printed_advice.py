@@ -36,7 +36,7 @@ def test_refusal_and_diagnosis_say_where_a_manual_command_runs(simulate, capsys)
     refusal, view = refuse_plan(etcdtui, RepairRequest(0xA3)), diagnose_members(etcdtui.monitor)
     print_refusal(refusal, view, as_json=False)
     print_result(view, NODE_3, as_json=False)
-    assert capsys.readouterr().out.count("Run that command on masternode3.") == 2
+    assert capsys.readouterr().out.count(")'   # on masternode3") == 2
     print_refusal(refusal, view, as_json=True)
     assert json.loads(capsys.readouterr().out)["next_step"]["run_on"] == NODE_3
 
@@ -49,8 +49,8 @@ def test_refusals_without_quorum_name_the_first_step_and_its_fallback(simulate, 
     assert refuse_plan(etcdtui, ReplaceRequest(0xA3)).next_step.node == NODE_2
     print_refusal(refuse_plan(etcdtui, RepairRequest(0xA3)), view, as_json=False)
     output = capsys.readouterr().out
-    assert "Run that command on masternode2." in output
-    assert "If that is impossible: To restore, run: etcdtui restore --dry-run" in output
+    assert ")'   # on masternode2" in output
+    assert "If that is impossible: To restore, run:\n          $ etcdtui restore --dry-run" in output
 
 
 def test_read_only_diagnosis_shows_the_manual_repair(simulate, capsys):

@@ -8,14 +8,14 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.guidance.next_step import make_manual_step
+from etcdtui.advice_text import attach_command
+from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.procedures.engine.procedure import Gate, StepChange
 from etcdtui.procedures.states import GateKind
 from etcdtui.ui.finding_text import shorten_finding
 from etcdtui.ui.rendering.host_roots import hide_host_roots
-from etcdtui.ui.rendering.prose import shorten_prose
 from tests.support.ui import fakes
 from tests.support.ui.driver import drive_app
 
@@ -24,34 +24,24 @@ NAME = NAMES[2]
 LAB = Path("/tmp/etcdtui-1234abcd")
 
 
-@pytest.mark.parametrize(
-    "pattern",
-    [
-        "Press Enter on {short} to diagnose it.",
-        "If {whole} stays NotReady: oc describe node {whole}",
-        "Check {whole}: ping {whole}",
-        "Use :replace {whole} to go on. Then wait for {short}.",
-        "Make “ssh {whole}” work.",
-        "Type {whole}.",
-        "Power off {whole}.",
-        "Keep {whole} off.",
-        "If {whole} is being retired, drain it.",
-        "This would erase all disks of {whole}.",
-        "Set its hostname to {whole}.",
-    ],
-)
-def test_next_step_has_short_names_only_in_its_prose(pattern: str) -> None:
-    step = make_manual_step(pattern.format(short=NAME, whole=NAME))
+def shorten(step: NextStep) -> str:
     finding = Finding(FindingCode.MEMBER_FAILED, "key", Severity.WARNING, "", step=step)
-    assert shorten_finding(finding, {NAME: "m-2"}).next_step == pattern.format(short="m-2", whole=NAME)
+    return shorten_finding(finding, {NAME: "m-2"}).next_step
+
+
+@pytest.mark.parametrize("kind", NextStepKind)
+def test_only_a_diagnosis_or_a_repair_has_short_names_and_never_in_its_command(kind: NextStepKind) -> None:
+    shown = "m-2" if kind in (NextStepKind.DIAGNOSE, NextStepKind.REPAIR) else NAME
+    step = NextStep(kind, attach_command(f"Check {NAME}", f"ping {NAME}"))
+    assert shorten(step) == f"Check {shown}: ping {NAME}"
 
 
 def test_demo_directory_is_hidden_in_prose_but_not_in_a_command() -> None:
     command = f"etcdtui --config {LAB}/clusters.toml verify {LAB}/backups/1"
-    text = f"It is in {LAB}/backups/1 and {LAB}/state/1. Try {command}"
+    step = make_manual_step(f"It is in {LAB}/backups/1 and {LAB}/state/1. Try", command)
     with hide_host_roots(LAB / "nodes"):
-        assert shorten_prose(text, {}) == f"It is in <demo>/backups/1 and <demo>/state/1. Try {command}"
-    assert shorten_prose(text, {}) == text
+        assert shorten(step) == f"It is in <demo>/backups/1 and <demo>/state/1. Try: {command}"
+    assert shorten(step) == step.message
 
 
 async def test_member_page_has_a_short_title_and_names_the_leader() -> None:

@@ -7,6 +7,7 @@ import sys
 from contextlib import suppress
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config
 from etcdtui.cli.session import LIST_LOCATIONS_TIMEOUT, open_cluster
 from etcdtui.errors import ConfigError, DamagedBackup, NeedsFetch, NotAllowed
@@ -77,7 +78,7 @@ def _run_fetch(stamp: str, operations: Operations) -> None:
     if procedure.debug_pods:  # a dry run or a command that only reads must not create one
         raise NotAllowed(
             f"Without SSH, downloading the backup {stamp} needs a debug pod.",
-            f"To start one and download it, run: {format_cli_command('fetch', stamp)}",
+            Advice("To start one and download it, run:", format_cli_command("fetch", stamp)),
             code=Refusal.NO_ACCESS,
         )
     finished = run_headless(Console(procedure, out=sys.stderr), operations.run)

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
 from etcdtui.cli.session import (
@@ -264,8 +265,9 @@ def _warn_about_interrupted_runs(operations: Operations) -> None:
     interrupted = operations.list_interrupted_runs(query_hosts=False)
     if interrupted:
         command = format_cli_command("resume", interrupted[0].id)
-        print_warning(f"{interrupted[0].message} To continue it, run: {command}")
+        print_warning(Advice(f"{interrupted[0].message} To continue it, run:", command))
     if len(interrupted) > 1:
         print_wrapped(
-            f"etcdtui: To see {len(interrupted) - 1} more, run: {format_cli_command('resume')}", sys.stderr
+            Advice(f"etcdtui: To see {len(interrupted) - 1} more, run:", format_cli_command("resume")),
+            sys.stderr,
         )

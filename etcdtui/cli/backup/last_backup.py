@@ -9,6 +9,7 @@ from contextlib import suppress
 from pathlib import Path
 from typing import TYPE_CHECKING, NamedTuple
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import list_backup_directories, load_cluster_config, load_saved_inventory
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.guidance.current_hints import format_cli_command
@@ -108,7 +109,7 @@ def find_last_reliable_backup(directories: SearchDirectories, cluster: str, open
     in_directories = f", in {join_with_and(searched)}" if searched else ""
     raise ConfigError(
         f"There is no verified backup{of_cluster} on this machine{in_directories}.",
-        f"Specify a file, or take a backup: {format_cli_command('backup')}",
+        Advice("Specify a file, or take a backup:", format_cli_command("backup")),
     )
 
 

@@ -13,11 +13,13 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.backup.automatic_fetch import fetch_if_missing
 from etcdtui.cli.backup.last_backup import LAST_BACKUP, find_last_reliable_backup, find_search_scope
 from etcdtui.cli.backup.verify_text import OUTCOME_SYMBOLS, format_check
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.errors import Cancelled, ConfigError, DamagedBackup, EtcdTuiError
+from etcdtui.guidance.step_text import commands_to_json
 from etcdtui.terminal_output import ColouredText, print_line, print_wrapped
 from etcdtui.text import sanitize
 
@@ -198,7 +200,7 @@ def _print_result(result: RehearsalResult) -> None:
     print_line(sanitize(str(result.snapshot), 4000))
     for check in result.checks:
         print_wrapped(format_check(check))
-    message = " ".join(part for part in (result.message, result.hint, result.manifest_note) if part)
+    message = Advice(result.message, result.hint, result.manifest_note)
     symbol = OUTCOME_SYMBOLS.get(result.outcome.value, "–")
     print_wrapped(ColouredText("  ", symbol, f" {sanitize(message, 4000)} ({result.seconds:.1f} s)"))
 
@@ -210,6 +212,7 @@ def _result_to_json(result: RehearsalResult) -> dict[str, Any]:
         "restored": {"ok": True, "failed": False}.get(result.outcome.value),
         "sentence": result.message,
         "hint": result.hint or None,
+        **commands_to_json(result.hint),
         "etcd": result.etcd_version or None,
         "at": result.started_at,
         "seconds": round(result.seconds, 3),

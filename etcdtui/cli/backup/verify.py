@@ -12,6 +12,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.backup import verify_text
 from etcdtui.cli.backup.automatic_fetch import fetch_if_missing
 from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_search
@@ -220,7 +221,7 @@ def _verify_backup_files(
         manifest_error = FileVerification(
             backup_files.get_display_path(backup_files.manifest_path),
             None,
-            f"The manifest could not be used: {error}",
+            Advice("The manifest could not be used:", str(error)),
         )
     files = {"snapshot": backup_files.snapshot_path}
     if backup is not None and not backup_files.file:  # no single file was named
@@ -357,7 +358,7 @@ def _check_encryption(result: FileVerification, backup_files: LocalBackupMatch) 
         resources = backup_files.find_resources_file()
         counts = count_encrypted_values(result.path, resources)
     except EtcdTuiError as error:
-        verdict = f"{result.verdict} Its encryption could not be checked: {error}"
+        verdict = Advice(f"{result.verdict} Its encryption could not be checked:", str(error))
         return replace(result, good=_downgrade_to_unknown(result.good), verdict=verdict)
     if not counts:
         return result
@@ -384,5 +385,5 @@ def _add_contents(result: FileVerification) -> FileVerification:
         ) as progress:
             return replace(result, contents=summarise_snapshot(result.path, progress))
     except EtcdTuiError as error:
-        verdict = f"{result.verdict} Its contents could not be listed: {error}"
+        verdict = Advice(f"{result.verdict} Its contents could not be listed:", str(error))
         return replace(result, good=_downgrade_to_unknown(result.good), verdict=verdict)

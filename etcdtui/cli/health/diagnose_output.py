@@ -13,6 +13,7 @@ from etcdtui.cli.health.status_text import format_evidence, origin_to_json, unre
 from etcdtui.cli.name_fields import names_to_json
 from etcdtui.cli.options import EXIT_UNKNOWN
 from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_node, list_members
+from etcdtui.guidance.step_text import commands_to_json
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.assessment.headline import describe_origin
 from etcdtui.model.cluster.health import HealthLevel, MemberState
@@ -193,11 +194,12 @@ def _describe_next_step(view: ClusterView, diagnosis: DiagnosisReport) -> str:
     """Return what to do about the diagnosed member, or "" if it has no problem."""
 
     problems = _list_node_problems(view, diagnosis)
-    return next((problem.step.message for problem in problems if problem.cause is diagnosis.cause), "")
+    return next((problem.step.instruction for problem in problems if problem.cause is diagnosis.cause), "")
 
 
 def _diagnosis_to_json(view: ClusterView, diagnosis: DiagnosisReport) -> dict[str, Any]:
     row = assess_cluster(view).health.find_member(diagnosis.member_id)
+    next_step = _describe_next_step(view, diagnosis)
     return {
         "member": diagnosis.name,
         "id": row.member.listed_id if row else None,
@@ -208,7 +210,8 @@ def _diagnosis_to_json(view: ClusterView, diagnosis: DiagnosisReport) -> dict[st
         "evidence_rows": evidence_to_json(diagnosis.reasons),
         "culprits": [{"kind": culprit.kind, "name": culprit.name} for culprit in diagnosis.culprits],
         "rivals": diagnosis.alternative_causes,
-        "next_step": _describe_next_step(view, diagnosis),
+        "next_step": next_step,
+        **commands_to_json(next_step),
         "problems": [
             {"cause": problem.cause, "summary": problem.summary}
             for problem in _list_node_problems(view, diagnosis)

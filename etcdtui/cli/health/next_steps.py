@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from etcdtui.advice_text import Advice, ShellCommand, punctuate
 from etcdtui.guidance.next_step import NextStep
-from etcdtui.guidance.step_text import format_manual_command, list_step_details
+from etcdtui.guidance.step_text import list_step_details
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.terminal_output import ColouredText, Tone
 from etcdtui.text import sanitize
@@ -15,13 +16,15 @@ def format_next_steps(steps: Sequence[NextStep]) -> Iterator[str]:
     if steps:
         yield ColouredText(("Next steps, in this order:" if len(steps) > 1 else "Next step:", Tone.STRONG))
     for number, step in enumerate(steps, 1):
-        node = f"{step.node}: " if step.node not in step.message else ""
-        yield ColouredText(f"  {number}. ", (sanitize(f"{node}{step.message}", 2000), Tone.ACTION))
+        node = f"{step.node}:" if step.node not in step.message else ""
+        line = ColouredText(f"  {number}. ", (sanitize(Advice(node, step.instruction), 2000), Tone.ACTION))
+        line.text_column = 5
+        yield line
         yield from format_step_details(step, indent=5)
 
 
 def format_step_details(step: NextStep, *, indent: int) -> Iterator[str]:
-    for line in list_step_details(step, step.message):
+    for line in list_step_details(step, step.instruction):
         yield ColouredText(" " * indent, (sanitize(line, 2000), Tone.ACTION))
 
 
@@ -30,7 +33,7 @@ def format_manual_repair(problem: NodeProblem) -> Iterator[ColouredText]:
     diagnosis = problem.diagnosis
     if diagnosis is None or not problem.can_be_repaired_now:
         return
-    yield ColouredText("  → ", (sanitize(f"{diagnosis.step}.", 1000), Tone.ACTION))
+    yield ColouredText("  → ", (sanitize(punctuate(diagnosis.step), 1000), Tone.ACTION))
     if diagnosis.command:
-        command = format_manual_command(diagnosis.command, diagnosis.host)
+        command = ShellCommand(diagnosis.command, diagnosis.host)
         yield ColouredText("    ", (sanitize(command, 1000), Tone.ACTION))

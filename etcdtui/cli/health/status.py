@@ -9,6 +9,7 @@ import time
 from functools import partial
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.cluster import (
     load_cluster_config,
     make_cluster,
@@ -90,7 +91,7 @@ def _collect_live_view(options: argparse.Namespace) -> ClusterView:
     if not (config.hosts or config.kubeconfig is not None or _has_saved_hosts(config.inventory_name)):
         name = sanitize(config.name)
         hint = f"Add one of them under [clusters.{name}] in clusters.toml."
-        print(f"{name} has neither hosts nor a kubeconfig. {hint}", file=sys.stderr)
+        print(Advice(f"{name} has neither hosts nor a kubeconfig.", hint), file=sys.stderr)
         limit = 0.0  # nothing can respond, but a verdict is still needed
     cluster = make_cluster(config)
     cluster.extends_waits = not options.timeout

@@ -11,6 +11,7 @@ from dataclasses import replace
 from datetime import datetime
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.cli.options import EXIT_INTERNAL_ERROR, Commands, SharedOptions, parse_local_path
 from etcdtui.cli.saved_files import has_terminal, lend_standard_input
 from etcdtui.errors import ConfigError, EtcdTuiError
@@ -177,8 +178,8 @@ def _open_cluster_logs(options: argparse.Namespace) -> Iterator[tuple[LogReader,
     try:
         view = cluster.wait(_are_hosts_known, HOSTS_TIMEOUT)
         if not view.hosts and view.api.problem is not None:
-            ssh_hint = "To read the logs over SSH, run: etcdtui logs --ssh core@NODE"
-            raise EtcdTuiError(view.api.problem.message, f"{view.api.problem.hint} {ssh_hint}".lstrip())
+            ssh_hint = Advice("To read the logs over SSH, run:", ShellCommand("etcdtui logs --ssh core@NODE"))
+            raise EtcdTuiError(view.api.problem.message, Advice(view.api.problem.hint, ssh_hint))
         node = _find_host_name(view, options.node) if options.node else ""
         yield cluster.make_log_reader(), node, lambda: list_procedure_marks(operations.list_runs())
     finally:

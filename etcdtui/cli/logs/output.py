@@ -8,6 +8,7 @@ import time
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
+from etcdtui.advice_text import Advice
 from etcdtui.cli.logs.json_output import entry_to_json, notice_to_json, summary_to_json
 from etcdtui.cli.logs.summary_text import choose_level_tone, format_summary
 from etcdtui.cli.session import EXIT_FAILED, EXIT_OK, EXIT_PARTIAL
@@ -111,7 +112,7 @@ def _read_marks(list_marks: MarkLister, collector: LogCollector) -> Sequence[Log
     try:
         return list_marks()
     except EtcdTuiError as error:
-        collector.set_notice(NoticeKind.NOTE, "", f"Procedures are not marked. {error}")
+        collector.set_notice(NoticeKind.NOTE, "", Advice("Procedures are not marked.", str(error)))
         return ()
 
 

@@ -7,7 +7,9 @@ from collections.abc import Iterable
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.errors import NotAllowed
+from etcdtui.guidance.step_text import commands_to_json
 from etcdtui.terminal_output import ColouredText, Tone, apply_colours, wrap_for_terminal
+from etcdtui.text import sanitize
 
 if TYPE_CHECKING:
     from etcdtui.model.cluster.view import ClusterView
@@ -45,7 +47,7 @@ def print_lines(lines: Iterable[TextLine]) -> None:
         LineKind.REFUSED: Tone.BAD,
     }
     for line in lines:
-        text = ColouredText((line.printable, tones.get(line.kind, Tone.PLAIN)))
+        text = ColouredText(" " * line.indent, (sanitize(line.text, 4000), tones.get(line.kind, Tone.PLAIN)))
         # A command is not wrapped, so that it can be copied.
         print(apply_colours(text) if line.kind is LineKind.COMMAND else wrap_for_terminal(text))
 
@@ -60,6 +62,7 @@ def refusal_details_to_json(refusal: NotAllowed, view: ClusterView) -> dict[str,
 
     return {
         "hint": refusal.hint,
+        **commands_to_json(refusal.message, refusal.hint),
         "code": refusal.code,
         "next_step": step_to_json(refusal.next_step) if refusal.next_step else None,
         "not_read": unread_to_json(view),

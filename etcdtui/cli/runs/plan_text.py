@@ -6,6 +6,7 @@ import json
 import shlex
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.terminal_output import ColouredText, Tone, apply_colours, wrap_for_terminal
 from etcdtui.text import sanitize
 
@@ -27,11 +28,11 @@ def print_plan(procedure: Procedure, *, as_json: bool) -> None:
         return
     print(apply_colours(ColouredText((sanitize(procedure.title), Tone.STRONG))))
     if procedure.warning:
-        print(wrap_for_terminal(ColouredText((f"  ▲ {sanitize(procedure.warning, 2000)}", Tone.WARN))))
+        print(wrap_for_terminal(ColouredText((Advice("  ▲", sanitize(procedure.warning, 2000)), Tone.WARN))))
     for label, value in (*procedure.summary, *procedure.identity_summary, *procedure.unread_summary):
         print(wrap_for_terminal(ColouredText((f"  {sanitize(label)}: ", Tone.MUTED), sanitize(value, 2000))))
     for reason in procedure.reasons:
-        print(wrap_for_terminal(f"  {sanitize(reason, 2000)}"))
+        print(wrap_for_terminal(ColouredText("  ", sanitize(reason, 2000))))
     # Consecutive steps of one phase share a number. A step without a phase gets its own.
     number = 0
     phase = ""

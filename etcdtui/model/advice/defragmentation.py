@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.refusals import Refusal
@@ -79,7 +80,7 @@ def check_defragmentation(
     blocker = find_blocker(list_obstacles(view, action, node))
     if blocker is None:
         return CheckResult(True, "The running members are healthy and caught up with the leader.")
-    message = f"Cannot defragment {node.name or 'the members'} now: {blocker.reason}. {blocker.hint}"
+    message = Advice(f"Cannot defragment {node.name or 'the members'} now: {blocker.reason}.", blocker.hint)
     if blocker.code in (Refusal.STALE_DATA, Refusal.DISK_FULL):
         return CheckResult(False, message, code=blocker.code)
     return CheckResult(False, message, code=Refusal.QUORUM_AT_RISK)
@@ -90,7 +91,9 @@ def describe_known_defects(health: ClusterHealth, hints: HintStyle) -> tuple[str
     versions = sorted({row.status.version for row in health.members if row.status})
     defect_by_version = ((version, find_defrag_defect(version)) for version in versions)
     return tuple(
-        f"etcd {sanitize(version, 40)}: {defect.summary} ({defect.issue}). {defect.format_advice(hints)}"
+        Advice(
+            f"etcd {sanitize(version, 40)}: {defect.summary} ({defect.issue}).", defect.format_advice(hints)
+        )
         for version, defect in defect_by_version
         if defect is not None
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_return import describe_failure_tolerance
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -122,7 +123,7 @@ def check_take_down_any(view: ClusterView, *, done: Collection[int] = ()) -> Mai
     if warnings := _find_common([verdict.warnings for _, verdict in allowed]):
         sentences.append(f"Note: {_summarize(warnings)}")
     sentences += _describe_blocked_members(blocked)
-    return MaintenanceVerdict(True, " ".join(sentences), warnings, member_verdicts=verdicts)
+    return MaintenanceVerdict(True, Advice(*sentences), warnings, member_verdicts=verdicts)
 
 
 def format_reboot_answer(view: ClusterView) -> str:
@@ -161,8 +162,8 @@ def _find_common(groups: Sequence[Sequence[Obstacle]]) -> tuple[Obstacle, ...]:
 def _summarize(obstacles: Sequence[Obstacle]) -> str:
     """Return the first obstacle, worded to follow a colon, and the number of the others."""
     first, *others = obstacles
-    text = f"{first.reason}. {first.hint}".rstrip()
-    return f"{text} ({format_count(len(others), 'more reason')}.)" if others else text
+    text = Advice(f"{first.reason}.", first.hint)
+    return Advice(text, f"({format_count(len(others), 'more reason')}.)") if others else text
 
 
 def _add_advice(view: ClusterView, obstacle: Obstacle) -> Obstacle:
@@ -177,7 +178,7 @@ def _add_advice(view: ClusterView, obstacle: Obstacle) -> Obstacle:
     obstacle = replace(obstacle, code=Refusal.MEMBER_UNHEALTHY)
     if problem := assessment.find_problem(row.member.id):
         reason = format_as_clause(problem.summary)
-        return replace(obstacle, reason=reason, hint=problem.step.message, next_step=problem.step)
+        return replace(obstacle, reason=reason, hint=problem.step.instruction, next_step=problem.step)
     return replace(obstacle, reason=f"{row.member.label} {describe_member_state(row.state)}")
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.nodes import find_member_node, join_nodes
@@ -102,7 +103,7 @@ def _complete_step(view: ClusterView, health: ClusterHealth, finding: Finding) -
     if any(node.name == finding.subject for node in join_nodes(view)):
         step = replace(step, node=finding.subject)
     if step.kind in (NextStepKind.WAIT, NextStepKind.RESUME, NextStepKind.UNDO):
-        return replace(step, message=f"{finding.summary} {step.message}")  # they call their subject "it"
+        return replace(step, message=Advice(finding.summary, step.message))  # they call their subject "it"
     if finding.severity not in URGENT_SEVERITIES and _get_order(finding) is not StepOrder.WORK_IN_PROGRESS:
         return None
     if finding.cause:

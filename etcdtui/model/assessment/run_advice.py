@@ -9,6 +9,8 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 
+from etcdtui.advice_text import Advice
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
@@ -125,8 +127,8 @@ class RunAdvice:
         if step.kind is NextStepKind.RESTORE and not self.run.lock.may_be_broken:
             key = self.run.view.hints.format_write_key(WriteKey.ABANDON, self.run.view.read_only)
             action = "abandon it" if self.run.lock.is_interrupted else "have its owner stop and abandon it"
-            note = f"The open {self.run.lock.noun} has the lock, so {action} first ({key})."
-            return replace(step, message=f"{note} {step.message}")
+            note = cite_hint(f"The open {self.run.lock.noun} has the lock, so {action} first", key)
+            return replace(step, message=Advice(note, step.message))
         if step.fallback is None:
             return step
         is_held = self._holds_back(step.fallback)

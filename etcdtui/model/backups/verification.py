@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Final
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.backups.revision_bump import format_revision_count
 from etcdtui.model.membership.cluster_version import ClusterVersion
@@ -26,6 +27,8 @@ DATABASE_COPY_CAVEAT: Final = (
 )
 REHEARSAL_CHECK: Final = "restored"
 """Name of the check that records the result of a rehearsal."""
+
+_PLAIN_RESTORE_COMMAND = "etcdutl snapshot restore --skip-hash-check FILE"
 
 
 class CheckOutcome(StrEnum):
@@ -217,11 +220,13 @@ class SnapshotVerification:
             qualifier, subject = "not a snapshot", "It"
             if self.kind is FileKind.COPY_OR_TRUNCATED:
                 qualifier, subject = "or a snapshot that lost its digest", "If it is a copy, it"
-            return (
-                f"{self.name} is a copy of etcd's database file, {qualifier}. Its structure is intact, "
-                f"but no digest covers its values. {subject} can be restored, outside OpenShift with "
-                "etcdutl snapshot restore --skip-hash-check. To plan a restore on OpenShift, run: "
-                f"{hints.format_cli_command('restore --dry-run --backup FILE')}"
+            return Advice(
+                f"{self.name} is a copy of etcd's database file, {qualifier}. Its structure is "
+                f"intact, but no digest covers its values. {subject} can be restored, outside "
+                "OpenShift with",
+                ShellCommand(_PLAIN_RESTORE_COMMAND),
+                "To plan a restore on OpenShift, run:",
+                hints.format_cli_command("restore --dry-run --backup FILE"),
             )
         return describe_failed_verification(self.name, self.checks)
 

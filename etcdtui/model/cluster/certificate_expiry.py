@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import posixpath
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.model.cluster.platform import Certificate, HostFacts
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.sources.unknown import get_seen
@@ -60,7 +61,9 @@ def advise_signer_rotation(platform: PlatformFacts) -> str:
     version = get_seen(platform.version, None)
     release = version.release if version else ()
     if release >= (4, 17):
-        return "The operator has not rotated it yet. See: oc describe clusteroperator etcd"
+        return Advice(
+            "The operator has not rotated it yet. See:", ShellCommand("oc describe clusteroperator etcd")
+        )
     if release and release < (4, 16):
         return "This release cannot rotate it: update OpenShift, or contact Red Hat support"
     return "Rotate it manually: see OpenShift's runbook etcdSignerCAExpirationCritical"

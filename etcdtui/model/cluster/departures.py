@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step, make_wait
 from etcdtui.model.cluster.operators.messages import shorten_message
 from etcdtui.model.cluster.operators.node_faults import (
@@ -49,14 +50,20 @@ def _find_departure(
     """Return why the node is going down and what to do about it, or None if it is not going down."""
     name = sanitize(node.name, 100)
     if node.deleting and now - (node.changed_at or now) > DELETION_OVERDUE_SECONDS:
-        step = make_manual_step("To see what holds it up, run: oc describe machines -n openshift-machine-api")
+        step = make_manual_step(
+            Advice(
+                "To see what holds it up, run:", ShellCommand("oc describe machines -n openshift-machine-api")
+            )
+        )
         return Departure(node.name, f"The deletion of {name} is stuck.", step, is_stuck=True)
     if node.deleting:
         return Departure(node.name, f"{name} is being deleted.", make_wait(DELETION_OVERDUE_SECONDS))
     if node.update:
         return _describe_update(node, _find_update_progress_time(node, nodes, pools), pools, now)
     if node.cordoned:
-        step = make_manual_step(f"Finish its maintenance, then run `oc adm uncordon {name}`.")
+        step = make_manual_step(
+            Advice("Finish its maintenance, then run:", ShellCommand(f"oc adm uncordon {name}"))
+        )
         return Departure(node.name, f"{name} is cordoned.", step)
     return None
 
@@ -71,16 +78,19 @@ def _describe_update(node: NodeFacts, since: float, pools: Sequence[PoolFacts], 
 
     if node.count_unready_seconds(now) > REBOOT_OVERDUE_SECONDS:
         fault = explain_unready_node(node)
-        return describe_stuck(fault.step if fault else f"To see why, run: oc describe node {name}")
+        return describe_stuck(
+            fault.step if fault else Advice("To see why, run:", ShellCommand(f"oc describe node {name}"))
+        )
     if node.update is NodeUpdate.FAILED:
         if fault := explain_failed_update(node, message):
             return describe_stuck(fault.step, f"{name} could not be updated: {fault.cause}.")
         reason = f"{name} could not be updated and may be drained again."
         return describe_stuck("Fix the error that stops the update, which is then retried.", reason)
     if since and now - since > UPDATE_OVERDUE_SECONDS:
-        return describe_stuck(f"To see why, run: {UPDATE_LOG_COMMAND}")
+        return describe_stuck(Advice("To see why, run:", ShellCommand(UPDATE_LOG_COMMAND)))
     wait = make_wait(
-        UPDATE_OVERDUE_SECONDS, "" if since else f"If it lasts longer, run: {UPDATE_LOG_COMMAND}"
+        UPDATE_OVERDUE_SECONDS,
+        "" if since else Advice("If it lasts longer, run:", ShellCommand(UPDATE_LOG_COMMAND)),
     )
     return Departure(
         node.name, f"{name} is being updated by the machine-config operator.", wait, report=report

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import get_seen
@@ -30,7 +31,7 @@ PACEMAKER = ExternalManager(
     "pacemaker runs etcd on these two nodes and fences a node that fails",
     "Follow OpenShift's documentation on two-node clusters with fencing; pcs status shows their state.",
     failure_handling="fencing handles a failure",
-    recovery_hint="Let pacemaker start etcd. Check it with: sudo pcs status",
+    recovery_hint=Advice("Let pacemaker start etcd. Check it with:", ShellCommand("sudo pcs status")),
 )
 _MANAGER_BY_TOPOLOGY = {
     "DualReplica": PACEMAKER,

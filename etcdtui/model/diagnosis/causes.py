@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.advice_text import Advice, ShellCommand, attach_command
 from etcdtui.guidance.hints import HintStyle, ReadKey
 from etcdtui.guidance.public_code import PublicCode
 from etcdtui.model.cluster.probes.probe import LogSignature
@@ -159,14 +160,21 @@ FIND_OVERLOAD_STEP = "Look for heavy load from clients, or slow disks. Do not re
 
 def format_default_step(cause: Cause, hints: HintStyle) -> str:
     """Return the cause's default step, with the keys or commands filled in."""
-    return cause.info.step.format(
-        logs=hints.format_key(ReadKey.LOGS),
-        hashes=hints.format_key(ReadKey.HASHES),
-        space=hints.format_key(ReadKey.SPACE),
-        certificates=hints.format_help_command("certificates"),
-        again=hints.choose_wording(" (r)", ""),
-        audit=hints.format_key_hint("press a in the diagnosis", "diagnose --audit"),
-    )
+    template = cause.info.step
+    values = {
+        "logs": hints.format_key(ReadKey.LOGS),
+        "hashes": hints.format_key(ReadKey.HASHES),
+        "space": hints.format_key(ReadKey.SPACE),
+        "certificates": hints.format_help_command("certificates"),
+        "audit": hints.format_key_hint("press a in the diagnosis", "diagnose --audit"),
+    }
+    again = hints.choose_wording(" (r)", "")
+    for name, hint in values.items():
+        before, placeholder, after = template.partition(f"{{{name}}}")
+        if placeholder and isinstance(hint, ShellCommand):  # It follows the sentence that would name the key.
+            rest, _, later = after.removeprefix(")").format(again=again).partition(". ")
+            return Advice(attach_command(before.rstrip(" (:") + rest, hint), later)
+    return template.format(again=again, **values)
 
 
 def has_trait(cause: str | None, traits: Trait) -> bool:

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from etcdtui.guidance.hints import ReadKey
+from etcdtui.advice_text import Advice
+from etcdtui.guidance.hints import ReadKey, cite_hint
 from etcdtui.model.cluster.probes.probe import (
     ContainerInfo,
     CrashPhase,
@@ -357,12 +358,13 @@ def _diagnose_crash(
             return replace(diagnosis, step=step, may_need_replacement=False)
         if is_in_database:
             verify = evidence.view.hints.format_cli_command("verify ./db")
-            step = f"Keep the member for now. Copy its member/snap/db, and check the copy with {verify}"
+            step = Advice("Keep the member for now. Copy its member/snap/db, and check the copy with", verify)
             return replace(diagnosis, step=step)
         return diagnosis
     logs = evidence.view.hints.format_key(ReadKey.LOGS)
-    step = (
-        f"Keep all members: a new one has the same bug. Report the stack in its log ({logs}), and update etcd"
+    step = Advice(
+        "Keep all members: a new one has the same bug.",
+        cite_hint("Report the stack in its log", logs, ", and update etcd"),
     )
     return Diagnosis(
         Cause.ETCD_BUG,
@@ -452,8 +454,12 @@ def _diagnose_changed_manifest(evidence: Evidence, symptom: str, reasons: Eviden
                     "etcd-pod.yaml is that of a restore, which may have emptied the data directory",
                 ),
             ),
-            step=f"Do not put the regular pod back. Read its log ({hints.format_key(ReadKey.LOGS)}), "
-            f"and see {hints.format_help_command('restore')}",
+            step=Advice(
+                "Do not put the regular pod back.",
+                cite_hint("Read its log", hints.format_key(ReadKey.LOGS)),
+                "See",
+                hints.format_help_command("restore"),
+            ),
         )
     finding = check_configuration(evidence).finding
     if not finding:

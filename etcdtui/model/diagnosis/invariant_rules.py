@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth
@@ -126,9 +127,10 @@ def advise_repeating_restore(view: ClusterView, health: ClusterHealth) -> str:
         for ids in (comparison.restored_ids, comparison.minority_ids)
     )
     key = view.hints.format_write_key(WriteKey.RESTORE, view.read_only)
-    return (
-        f"Keep {restored}. On {behind}, move etcd-pod.yaml out of /etc/kubernetes/manifests. "
-        f"Abandon any running restore, then continue from {restored} again: {key}"
+    return Advice(
+        f"Keep {restored}. On {behind}, move etcd-pod.yaml out of /etc/kubernetes/manifests. Abandon "
+        f"any running restore, then continue from {restored} again:",
+        key,
     )
 
 

@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Mapping
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, attach_command, lower_first
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.certificate_expiry import find_expiring_certificates
 from etcdtui.model.cluster.health import HealthLevel
@@ -120,11 +121,10 @@ def diagnose_member(view: ClusterView, member_id: int, probe: MemberProbeResult)
         diagnosis = replace(diagnosis, confidence=Confidence.LIKELY)  # the responses may only be late
     report = _build_report(evidence, diagnosis)
     if has_trait(report.cause, Trait.SLOW) and (next_leader := find_faster_leader(view, row)):
-        manual_command = ""
-        if view.read_only:
-            manual_command = f" ({WriteKey.LEADERSHIP.manual_command} {next_leader.member.hex_id})"
-        later_step = f"{report.step[:1].lower()}{report.step[1:]}"
-        step = f"Transfer leadership{manual_command}. Then {later_step}"
+        transfer = (
+            f"{WriteKey.LEADERSHIP.manual_command} {next_leader.member.hex_id}" if view.read_only else ""
+        )
+        step = Advice(attach_command("Transfer leadership", transfer), "Then", lower_first(report.step))
         return replace(report, step=step, next_leader_id=next_leader.member.id)
     return report
 
@@ -177,7 +177,7 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
     step = diagnosis.step or format_default_step(diagnosis.cause, evidence.view.hints)
     if advice is RecommendedAction.REPLACE and evidence.health.level is HealthLevel.NO_QUORUM:
         restore = evidence.view.hints.format_write_key(WriteKey.RESTORE, evidence.view.read_only)
-        step = f"It cannot be replaced without quorum. Start another member, or restore: {restore}"
+        step = Advice("It cannot be replaced without quorum. Start another member, or restore:", restore)
     return DiagnosisReport(
         evidence.name,
         check_layers(evidence),

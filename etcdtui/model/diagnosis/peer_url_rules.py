@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.model.cluster.invariants.checks import Invariant
 from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.operators.open_items import format_node_deletion_command
@@ -83,7 +84,7 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
         step = format_default_step(Cause.CRASH_LOOP, evidence.view.hints)
         return replace(diagnosis, step=step, advice=RecommendedAction.REPAIR)
     if count_quiet_seconds(evidence.view) > Cause.UNSTARTED.info.wait_seconds:
-        step = "Find out why its pod does not start (oc get pods -n openshift-etcd)"
+        step = Advice("Find out why its pod does not start:", ShellCommand("oc get pods -n openshift-etcd"))
         diagnosis = replace(diagnosis, step=step, advice=RecommendedAction.REPAIR, may_need_replacement=True)
     if node is not None and node.host and not evidence.probe.own_host_problem:
         return diagnosis

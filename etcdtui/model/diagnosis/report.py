@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from etcdtui.advice_text import Advice, attach_command
 from etcdtui.model.cluster.probes.probe import LogSignature
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Culprit, RecommendedAction, capitalize_summary
 from etcdtui.model.diagnosis.host_evidence_text import HostObservation
@@ -66,8 +67,7 @@ class DiagnosisReport:
     @property
     def one_line_text(self) -> str:
         """The cause, the step and the command in one line."""
-        command = f": {self.command}" if self.command else "."
-        return f"{self.summary}. {self.step}{command}"
+        return Advice(f"{self.summary}.", attach_command(self.step, self.command, self.host))
 
     @property
     def evidence(self) -> EvidenceRows:

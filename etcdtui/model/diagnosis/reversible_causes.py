@@ -12,6 +12,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from enum import Enum, StrEnum, auto
 
+from etcdtui.advice_text import Advice
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.membership.members import parse_url_host
@@ -254,7 +255,7 @@ def gate_irreversible_advice(evidence: Evidence, diagnosis: Diagnosis) -> Diagno
     command = "; ".join(_COMMAND_BY_CHECK[cause] for cause in open_causes if cause in _COMMAND_BY_CHECK)
     if evidence.view.host_gap is not None and not found:
         diagnose = evidence.view.hints.format_cli_command("diagnose")
-        step, command = f"Check its host first, with {diagnose} on the live cluster", ""
+        step, command = Advice("Check its host first, on the live cluster:", diagnose), ""
     return replace(
         diagnosis,
         reasons=(*diagnosis.reasons[:1], *reasons, *diagnosis.reasons[1:]),

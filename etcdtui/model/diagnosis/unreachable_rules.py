@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import HealthLevel, MemberState, describe_member_state
 from etcdtui.model.cluster.measurements.expected_delays import MAX_DEFRAGMENTATION_SECONDS
@@ -124,8 +125,8 @@ def diagnose_machine_down(evidence: Evidence) -> Diagnosis | None:
         restore = evidence.view.hints.format_write_key(WriteKey.RESTORE, evidence.view.read_only)
         fallback_step = "Diagnose it again in 5 minutes"
         if evidence.health.level is HealthLevel.NO_QUORUM:
-            fallback_step = f"Restore if no member can be recovered: {restore}"
-        step = f"{first_step}. {fallback_step}"
+            fallback_step = Advice("Restore if no member can be recovered:", restore)
+        step = Advice(f"{first_step}.", fallback_step)
         return Diagnosis(
             Cause.NODE_DOWN,
             summary,
@@ -543,7 +544,7 @@ def diagnose_failed_probe(evidence: Evidence) -> Diagnosis | None:
         summary = f"{evidence.name} did not answer, and there is no cause in {label}"
         if evidence.row.state is MemberState.UNKNOWN:
             summary = f"the status of {evidence.name} is not in {label}"
-        step = f"Run {evidence.view.hints.format_cli_command('diagnose')} on the live cluster"
+        step = Advice("Run this on the live cluster:", evidence.view.hints.format_cli_command("diagnose"))
         known = make_rows("Container", "was running") if evidence.is_container_running else ()
         return Diagnosis(Cause.CANNOT_PROBE, summary, known, Confidence.UNSURE, step)
     reasons = make_rows(

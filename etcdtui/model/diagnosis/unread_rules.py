@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcdtui.advice_text import Advice
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, RecommendedAction
 from etcdtui.model.sources.problems import Fault
@@ -13,7 +15,7 @@ from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unkno
 def advise_waiting_for_answer(view: ClusterView) -> str:
     """Return the step for a source that is late."""
     command = view.hints.format_cli_command("status --timeout 60")  # by then, it has answered or failed
-    return view.hints.choose_wording("Wait for the answer.", f"Ask again, and wait longer: {command}")
+    return view.hints.choose_wording("Wait for the answer.", Advice("Ask again, and wait longer:", command))
 
 
 def describe_missing_evidence(view: ClusterView, unknowns: Sequence[Unknown]) -> str:
@@ -29,13 +31,13 @@ def diagnose_unread(view: ClusterView, summary: str, unknowns: Sequence[Unknown]
     if not reasons:
         return Diagnosis(Cause.NOT_READ, summary, confidence=Confidence.UNSURE, based_on_timeout=True)
     if UnknownReason.NOT_SAVED in reasons:
-        step = f"Check the live cluster: {view.hints.format_cli_command('status')}"
+        step = Advice("Check the live cluster:", view.hints.format_cli_command("status"))
     elif UnknownReason.NOT_CONFIGURED in reasons:
         step = "Open the cluster with a kubeconfig: the etcd operator adds the members through the API"
     elif UnknownReason.FORBIDDEN in reasons:
         step = "Check again with a login that can read it"
     elif view.api_gap is None:
-        step = f"Find out why that request fails ({view.hints.format_cli_command('doctor')})"
+        step = cite_hint("Find out why that request fails", view.hints.format_cli_command("doctor"), "")
     elif view.api_gap.problem is not None and view.api_gap.problem.fault is Fault.SILENT:
         step = "The API has not answered in time. Check again, and if it stays silent, make it reachable"
     else:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, attach_command, lower_first, punctuate
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, capitalize_summary, format_default_step
@@ -23,7 +24,9 @@ def explain_api_outage(view: ClusterView, finding: Finding) -> Finding:
     finding = replace(finding, evidence=evidence)
     if diagnosis.cause is Cause.UNKNOWN:
         page = view.hints.format_help_command(API_DOWN_PAGE)
-        return replace(finding, step=make_manual_step(f"etcd has quorum, so do not restore. See {page}"))
+        return replace(
+            finding, step=make_manual_step(Advice("etcd has quorum, so do not restore. See", page))
+        )
     step = _make_step(view, outage)
     is_seen_from_here = diagnosis.cause is Cause.API_UNREACHABLE
     if is_seen_from_here and view.api_problem is not None and view.api_problem.hint:
@@ -41,15 +44,15 @@ def _make_step(view: ClusterView, outage: ApiOutage) -> NextStep:
     text = diagnosis.step or format_default_step(diagnosis.cause, view.hints)
     if info.advice is RecommendedAction.WAIT:
         return NextStep(
-            NextStepKind.WAIT, f"{text}.", problem=diagnosis.cause, wait_seconds=info.wait_seconds
+            NextStepKind.WAIT, punctuate(text), problem=diagnosis.cause, wait_seconds=info.wait_seconds
         )
     if outage.hosts:
         is_everywhere = len(outage.hosts) == len(view.hosts) > 1
         hosts = "each host" if is_everywhere else join_with_and(outage.hosts)
-        text = f"On {hosts}, {text[:1].lower()}{text[1:]}"
+        text = Advice(f"On {hosts},", lower_first(text))
     command, host = diagnosis.command or "", next(iter(outage.hosts), "")
     page = view.hints.format_help_command(API_DOWN_PAGE)
-    message = f"{text}: {command}" if command else f"{text}. See {page}"
+    message = attach_command(text, command, host) if command else Advice(punctuate(text), "See", page)
     return NextStep(
         NextStepKind.MANUAL, message, node=host, command=command, host=host, problem=diagnosis.cause
     )

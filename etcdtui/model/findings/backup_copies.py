@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from functools import lru_cache
 
 from etcdtui import text
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.file_names import format_manifest_name
@@ -224,7 +225,9 @@ def check_damaged_backups(view: ClusterView, health: ClusterHealth) -> Iterator[
                 f"{manifests} {_format_location_phrase(listing.location)}.",
                 mismatches,
                 make_manual_step(
-                    f"Verify it before you restore from it: {view.hints.format_cli_command('verify STAMP')}"
+                    Advice(
+                        "Verify it before you restore from it:", view.hints.format_cli_command("verify STAMP")
+                    )
                 ),
                 label,
             )

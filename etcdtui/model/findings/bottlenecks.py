@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, punctuate
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.measurements.harm import HarmLevel
@@ -111,7 +112,7 @@ def _make_finding(member: ProfiledMember, diagnosis: Diagnosis, earlier: Sequenc
         evidence,
         NextStep(
             NextStepKind.DIAGNOSE if is_unsure else NextStepKind.MANUAL,
-            f"{diagnosis.step}." if is_shared else _choose_step(member, diagnosis),
+            punctuate(diagnosis.step) if is_shared else _choose_step(member, diagnosis),
         ),
         member.name,
         member_id=member.id,
@@ -149,9 +150,9 @@ def _choose_step(member: ProfiledMember, diagnosis: Diagnosis) -> str:
     if has_trait(diagnosis.cause, Trait.CLIENT_LOAD) and not diagnosis.step:
         return hints.choose_wording(
             f"Press Enter on {member.name}, then press a to find the account.",
-            f"Identify the account: {hints.format_cli_command('diagnose --audit', member.name)}",
+            Advice("Identify the account:", hints.format_cli_command("diagnose --audit", member.name)),
         )
-    return f"{diagnosis.step or format_default_step(diagnosis.cause, hints)}."
+    return punctuate(diagnosis.step or format_default_step(diagnosis.cause, hints))
 
 
 RULES: tuple[Rule, ...] = (check_bottlenecks,)

@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.view import ClusterView
@@ -74,8 +75,8 @@ class Finding:
     @property
     def next_step(self) -> str:
         """The caution and the step, as they are shown under the summary."""
-        message = self.step.message if self.step and self.is_step_shown else ""
-        return f"{self.caution} {message}".strip()
+        message = self.step.instruction if self.step and self.is_step_shown else ""
+        return Advice(self.caution, message)
 
     @property
     def evidence_text(self) -> str:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.alerts import Alert
@@ -24,7 +25,7 @@ def make_alert_findings(view: ClusterView, rule_findings: Sequence[Finding]) -> 
     These findings are never critical: an alert keeps firing for minutes after the problem is fixed, and etcd
     itself reports the current state.
     """
-    graphs_hint = view.hints.choose_wording("Press 5 for graphs. ", "")
+    graphs_hint = view.hints.choose_wording("Press 5 for graphs.", "")
     for alert in view.prometheus.list_firing_alerts(view.now):
         name = sanitize(alert.name, 60)
         known_alerts = _ALERTS_BY_NAME.get(alert.name, ())
@@ -36,6 +37,6 @@ def make_alert_findings(view: ClusterView, rule_findings: Sequence[Finding]) -> 
             Severity.WARNING if alert.severity in ("critical", "warning") else Severity.ADVICE,
             f"{name} is firing{for_members} (started {format_duration(view.now - alert.since)} ago).",
             make_rows("Severity", f"{sanitize(alert.severity, 20) or 'none'}, in Prometheus"),
-            make_manual_step(f"{graphs_hint}What to do: etcdtui help {help_topic}"),
+            make_manual_step(Advice(graphs_hint, "What to do:", ShellCommand(f"etcdtui help {help_topic}"))),
             effect_of=tuple(finding.key for finding in rule_findings if finding.alert in known_alerts),
         )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.time_taken import compute_backup_age
@@ -117,7 +118,7 @@ def advise_taking_backup(view: ClusterView, health: ClusterHealth) -> NextStep:
     command = view.hints.format_command(WriteKey.BACKUP)
     if is_api_down_beside_etcd(view) and not view.read_only:
         command = view.hints.format_cli_command("backup", "--force")
-        message = view.hints.choose_wording(message, f"To back up without the API, run: {command}")
+        message = view.hints.choose_wording(message, Advice("To back up without the API, run:", command))
     return NextStep(NextStepKind.BACKUP, message, command=command)
 
 

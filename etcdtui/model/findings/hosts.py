@@ -7,6 +7,7 @@ from dataclasses import replace
 from datetime import UTC, datetime
 
 from etcdtui import text
+from etcdtui.advice_text import punctuate
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.certificate_expiry import (
@@ -237,7 +238,7 @@ def _report_host_conditions(
             Severity.CRITICAL if is_critical else Severity.WARNING,
             f"{capitalize_summary(condition.summary, name)}.",
             condition.reasons,
-            make_manual_step(f"{condition.step or format_default_step(condition.cause, view.hints)}."),
+            make_manual_step(punctuate(condition.step or format_default_step(condition.cause, view.hints))),
             host.name,
             cause=condition.cause,
         )

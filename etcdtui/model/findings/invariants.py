@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdtui import text
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.health import ClusterHealth
@@ -157,9 +158,9 @@ def _make_corrupt_finding(view: ClusterView, health: ClusterHealth, violation: I
         summary = "Alarm CORRUPT: members hold different data, and etcd is rejecting writes."
         evidence = make_rows("Alarm names", text.join_with_and(corrupt_names))
         evidence += make_rows("Note", "Take a snapshot of every member before you repair anything.")
-        step = (
-            f"{view.hints.format_key(ReadKey.HASHES)} shows which member differs. "
-            f"Then: {view.hints.format_help_command('replace')}"
+        step = Advice(
+            f"{view.hints.format_key(ReadKey.HASHES)} shows which member differs. Then:",
+            view.hints.format_help_command("replace"),
         )
     cause = Cause.STALE_ALARM if removed_ids else Cause.DIVERGED
     return Finding(

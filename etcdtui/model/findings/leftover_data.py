@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.etcd_versions import parse_version
@@ -38,13 +39,15 @@ def check_leftover_data(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
         delete_command = shlex.join(("sudo", "rm", "-r", "--", *paths[:MAX_LISTED_FILES]))
         if facts.data_is_mount_point:
             # Moving files off a separate mount would copy them to the system disk.
-            step = make_manual_step(f"Delete what you no longer need: {sanitize(delete_command)}")
+            step = make_manual_step(
+                Advice("Delete what you no longer need:", ShellCommand(sanitize(delete_command)))
+            )
         else:
             key = view.hints.format_write_key(WriteKey.LEFTOVERS, view.read_only)
             command = view.hints.format_command(WriteKey.LEFTOVERS)
             step = NextStep(
                 NextStepKind.LEFTOVERS,
-                f"Move the old data out: {key}",
+                Advice("Move the old data out:", key),
                 command=command,
                 problem=FindingCode.LEFTOVER_DATA,
             )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from collections.abc import Iterator, Sequence
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.measurements.log_review import EpisodeKind, LoggedHarm
@@ -71,7 +72,9 @@ def _make_finding(
         f"{subject}, most recently {format_duration(age)} before the collection.",
         tuple(lines),
         make_manual_step(
-            f"{step} To see the lines, run: {view.hints.format_cli_command('logs --summary --from', *paths)}"
+            Advice(
+                step, "To see the lines, run:", view.hints.format_cli_command("logs --summary --from", *paths)
+            )
         ),
         effect_of=effect_of,
     )

@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from functools import partial
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
@@ -63,7 +64,11 @@ def _choose_machine_set_cure(
     failed = [m for m in machines if m.failed and not (m.is_linked or m.deleting)]
     machine = min(without_node or failed, key=lambda candidate: candidate.deleting, default=None)
     if machine is None:
-        return make_step(f"To see why, run: oc describe controlplanemachineset {_NAMESPACE_OPTION}")
+        return make_step(
+            Advice(
+                "To see why, run:", ShellCommand(f"oc describe controlplanemachineset {_NAMESPACE_OPTION}")
+            )
+        )
     name = sanitize(machine.name, 253)
     arguments = f"machine {_NAMESPACE_OPTION} {shlex.quote(name)}"
     reason = f"The Node of {name} is missing." if without_node else f"The machine {name} has failed."
@@ -77,11 +82,15 @@ def _choose_machine_set_cure(
         advice = f"Diagnose {sanitize(row.member.label)} first."
     # A member may still run on it, and on bare metal the deletion erases the server.
     elif row or not health.is_confirmed_by_etcd or machine.deleting or machine.is_bare_metal:
-        advice = f"To see its state, run: oc describe {arguments}"
+        advice = Advice("To see its state, run:", ShellCommand(f"oc describe {arguments}"))
     else:
         command = f"oc delete {arguments}"
-        advice = f"If its host is gone for good, run: {command}" if without_node else f"Delete it: {command}"
-    return make_step(f"{reason} {advice}", node=machine.node, command=command)
+        advice = (
+            Advice("If its host is gone for good, run:", ShellCommand(command))
+            if without_node
+            else Advice("Delete it:", ShellCommand(command))
+        )
+    return make_step(Advice(reason, advice), node=machine.node, command=command)
 
 
 def _may_run_on(member: Member, machine: MachineFacts) -> bool:

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdtui import text
+from etcdtui.advice_text import Advice, ShellCommand, upper_first
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step, make_wait
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.etcd_versions import can_lose_data_spontaneously, list_known_defects
@@ -202,7 +203,7 @@ def check_learners(view: ClusterView, health: ClusterHealth) -> Iterator[Finding
                 + make_rows(
                     "Note",
                     "The etcd operator will promote it.",
-                    "Without the operator, run: etcdctl member promote",
+                    Advice("Without the operator, run:", ShellCommand("etcdctl member promote")),
                 ),
                 make_manual_step("Wait until it has caught up. Do not reboot any node.", is_due=False),
                 row.member.label,
@@ -235,10 +236,10 @@ def check_version_skew(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
 def _limit_version_wait(view: ClusterView, finding: Finding) -> Finding:
     step = "finish the update, so that all members run the same version."
     if view.last_platform.has_etcd_operator is True:
-        step = f"find out why the update has stopped: {format_log_command('etcd')}"
+        step = Advice("find out why the update has stopped:", ShellCommand(format_log_command("etcd")))
     seconds = count_seconds_without_change(view)
     if seconds <= ROLLOUT_OVERDUE_SECONDS:
-        wait = make_wait(ROLLOUT_OVERDUE_SECONDS, "" if seconds else f"After that, {step}")
+        wait = make_wait(ROLLOUT_OVERDUE_SECONDS, "" if seconds else Advice("After that,", step))
         caution = "Wait: this is normal during an update. Make no other changes meanwhile."
         return replace(finding, step=wait, caution=caution, is_step_shown=False)
     conditions = list_condition_rows(view.platform.seen_etcd_operator.conditions)
@@ -252,7 +253,7 @@ def _limit_version_wait(view: ClusterView, finding: Finding) -> Finding:
         finding,
         severity=Severity.WARNING,
         evidence=(*finding.evidence, unchanged, *conditions),
-        step=make_manual_step(f"{step[0].upper()}{step[1:]}"),
+        step=make_manual_step(upper_first(step)),
     )
 
 

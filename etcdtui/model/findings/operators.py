@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
 from etcdtui import text
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import make_manual_step, make_wait
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.nodes import join_nodes
@@ -107,17 +108,20 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
     name = operator.name
     conditions = list_degraded(view.platform.list_conditions(name)) if operator.degraded else []
     meanings = [get_meaning(condition) for condition in conditions]
-    summary, advice = _describe_state(operator), f"Read its log: {format_log_command(name)}"
+    summary, advice = (
+        _describe_state(operator),
+        Advice("Read its log:", ShellCommand(format_log_command(name))),
+    )
     if meanings:
         summary = ": ".join(filter(None, (summary, meanings[0].meaning)))
         advice = meanings[0].format_step(name)
     if _are_reported_nodes_back(view, name, conditions):
         summary = f"{_describe_state(operator)}, but the node that it names is Ready again"
-        advice = f"If it stays degraded, read its log: {format_log_command(name)}"
+        advice = Advice("If it stays degraded, read its log:", ShellCommand(format_log_command(name)))
     step = make_manual_step(advice)
     if _may_be_outdated(view, health, name):
         step = replace(step, problem=FindingCode.OPERATOR_DEGRADED)
-        step = make_operator_wait(step, f"to report the recovery. {advice}")
+        step = make_operator_wait(step, Advice("to report the recovery.", advice))
     evidence = make_rows("Condition", *map(quote_condition, conditions[:MAX_CONDITIONS_QUOTED]))
     causes = _list_degraded_operator_causes(view, operator)
     if name == "etcd":

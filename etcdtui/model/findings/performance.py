@@ -7,7 +7,8 @@ from dataclasses import replace
 from itertools import pairwise
 
 from etcdtui import text
-from etcdtui.guidance.hints import ReadKey
+from etcdtui.advice_text import Advice, punctuate
+from etcdtui.guidance.hints import ReadKey, explain_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step, make_wait
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
@@ -181,8 +182,11 @@ def check_database_sizes(view: ClusterView, health: ClusterHealth) -> Iterator[F
                     EvidenceRow("Risk", "At the quota, etcd rejects writes (alarm NOSPACE)."),
                 ),
                 make_manual_step(
-                    f"{view.hints.format_key(ReadKey.SPACE)} shows what fills it. Free unused pages: "
-                    f"{view.hints.format_write_key(WriteKey.DEFRAGMENTATION, view.read_only)}"
+                    Advice(
+                        explain_hint(view.hints.format_key(ReadKey.SPACE), "shows what fills it"),
+                        "Free unused pages:",
+                        view.hints.format_write_key(WriteKey.DEFRAGMENTATION, view.read_only),
+                    )
                 ),
                 name,
                 effect_of=("alarm-nospace",),
@@ -200,7 +204,10 @@ def check_database_sizes(view: ClusterView, health: ClusterHealth) -> Iterator[F
                 "database is free pages.",
                 make_rows("Note", "Compaction freed them, but the file does not shrink by itself."),
                 make_manual_step(
-                    f"{step}: {view.hints.format_write_key(WriteKey.DEFRAGMENTATION, view.read_only)}"
+                    Advice(
+                        punctuate(step, ":"),
+                        view.hints.format_write_key(WriteKey.DEFRAGMENTATION, view.read_only),
+                    )
                 ),
                 name,
                 alert=Alert.FRAGMENTATION,
@@ -244,7 +251,10 @@ def check_database_growth(view: ClusterView, health: ClusterHealth) -> Iterator[
             EvidenceRow("Forecast from", basis),
         ),
         make_manual_step(
-            f"{view.hints.format_key(ReadKey.SPACE)} shows what fills it. At the quota, etcd rejects writes."
+            Advice(
+                explain_hint(view.hints.format_key(ReadKey.SPACE), "shows what fills it"),
+                "At the quota, etcd rejects writes.",
+            )
         ),
         effect_of=("alarm-nospace", f"quota-{row.member.hex_id}"),
         alert=Alert.GROWTH,

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.api_route import HOST_IDENTITY
@@ -110,11 +111,13 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     for node in nodes:
         if not node.ready:
             member = members.get(node.name)
-            step = f"To see why, run: oc describe node {text.sanitize(node.name)}"
+            step = Advice("To see why, run:", ShellCommand(f"oc describe node {text.sanitize(node.name)}"))
             if node.is_kubelet_silent and any(
                 row.member == member and row.is_voting for row in health.members
             ):
-                step = f"Restart its kubelet. If the host was reinstalled, delete its old Node first. {step}"
+                step = Advice(
+                    "Restart its kubelet. If the host was reinstalled, delete its old Node first.", step
+                )
             fault, report = explain_unready_node(node), make_rows("Node", quote_unready_node(node))
             cause = f": {fault.cause}" if fault else ""
             keys: tuple[str, ...] = (make_failed_member_key(member),) if member else ("voters",)
@@ -140,7 +143,9 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 Severity.WARNING,
                 f"Node {text.sanitize(node.name)} has disk pressure: its kubelet evicts pods.",
                 make_rows("Note", "By default, etcd shares that disk."),
-                make_manual_step("Free up space over SSH: sudo du -xhd2 /var | sort -h | tail"),
+                make_manual_step(
+                    Advice("Free up space over SSH:", ShellCommand("sudo du -xhd2 /var | sort -h | tail"))
+                ),
                 node.name,
             )
     explained = {
@@ -185,7 +190,10 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 f"{text.format_count(pod.restarts, 'restart')}.",
                 make_rows("Containers", f"{pod.ready} of {pod.containers} ready"),
                 make_manual_step(
-                    f"To see why, run: oc describe pod -n openshift-etcd {text.sanitize(pod.name)}"
+                    Advice(
+                        "To see why, run:",
+                        ShellCommand(f"oc describe pod -n openshift-etcd {text.sanitize(pod.name)}"),
+                    )
                 ),
                 pod.node,
                 member_id=member.id if member else None,
@@ -215,7 +223,7 @@ def _describe_api_refusal(problem: Problem) -> str:
 def _advise_working_without_api(view: ClusterView) -> str:
     has_ssh = any(host.access_method is AccessMethod.SSH for host in view.hosts)
     ssh_note = "Everything that uses SSH still works." if has_ssh else ""
-    return f"{view.hints.choose_wording('Press Enter for details.', '')} {ssh_note}".strip()
+    return Advice(view.hints.choose_wording("Press Enter for details.", ""), ssh_note)
 
 
 def _advise_ssh_fallback(view: ClusterView) -> str:
@@ -223,9 +231,9 @@ def _advise_ssh_fallback(view: ClusterView) -> str:
     api_only_hosts = [host.name for host in view.hosts if host.access_method is not AccessMethod.SSH]
     if not api_only_hosts:
         return ""
-    return (
-        f"No other access to {text.join_with_and(api_only_hosts)}. "
-        f"Get “ssh core@{api_only_hosts[0]}” working."
+    return Advice(
+        f"No other access to {text.join_with_and(api_only_hosts)}. Get SSH working:",
+        ShellCommand(f"ssh core@{api_only_hosts[0]}"),
     )
 
 
@@ -247,8 +255,10 @@ def check_shared_hosts(view: ClusterView, health: ClusterHealth) -> Iterator[Fin
                     "does not prevent that.",
                 ),
                 make_manual_step(
-                    f"Do not delete a Machine of {text.sanitize(host.node)}. "
-                    f"See {view.hints.format_help_command('bare-metal')}"
+                    Advice(
+                        f"Do not delete a Machine of {text.sanitize(host.node)}. See",
+                        view.hints.format_help_command("bare-metal"),
+                    )
                 ),
                 host.node,
             )

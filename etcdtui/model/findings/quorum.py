@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.cluster.health import (
     ELECTION_SECONDS,
@@ -64,7 +65,7 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             quorum_step,
             member_id=quorum_step.member_id,
             alert=Alert.INSUFFICIENT_MEMBERS,
-            caution=f"{interrupted.summary} {interrupted.next_step}" if interrupted else "",
+            caution=Advice(interrupted.summary, interrupted.next_step) if interrupted else "",
             is_step_shown=interrupted is None,
         )
     elif health.is_electing:
@@ -81,7 +82,9 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         )
     elif health.level is HealthLevel.UNKNOWN and not view.hosts and _is_api_silent(view):
         command = "etcdtui --ssh core@NODE"
-        message = f"Connect to a control plane node over SSH, which needs no API: {command}"
+        message = Advice(
+            "Connect to a control plane node over SSH, which needs no API:", ShellCommand(command)
+        )
         yield Finding(
             FindingCode.STATE_UNKNOWN,
             NO_HOSTS_FINDING_KEY,
@@ -100,7 +103,9 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             make_manual_step(manager.hint, changes_nothing=True),
         )
     elif health.level is HealthLevel.UNKNOWN and view.host_gap is not None:
-        message = "Save the etcd operator's report too: oc get clusteroperator etcd -o yaml"
+        message = Advice(
+            "Save the etcd operator's report too:", ShellCommand("oc get clusteroperator etcd -o yaml")
+        )
         summary = "The state of etcd is unknown."
         yield Finding(
             FindingCode.STATE_UNKNOWN,

@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdtui import text
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
@@ -94,7 +95,7 @@ def _make_failure_finding(view: ClusterView, name: str) -> Finding:
         subject=name,
     )
     command = view.hints.format_cli_command("diagnose", label, "--ssh", "core@NODE")
-    step = f"To find the cause, run this with access to the hosts: {command}"
+    step = Advice("To find the cause, run this with access to the hosts:", command)
     problem: str = Cause.UNKNOWN
     pod = get_seen(view.platform.find_pod_on_node(name), None)
     if node := _find_unready_node(view, name):
@@ -112,7 +113,7 @@ def _make_failure_finding(view: ClusterView, name: str) -> Finding:
             problem = Cause.NODE_DOWN
     elif pod and pod.etcd_error:
         finding = replace(finding, evidence=make_rows("Last error", shorten_message(pod.etcd_error)))
-    message = f"Do not reboot other nodes. {step}"
+    message = Advice("Do not reboot other nodes.", step)
     return replace(finding, step=NextStep(NextStepKind.MANUAL, message, node=name, problem=problem))
 
 

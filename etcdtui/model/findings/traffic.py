@@ -9,7 +9,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.guidance.hints import HintStyle
+from etcdtui.advice_text import Advice
+from etcdtui.guidance.hints import HintStyle, cite_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.model.cluster.health import ClusterHealth, MemberHealth
 from etcdtui.model.cluster.measurements.latency import RTT_ALERT_SECONDS
@@ -170,7 +171,9 @@ def check_failed_requests(view: ClusterView, health: ClusterHealth) -> Iterator[
                 ),
             ),
             make_manual_step(
-                f"Read the errors in its log ({view.hints.format_key_hint('press l on the member', 'logs')})."
+                cite_hint(
+                    "Read the errors in its log", view.hints.format_key_hint("press l on the member", "logs")
+                )
             ),
             row.member.label,
             effect_of=("alarm-nospace", "alarm-corrupt", *_list_cause_keys(health)),
@@ -222,5 +225,5 @@ RULES: tuple[Rule, ...] = (check_leader_changes, check_peer_latency, check_faile
 def _advise_profiling(hints: HintStyle) -> str:
     return hints.choose_wording(
         "Press Enter on a member to measure disks, CPUs, network and clients.",
-        f"Measure disks, CPUs, network and clients: {hints.format_diagnosis_hint('a member')}",
+        Advice("Measure disks, CPUs, network and clients:", hints.format_diagnosis_hint("a member")),
     )

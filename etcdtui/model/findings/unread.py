@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import make_manual_step
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.platform_facts import ApiPart
@@ -65,7 +66,7 @@ def check_unread_sources(view: ClusterView, health: ClusterHealth) -> Iterator[F
         and (source.kind is SourceKind.HOST or (source in api_sources and is_api_needed))
         for source in sources
     )
-    step = make_manual_step(f"To check your access, run: {view.hints.format_cli_command('doctor')}")
+    step = make_manual_step(Advice("To check your access, run:", view.hints.format_cli_command("doctor")))
     if is_worth_waiting:
         step = make_answer_wait(view, step)
     kinds = {source.kind for source in sources}
@@ -92,7 +93,7 @@ def _report_unsaved_sources(view: ClusterView, sources: Sequence[UnreadSource]) 
         subjects.append(format_count(len(minor), "minor part") + " of the API")
         evidence += make_rows("Minor parts", join_with_and([source.unknown.subject for source in minor]))
     summary = f"Not in {view.origin_label}: {join_with_and(list(dict.fromkeys(subjects)))}."
-    step = f"To check the rest, run this on the live cluster: {view.hints.format_cli_command('status')}"
+    step = Advice("To check the rest, run this on the live cluster:", view.hints.format_cli_command("status"))
     return Finding(
         FindingCode.NOT_READ, "not-read", Severity.ADVICE, summary, evidence, make_manual_step(step)
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step, make_wait
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.operators.messages import shorten_message
@@ -177,7 +178,7 @@ def _list_hosts_without_pod(view: ClusterView, pod: str) -> list[str]:
 
 def _make_redeployment_step(pod: str) -> NextStep:
     command = format_redeployment_command(pod)
-    message = f"Force a redeployment: {command}"
+    message = Advice("Force a redeployment:", ShellCommand(command))
     return NextStep(NextStepKind.MANUAL, message, command=command, problem=FindingCode.POD_MISSING)
 
 

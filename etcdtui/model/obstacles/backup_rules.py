@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from etcdtui.advice_text import Advice
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import Backup
@@ -22,7 +24,7 @@ MAX_LISTING_AGE_SECONDS = 900.0  # how long the listing of an off-cluster locati
 
 def require_recent_backup(situation: Situation) -> Iterator[Obstacle]:
     view = situation.view
-    hints = [f"Take one first ({view.hints.format_write_key(WriteKey.BACKUP, view.read_only)})."]
+    hints = [cite_hint("Take one first", view.hints.format_write_key(WriteKey.BACKUP, view.read_only))]
     newest = _find_newest_backup(view)
     if newest is None:
         reason = describe_newest_backup(view)
@@ -45,7 +47,7 @@ def require_recent_backup(situation: Situation) -> Iterator[Obstacle]:
     ]
     if unlisted:
         hints.append(f"{join_with_and(unlisted)} cannot be listed now.")
-    yield Obstacle(Refusal.NO_BACKUP, reason, " ".join(hints))
+    yield Obstacle(Refusal.NO_BACKUP, reason, Advice(*hints))
 
 
 def describe_newest_backup(view: ClusterView) -> str:

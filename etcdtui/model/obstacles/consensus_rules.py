@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantState
@@ -24,7 +25,7 @@ def require_agreed_leader(situation: Situation) -> Iterator[Obstacle]:
     elif situation.peers and leader.member.id == situation.node.member_id:
         successor = choose_next_leader(view, leader.member.id)
         key = view.hints.format_write_key(WriteKey.LEADERSHIP, view.read_only)
-        hint = f"Move leadership to {successor.member.label} first ({key})." if successor else ""
+        hint = cite_hint(f"Move leadership to {successor.member.label} first", key) if successor else ""
         yield Obstacle.from_warning(Refusal.MEMBER_LEADS, f"{situation.label} is the leader", hint)
 
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.member_state import MAX_LAG_ENTRIES, MemberHealth, MemberState
 from etcdtui.model.cluster.unread_sources import find_unread_containers
@@ -64,7 +66,7 @@ def require_running_target(situation: Situation) -> Iterator[Obstacle]:
     elif row.state is MemberState.UNKNOWN:
         yield Obstacle(code, state, CONNECTION_ADVICE, kind=ObstacleKind.UNKNOWN)
     elif row.state is MemberState.FOREIGN:
-        yield Obstacle(code, state, f"Deal with that first ({situation.diagnosis_hint}).")
+        yield Obstacle(code, state, cite_hint("Deal with that first", situation.diagnosis_hint))
     else:
         yield Obstacle.from_warning(code, f"{state} already")
 
@@ -98,7 +100,7 @@ def require_spare_vote_beside_detached(situation: Situation) -> Iterator[Obstacl
         yield Obstacle(
             Refusal.QUORUM_AT_RISK,
             f"{describe_states(detached)}, so quorum needs every other member",
-            f"Bring a member back first. If that is impossible, free space manually: {manual}",
+            Advice("Bring a member back first. If that is impossible, free space manually:", manual),
             tuple(row.member.id for row in detached),
         )
 
@@ -117,7 +119,7 @@ def require_no_defragmentation(situation: Situation) -> Iterator[Obstacle]:
             reports[0] is None or reports[0].cause is Cause.UNKNOWN
         ):
             reason = f"it is unknown why {row.member.label} is not responding"
-            hint = f"Diagnose it ({situation.diagnosis_hint})."
+            hint = cite_hint("Diagnose it", situation.diagnosis_hint)
             yield Obstacle(Refusal.STALE_DATA, reason, hint, (row.member.id,), ObstacleKind.WARNING)
 
 
@@ -143,14 +145,16 @@ def _report_states(situation: Situation, rows: Iterable[MemberHealth]) -> Iterat
                 f"the state of {row.member.label} is unknown", CONNECTION_ADVICE, ids
             )
         elif restarting_name and row.member.name == restarting_name and not row.is_voting:
-            hint = f"A rollout is restarting it. Wait a few minutes, or diagnose it ({diagnose})."
+            hint = Advice(
+                "A rollout is restarting it.", cite_hint("Wait a few minutes, or diagnose it", diagnose)
+            )
             yield Obstacle(Refusal.ROLLOUT_RUNNING, state, hint, ids)
         else:
-            yield Obstacle(Refusal.MEMBER_UNHEALTHY, state, f"Deal with that first ({diagnose}).", ids)
+            yield Obstacle(Refusal.MEMBER_UNHEALTHY, state, cite_hint("Deal with that first", diagnose), ids)
 
 
 def require_no_learner(situation: Situation) -> Iterator[Obstacle]:
-    hint = f"Wait until it votes. If it does not, diagnose it ({situation.diagnosis_hint})."
+    hint = Advice("Wait until it votes.", cite_hint("If it does not, diagnose it", situation.diagnosis_hint))
     for row in situation.other_learners:
         yield Obstacle(
             Refusal.BUSY, f"{row.member.label} is still joining as a learner", hint, (row.member.id,)
@@ -203,7 +207,7 @@ def require_restartable_peers(situation: Situation) -> Iterator[Obstacle]:
         for report in diagnose_all_members(situation.view).get(row.member.id, ()):
             if row.is_voting and report and has_trait(report.cause, Trait.PREVENTS_RESTART):
                 reason = f"{row.member.label} cannot be restarted ({report.summary})"
-                hint = f"Deal with that first ({situation.diagnosis_hint})."
+                hint = cite_hint("Deal with that first", situation.diagnosis_hint)
                 yield Obstacle(Refusal.MEMBER_UNHEALTHY, reason, hint, (row.member.id,))
 
 
@@ -240,7 +244,7 @@ def _report_imminent_failures(situation: Situation, rows: Iterable[MemberHealth]
         name, probe = row.member.label, view.probes.get(row.member.id)
         if failure := find_imminent_failure(view, row):
             reason = f"{name} may fail at any moment ({failure.headline})"
-            hint = f"Deal with that first ({situation.diagnosis_hint})."
+            hint = cite_hint("Deal with that first", situation.diagnosis_hint)
             yield Obstacle(Refusal.MEMBER_UNHEALTHY, reason, hint, (row.member.id,))
         elif row.is_voting and (
             probe is None or probe.own_host is None or find_unread_containers(view, row) is not None
@@ -258,7 +262,7 @@ def _report_unread_host(view: ClusterView, row: MemberHealth) -> Iterator[Obstac
     elif (containers := find_unread_containers(view, row)) is not None:
         reason = f"it is unknown whether {name} keeps being restarted, because its containers were not read"
         source = replace(containers, reason=UnknownReason.FAILED)  # no probe is on its way
-        hint = f"Diagnose it ({view.hints.format_diagnosis_hint('its row')})."
+        hint = cite_hint("Diagnose it", view.hints.format_diagnosis_hint("its row"))
         yield Obstacle(
             Refusal.STALE_DATA, reason, hint, kind=ObstacleKind.UNCHECKED, source=source, unprobed_name=name
         )

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.operators.open_items import (
@@ -45,7 +46,7 @@ def require_api_read(situation: Situation) -> Iterator[Obstacle]:
     # A login with the permissions for monitoring cannot read all of these, so they block only while late.
     optional = (facts.etcd_operator, facts.topology, facts.machines, facts.pools, facts.revision_voters)
     seen_names = {operator.name for operator in facts.seen_operators}
-    hint = f"To check your access, run: {view.hints.format_cli_command('doctor')}"
+    hint = Advice("To check your access, run:", view.hints.format_cli_command("doctor"))
     if not view.api_configured:
         yield Obstacle.from_warning(
             Refusal.NO_API, "rollouts and nodes were not checked: no API is configured"
@@ -110,7 +111,7 @@ def require_ready_nodes_and_pods(situation: Situation) -> Iterator[Obstacle]:
     if isinstance(facts.nodes, Unknown):
         return
 
-    hint = "To see why, run: oc get nodes,pods -n openshift-etcd -o wide"
+    hint = Advice("To see why, run:", ShellCommand("oc get nodes,pods -n openshift-etcd -o wide"))
 
     def report_unready(name: str, state: str) -> Obstacle:
         is_target = name == situation.node.name

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.member_state import MemberState
 from etcdtui.model.obstacles.member_rules import accept_failing_peers
@@ -26,7 +27,7 @@ def require_quorum(situation: Situation) -> Iterator[Obstacle]:
     if unknown := [row for row in situation.voters if row.state is MemberState.UNKNOWN]:
         yield Obstacle.from_missing_data(f"the state of {join_labels(unknown)} is unknown", CONNECTION_ADVICE)
     else:
-        hint = f"Diagnose a failed member first ({situation.diagnosis_hint})."
+        hint = cite_hint("Diagnose a failed member first", situation.diagnosis_hint)
         yield Obstacle(Refusal.NO_QUORUM, NO_QUORUM_REASON, hint)
 
 

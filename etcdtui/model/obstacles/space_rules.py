@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from etcdtui.advice_text import Advice, ShellCommand, punctuate
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import HealthLevel, list_blocking_nospace_members
 from etcdtui.model.obstacles.obstacle import DISK_RESERVE_BYTES, Obstacle, ObstacleKind
@@ -22,7 +23,7 @@ def require_room_for_copy(situation: Situation) -> Iterator[Obstacle]:
                 Refusal.DISK_FULL,
                 f"the new database file of {row.member.label} needs {format_size(row.status.db_in_use)}, "
                 f"but only {format_size(disk.free)} is free",
-                "Free up space on its host. To see what uses it: sudo du -xh /var",
+                Advice("Free up space on its host. To see what uses it:", ShellCommand("sudo du -xh /var")),
                 (row.member.id,),
             )
 
@@ -52,5 +53,5 @@ def _make_alarm_warning(
     situation: Situation, alarm: str, remedy: str, page: str, member_ids: tuple[int, ...]
 ) -> Obstacle:
     reason = f"its steps write to the API, which fails during a {alarm} alarm"
-    hint = f"{remedy}: {situation.view.hints.format_help_command(page)}"
+    hint = Advice(punctuate(remedy, ":"), situation.view.hints.format_help_command(page))
     return Obstacle(Refusal.ALARM, reason, hint, member_ids, ObstacleKind.WARNING)

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.lock import LOCK_OVERDUE_SECONDS
@@ -51,7 +52,7 @@ def make_procedure_wait(step: NextStep) -> NextStep:
 
 
 def make_answer_wait(view: ClusterView, step: NextStep, lead_in: str = "") -> NextStep:
-    message = f"{lead_in}{advise_waiting_for_answer(view)}"
+    message = Advice(lead_in.rstrip(), advise_waiting_for_answer(view))
     return _make_wait(step, message, Cause.NOT_READ, Cause.NOT_READ.info.wait_seconds)
 
 

@@ -10,6 +10,7 @@ from dataclasses import replace
 from enum import IntEnum
 from functools import partial
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
@@ -152,8 +153,9 @@ def _wait_for_operator_report(view: ClusterView, problem: NodeProblem) -> NodePr
         return problem
     if _is_operator_report_overdue(view, problem.node):
         command = RESTART_OPERATOR_COMMAND
-        message = (
-            f"The etcd operator has not noticed the failure. Restart it, then replace the member: {command}"
+        message = Advice(
+            "The etcd operator has not noticed the failure. Restart it, then replace the member:",
+            ShellCommand(command),
         )
         step = replace(problem.step, kind=NextStepKind.MANUAL, message=message, command=command)
         return replace(problem, step=step)
@@ -327,5 +329,5 @@ def _defer_problem(
     later = (
         ", then replace the member" if problem.node.row and problem.step.kind is NextStepKind.REPLACE else ""
     )
-    step = replace(first.step, message=f"Deal with {subject} first{later}. {first.step.message}")
+    step = replace(first.step, message=Advice(f"Deal with {subject} first{later}.", first.step.message))
     return replace(problem, step=step, must_wait=True)

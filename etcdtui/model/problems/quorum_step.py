@@ -6,6 +6,8 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
+from etcdtui.advice_text import Advice, lower_first, punctuate
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, MemberState
@@ -33,7 +35,7 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
     if outlook.prospect is Prospect.LOST:
         step = ready[0].step if ready else restore  # a restore needs disk space and a correct clock
         lead = "Too few members can come back" + (", so prepare for a restore" if ready else "")
-        return replace(step, message=f"{lead}. {step.message}")
+        return replace(step, message=Advice(f"{lead}.", step.message))
     if not ready and health.is_stalled_with_leader:
         return make_manual_step(f"{FIND_OVERLOAD_STEP}.")
     if not ready:
@@ -48,17 +50,19 @@ def choose_quorum_step(view: ClusterView, health: ClusterHealth, problems: Seque
     # A host that refuses the connection is running, even if it cannot be inspected.
     is_host_up = row is not None and row.state is MemberState.DOWN and step.problem == Cause.UNKNOWN
     if row in outlook.select_members(Prospect.HOST_DOWN) and not is_host_up:
-        otherwise = f"Otherwise, {restore.message[:1].lower()}{restore.message[1:]}"
+        otherwise = Advice("Otherwise,", lower_first(restore.message))
         step = make_manual_step("", step.member_id, step.node, problem=Cause.NODE_DOWN)
-        return replace(step, message=f"Bring back {names} (no data loss). {otherwise}", fallback=fallback)
+        return replace(
+            step, message=Advice(f"Bring back {names} (no data loss).", otherwise), fallback=fallback
+        )
     names_node = step.kind in (NextStepKind.REPAIR, NextStepKind.DIAGNOSE) or has_trait(
         step.problem, Trait.CERTIFICATE
     )
-    instruction = step.message if names_node else f"{step.node}: {step.message}"
+    instruction = step.message if names_node else Advice(f"{step.node}:", step.message)
     key = view.hints.format_write_key(WriteKey.RESTORE, view.read_only)
     message = view.hints.choose_wording(
-        f"{instruction.removesuffix('.')}. Restoring ({key}) comes last.",
-        f"Repair {names or step.node} before you consider a restore. {instruction}",
+        Advice(punctuate(instruction), cite_hint("Restoring", key, " comes last.")),
+        Advice(f"Repair {names or step.node} before you consider a restore.", instruction),
     )
     return replace(step, message=message, fallback=fallback if step.kind is NextStepKind.MANUAL else None)
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
+from etcdtui.advice_text import Advice, ShellCommand, attach_command, lower_first, punctuate
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
@@ -77,7 +79,7 @@ def _choose_cure(
         # Until then, a replacement would delete the new Node.
         message = "Wait up to 10 minutes for its new Node to be Ready, then replace the member."
         return make_step(NextStepKind.WAIT, message, wait_seconds=NODE_STARTUP_SECONDS)
-    message = f"{diagnosis.step}: {diagnosis.command}" if diagnosis.command else f"{diagnosis.step}."
+    message = attach_command(diagnosis.step, diagnosis.command, diagnosis.host)
     manual_step = make_step(NextStepKind.MANUAL, message, command=diagnosis.command, host=diagnosis.host)
     is_alarm_doubted = diagnosis.cause is Cause.DIVERGED and diagnosis.advice is RecommendedAction.LEAVE
     if (
@@ -89,9 +91,13 @@ def _choose_cure(
     ):
         page = hints.format_help_command("replace")
         # With its data in place, it would look like a member that only needs its manifest back.
-        message = f"Stop its etcd, move its data away, disarm the CORRUPT alarm, then replace it. See {page}"
+        message = Advice(
+            "Stop its etcd, move its data away, disarm the CORRUPT alarm, then replace it. See", page
+        )
         if row.is_voting and not health.quorum.fault_tolerance:
-            message = f"Disarm the CORRUPT alarm, stop its etcd, move its data away, then restore. See {page}"
+            message = Advice(
+                "Disarm the CORRUPT alarm, stop its etcd, move its data away, then restore. See", page
+            )
         step = make_step(NextStepKind.MANUAL, message, problem=Cause.DIVERGED)
         is_data_out_of_reach = has_trait(diagnosis.cause, Trait.DATA_OUT_OF_REACH)
         return replace(manual_step, fallback=step) if is_data_out_of_reach else step
@@ -106,9 +112,12 @@ def _choose_cure(
             and health.quorum.voters == 1
             and find_restore_pods(view).get(node.name) is RestorePod.BACKUP
         ):
-            message = (
-                "Do not restart it: its restore pod cannot start a second time. If it does not recover, "
-                f"restore again from its data ({hints.format_write_key(WriteKey.RESTORE, view.read_only)})."
+            message = Advice(
+                "Do not restart it: its restore pod cannot start a second time.",
+                cite_hint(
+                    "If it does not recover, restore again from its data",
+                    hints.format_write_key(WriteKey.RESTORE, view.read_only),
+                ),
             )
             return make_step(NextStepKind.MANUAL, message, fallback=make_restore_step(view))
         goal = repair.goal if repair else "transfer leadership"
@@ -124,13 +133,10 @@ def _choose_cure(
         f"Press {WriteKey.REPLACE.key} on {label}.", f"Run {command} in the dashboard."
     )
     if view.read_only:
-        instruction = f"See {hints.format_help_command('replace')}"
+        instruction = Advice("See", hints.format_help_command("replace"))
     replacement = make_step(NextStepKind.REPLACE, instruction, command=command)
     if diagnosis.conditional_replacement:
-        attempt = f"{diagnosis.step} ({diagnosis.command})" if diagnosis.command else diagnosis.step
-        message = (
-            f"{attempt}. {diagnosis.conditional_replacement}: {instruction[:1].lower()}{instruction[1:]}"
-        )
+        message = Advice(message, f"{diagnosis.conditional_replacement}:", lower_first(instruction))
         return replace(manual_step, message=message, fallback=replacement)
     if diagnosis.cause is Cause.NODE_DOWN:
         message = "Wait 5 minutes to rule out a reboot. After that, it can be replaced."
@@ -140,8 +146,8 @@ def _choose_cure(
     if row is None or diagnosis.advice not in IRREVERSIBLE_ACTIONS:
         return manual_step
     if row.is_current:
-        return replace(manual_step, message=f"{message} {STOP_BEFORE_REPLACING_ADVICE}")
-    return replace(replacement, message=f"{diagnosis.step}. {instruction}")
+        return replace(manual_step, message=Advice(message, STOP_BEFORE_REPLACING_ADVICE))
+    return replace(replacement, message=Advice(punctuate(diagnosis.step), instruction))
 
 
 def _check_operator_can_issue(view: ClusterView, renewal: NextStep) -> NextStep:
@@ -160,7 +166,9 @@ def _check_operator_can_issue(view: ClusterView, renewal: NextStep) -> NextStep:
     if renewal.problem != Cause.CERTIFICATE_EXPIRING:  # the rollout would wait for this member forever
         return make_manual_repair(view, renewal)
     if overdue := describe_overdue_rollout(view):
-        message = f"The operator issues no certificates, because {overdue.state}. {overdue.step.message}"
+        message = Advice(
+            f"The operator issues no certificates, because {overdue.state}.", overdue.step.message
+        )
         return replace(renewal, kind=NextStepKind.MANUAL, message=message, command="")
     message = "Wait up to an hour for the rollout. Until it ends, the operator issues no certificates."
     return replace(
@@ -178,7 +186,7 @@ def make_manual_repair(view: ClusterView, step: NextStep) -> NextStep:
         page = "certificates"
         message = f"Issue certificates for {step.node}, or recover its own, in {CERTIFICATE_DIRECTORY}."
     command = view.hints.format_help_command(page)
-    return replace(step, kind=NextStepKind.MANUAL, message=f"{message} See {command}", command=command)
+    return replace(step, kind=NextStepKind.MANUAL, message=Advice(f"{message} See", command), command=command)
 
 
 def make_operator_wait(step: NextStep, purpose: str) -> NextStep:
@@ -192,9 +200,11 @@ def make_approval_step(view: ClusterView) -> NextStep:
     """etcdtui approves only what it can compare with a Node, and a new host has none yet."""
     platform, key = view.last_platform, WriteKey.CERTIFICATE_REQUESTS
     if any(get_seen(platform.find_node(name), None) for name in platform.seen_csr_nodes):
-        message = f"Review and approve the CSRs: {view.hints.format_write_key(key, view.read_only)}"
+        message = Advice("Review and approve the CSRs:", view.hints.format_write_key(key, view.read_only))
         return NextStep(NextStepKind.APPROVE, message, command=key.command, problem=Cause.CSR_PENDING)
-    message = "Review and approve the CSRs: oc adm certificate approve NAME"
+    message = Advice(
+        "Review the CSRs:", ShellCommand("oc get csr"), "Then approve them:", ShellCommand(key.manual_command)
+    )
     return NextStep(NextStepKind.MANUAL, message, command="oc get csr", problem=Cause.CSR_PENDING)
 
 

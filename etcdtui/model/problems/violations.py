@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.advice_text import Advice, ShellCommand, punctuate
 from etcdtui.guidance.hints import ReadKey
 from etcdtui.model.cluster.health import ClusterHealth
 from etcdtui.model.cluster.invariants.checks import Invariant, InvariantCheck, list_removed_alarm_members
@@ -15,12 +16,16 @@ def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: Inv
     hashes = view.hints.format_key(ReadKey.HASHES)
     match violation.invariant:
         case Invariant.ONE_CLUSTER:
-            return (
-                "Decide which cluster has the data to keep. Stop the other before clients write to both, "
-                f"and move its data aside. See {view.hints.format_help_command('cluster-faults')}"
+            return Advice(
+                "Decide which cluster has the data to keep. Stop the other before clients write to "
+                "both, and move its data aside. See",
+                view.hints.format_help_command("cluster-faults"),
             )
         case Invariant.NO_ALARM if list_removed_alarm_members(health.members):
-            return f"Compare the members ({hashes}). If they agree, disarm the alarm: {DISARM_COMMAND}"
+            return Advice(
+                f"Compare the members ({hashes}). If they agree, disarm the alarm:",
+                ShellCommand(DISARM_COMMAND),
+            )
         case Invariant.NO_ALARM:
             return "Clear it first (see the findings)."
         case Invariant.WRITES_COMMIT:
@@ -28,15 +33,15 @@ def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: Inv
         case Invariant.SAME_REVISION:
             if step := advise_repeating_restore(view, health):
                 return step
-            return (
-                f"Compare the members ({hashes}), and save a snapshot of each. "
-                f"Then: {view.hints.format_help_command('replace')}"
+            return Advice(
+                f"Compare the members ({hashes}), and save a snapshot of each. Then:",
+                view.hints.format_help_command("replace"),
             )
         case Invariant.API_CURRENT:
             step = format_default_step(Cause.API_STALE, view.hints)
-            return f"{step}. See {view.hints.format_help_command('cluster-faults')}"
+            return Advice(punctuate(step), "See", view.hints.format_help_command("cluster-faults"))
         case Invariant.PEERS_REACHABLE:
             for problem in list_problems(view):
                 if problem.cause is Cause.WRONG_PEER_URL:
-                    return f"{problem.summary}. {problem.step.message}"
+                    return Advice(f"{problem.summary}.", problem.step.message)
             return "Open the peer port in the hosts' firewalls, both ways. Do not reboot any node until then."

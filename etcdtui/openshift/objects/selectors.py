@@ -12,6 +12,7 @@ from typing import Final
 
 import msgspec
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.snapshot.contents import LiveKey, SnapshotReader
 from etcdtui.guidance.current_hints import format_cli_command
@@ -247,6 +248,6 @@ def _make_unknown_kind_error(resource: str, known: Iterable[KindNames]) -> NotAl
         message += f" Did you mean {sanitize(' or '.join(suggestions), 300)}?"
     return NotAllowed(
         message,
-        f"To list its kinds, run: {format_cli_command('verify --contents BACKUP')}",
+        Advice("To list its kinds, run:", format_cli_command("verify --contents BACKUP")),
         code=Refusal.DATA_MISSING,
     )

@@ -9,6 +9,7 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.snapshot.verify import verify_snapshot
 from etcdtui.guidance.current_hints import get_hint_style
@@ -137,8 +138,11 @@ def _find_backup_files(source: LocalBackupMatch) -> tuple[Path, Path]:
     if len(resources) != 1:
         raise NotAllowed(
             f"A restore needs exactly one static_kuberesources_{stamp or '…'}.tar.gz beside {snapshot.name}.",
-            "Put both files in a directory of their own and specify that directory. "
-            "If the archive is lost, see: etcdtui help backup",
+            Advice(
+                "Put both files in a directory of their own and specify that directory. If the archive "
+                "is lost, see:",
+                ShellCommand("etcdtui help backup"),
+            ),
             code=Refusal.NO_BACKUP,
         )
     return snapshot, resources[0]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from etcdtui.advice_text import Advice
 from etcdtui.etcd.stderr_causes import find_last_error_line
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -35,7 +36,7 @@ def check_host_still_suitable(context: StepContext, decision: BackupDecision) ->
     candidate = host_selection.assess_backup_source(view, host, decision.layout, decision.need)
     if isinstance(candidate, host_selection.UnsuitableHost):
         remedy = candidate.remedy or "Make a new plan."
-        refusal = f"Cannot back up {decision.host} now: {candidate.reason}. {remedy}"
+        refusal = Advice(f"Cannot back up {decision.host} now: {candidate.reason}.", remedy)
         if candidate.is_unknown:
             return refuse_as_unknown(refusal, Refusal.NO_HOST)
         return CheckResult(False, refusal)

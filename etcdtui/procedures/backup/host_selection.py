@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import IntEnum, auto
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -119,7 +120,7 @@ def require_backup_possible(view: ClusterView, *, forced: bool = False) -> None:
         )
         raise NotAllowed(
             f"The {subject} rolling out a change (Progressing), so a backup taken now may be inconsistent.",
-            f"Wait for the rollout to finish. If it is stuck, force a backup: {format_force_command()}",
+            Advice("Wait for the rollout to finish. If it is stuck, force a backup:", format_force_command()),
             code=Refusal.ROLLOUT_RUNNING,
         )
     if busy_hosts := _list_hosts_taking_backup(view):
@@ -185,7 +186,7 @@ def describe_skipped_checks(view: ClusterView, host: HostView) -> str:
         messages.append(f"Could not check whether {view.name} is more than 24 hours old.")
     if host_facts is None or host_facts.clock_offset is None:
         messages.append(f"Could not check whether the clock of {host.name} is correct.")
-    return " ".join(messages)
+    return Advice(*messages)
 
 
 def describe_unhealthy_members(view: ClusterView) -> str:
@@ -239,7 +240,10 @@ def assess_backup_source(
     return UnsuitableHost(
         f"the revision directory of the static pod {pod} on {host.name} is missing or empty",
         HostObstacle.PRUNED_REVISION,
-        remedy=f"Force a redeployment, and back up when it has finished: {format_redeployment_command(pod)}",
+        remedy=Advice(
+            "Force a redeployment, and back up when it has finished:",
+            ShellCommand(format_redeployment_command(pod)),
+        ),
     )
 
 

@@ -14,6 +14,7 @@ from typing import Final
 from etcdtui import __version__
 from etcdtui.errors import CommandFailed, EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command, format_key
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.local_files import lock_file, translate_os_errors, write_file_atomically
@@ -202,7 +203,7 @@ def record_copy(path: Path, copied_manifest: Manifest, copy: RecordedCopy) -> No
             raise NotAllowed(
                 f"The backup in {path.parent} failed verification or was removed while it was being copied. "
                 f"The copy in {copy.location_name} gets no manifest and does not count as a backup.",
-                f"Verify it again ({verify_hint}), or take another backup.",
+                cite_hint("Verify it again", verify_hint, ", or take another backup."),
                 code=Refusal.FILE_CHANGED,
             )
         write_manifest(path, with_copy(current, copy))
@@ -225,8 +226,11 @@ def load_manifest_with_bytes(directory: Path) -> tuple[Path, Manifest, bytes]:
         quantity = "more than one" if files else "no"
         raise NotAllowed(
             f"{directory} has {quantity} manifest, so its backup is not verified.",
-            f"Resume the run that copied it ({format_key(WriteKey.RESUME)}), "
-            "or copy it from the cluster again.",
+            cite_hint(
+                "Resume the run that copied it",
+                format_key(WriteKey.RESUME),
+                ", or copy it from the cluster again.",
+            ),
             code=Refusal.BAD_BACKUP,
         )
     path = files[0]

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command
 from etcdtui.guidance.refusals import Refusal
@@ -42,30 +43,33 @@ def _check_available(view: ClusterView, max_age: float, allow_forced: bool = Fal
         return known_result  # it names the locations that were not listed
     return CheckResult(
         False,
-        "The location of the last verified backup is unavailable. Try again when it is back, or take "
-        f"another backup: {format_cli_command('backup')}",
+        Advice(
+            "The location of the last verified backup is unavailable. Try again when it is back, or take "
+            "another backup:",
+            format_cli_command("backup"),
+        ),
         code=Refusal.NO_BACKUP,
     )
 
 
 def _check_age(view: ClusterView, max_age: float, allow_forced: bool = False) -> CheckResult:
     backup = find_latest_verified_backup(view, off_cluster=True, allow_forced=allow_forced)
-    hint = f"To take one, {choose_wording('press b or ', '')}run {format_cli_command('backup')}"
+    hint = Advice(f"To take one, {choose_wording('press b or ', '')}run", format_cli_command("backup"))
     if backup is None:
         missing = qualify_missing_backup(
             view, "No verified backup was found off the cluster", off_cluster=True
         )
-        return CheckResult(False, f"{missing} {hint}", code=Refusal.NO_BACKUP)
+        return CheckResult(False, Advice(missing, hint), code=Refusal.NO_BACKUP)
     if is_from_before_restore(view, backup):
         outdated = "The last verified backup off the cluster is from before a restore, and may lack its data."
-        return CheckResult(False, f"{outdated} {hint}", code=Refusal.NO_BACKUP)
+        return CheckResult(False, Advice(outdated, hint), code=Refusal.NO_BACKUP)
     backup_age = view.now - backup.taken_at if backup.taken_at is not None else None
     if backup_age is None or backup_age > max_age:
         stale = (
             f"The last verified backup off the cluster is {format_duration(backup_age)} old; "
             f"the limit is {format_duration(max_age)}."
         )
-        return CheckResult(False, f"{stale} {hint}", code=Refusal.NO_BACKUP)
+        return CheckResult(False, Advice(stale, hint), code=Refusal.NO_BACKUP)
     return CheckResult(
         True, f"A verified backup off the cluster is {format_duration(backup_age)} old ({backup.stamp})."
     )

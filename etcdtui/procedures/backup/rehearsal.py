@@ -13,6 +13,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from etcdtui.advice_text import Advice
 from etcdtui.child_processes.etcd_binaries import (
     ETCD_DIR_VARIABLE,
     EtcdBinaries,
@@ -149,11 +150,7 @@ def _run_rehearsal(
             verification=verification,
         )
     result = _rehearse_with(binaries, snapshot, verification, on_progress, cancelled)
-    return (
-        replace(result, hint=f"{result.hint} {PACKAGE_NOTICE}".strip())
-        if binaries.is_from_package
-        else result
-    )
+    return replace(result, hint=Advice(result.hint, PACKAGE_NOTICE)) if binaries.is_from_package else result
 
 
 def _rehearse_with(

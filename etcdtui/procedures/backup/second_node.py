@@ -10,9 +10,11 @@ from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.hints import explain_hint
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.local_files import lock_directory
 from etcdtui.model.backups.manifest import RecordedCopy
@@ -71,7 +73,10 @@ def make_second_node_steps(decision: BackupDecision, resolve_paths: BackupPathsR
         action=LocalWork(_copy_to_second_node(decision, resolve_paths)),
         host=host,
         skip_if=_check_no_debug_pod(host) if decision.second_pod else None,
-        cancel_note=f"Copied data is kept on {host}, and {format_key(WriteKey.RESUME)} continues from there.",
+        cancel_note=Advice(
+            f"Copied data is kept on {host}.",
+            explain_hint(format_key(WriteKey.RESUME), "continues from there"),
+        ),
         is_optional=decision.answers_early,
         estimate=decision.second_node_seconds,
         phase=phase,

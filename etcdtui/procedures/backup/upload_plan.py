@@ -10,6 +10,7 @@ from typing import ClassVar
 from etcdtui.errors import NotAllowed, NothingToDo
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.file_names import make_safe_name
@@ -66,8 +67,11 @@ def plan_upload(
     if copy is None or not copy.is_verified:
         raise NotAllowed(
             f"The backup {backup.stamp} is not verified on this machine, so it cannot be uploaded.",
-            f"Resume the run that copied it ({format_key(WriteKey.RESUME)}), "
-            "or copy it from the cluster again.",
+            cite_hint(
+                "Resume the run that copied it",
+                format_key(WriteKey.RESUME),
+                ", or copy it from the cluster again.",
+            ),
             code=Refusal.BAD_BACKUP,
         )
     if not stores:

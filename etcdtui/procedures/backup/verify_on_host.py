@@ -152,7 +152,7 @@ def describe_unsafe_permissions(backup: BackupSet, owners: dict[str, str]) -> st
     if readable_by_others:
         messages.append(
             f"Other users can read {join_with_and(readable_by_others)}. "
-            "A backup holds every secret of the cluster: chmod 600 it."
+            "A backup holds every secret of the cluster, so set its mode to 600."
         )
     if not_owned_by_root:
         messages.append(f"Not owned by root: {join_with_and(not_owned_by_root)}.")

@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterable
 from dataclasses import replace
 from functools import partial
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import Conflict, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift.oc_command import format_object_name
@@ -20,7 +21,7 @@ def run_api_writes(action: ApiWrites, context: StepContext, report: Reporter) ->
     """Send what is missing, and return the result of reading it back."""
     rejection = send_writes(context, report, action.list_missing)
     result = retry_while_unreachable(report, partial(action.read_back, context))
-    return result if result.allowed else replace(result, reason=f"{result.reason} {rejection}".strip())
+    return result if result.allowed else replace(result, reason=Advice(result.reason, rejection))
 
 
 def send_writes(

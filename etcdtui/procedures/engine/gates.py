@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.hints import explain_hint
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.procedure import Gate, Step
 from etcdtui.procedures.engine.session import RunSession
@@ -38,7 +40,10 @@ def _stop_before(session: RunSession, step: Step, outcome: type[EndRun]) -> EndR
     if session.history.has_side_effects:
         return outcome(
             Ending.STOPPED,
-            f"Stopped before “{step.title}”. {format_key(WriteKey.RESUME)} continues from there.",
+            Advice(
+                f"Stopped before “{step.title}”.",
+                explain_hint(format_key(WriteKey.RESUME), "continues from there"),
+            ),
         )
     session.set_step_state(step, StepState.CANCELLED, "Stopped before it ran.")
     return EndRun(Ending.CANCELLED, f"Stopped before “{step.title}”. Nothing has run.")

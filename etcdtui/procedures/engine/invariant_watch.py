@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -38,5 +39,5 @@ class InvariantWatch:
 
 
 def refuse_for_violation(view: ClusterView, violation: InvariantCheck) -> CheckResult:
-    message = f"{violation.summary}. {assess_cluster(view).advise_on_violation(violation)}"
+    message = Advice(f"{violation.summary}.", assess_cluster(view).advise_on_violation(violation))
     return CheckResult(False, message, {OBSTACLES_FACT: [violation.invariant.value]}, Refusal.STATE_CHANGED)

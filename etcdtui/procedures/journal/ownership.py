@@ -10,6 +10,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
+from etcdtui.advice_text import ShellCommand
 from etcdtui.config.clusters import ClusterConfig
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command
 from etcdtui.model.backups.origin import Origin
@@ -69,7 +70,7 @@ class ClusterJournal(Journal):
         if config.released_name:
             flags = _list_flags(config)
         args = ("resume", run.id, "--adopt")
-        return choose_wording(shlex.join(("etcdtui", *flags, *args)), format_cli_command(*args))
+        return choose_wording(ShellCommand(shlex.join(("etcdtui", *flags, *args))), format_cli_command(*args))
 
     def _resolve_cluster_name(self, run: RunRecord) -> RunRecord:
         """Return the run under this cluster's name if it belongs to it, and else under its own cluster's.

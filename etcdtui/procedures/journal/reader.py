@@ -14,6 +14,7 @@ from typing import Any
 
 import msgspec
 
+from etcdtui.advice_text import Advice
 from etcdtui.config.operator_process import OperatorProcess
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.current_hints import format_cli_command
@@ -217,7 +218,8 @@ def read_record(path: Path) -> RunRecord | None:
         lines = path.read_bytes().split(b"\n")
     except FileNotFoundError as exc:
         raise JournalError(
-            f"There is no record {path.stem} in {path.parent}.", f"List them: {format_cli_command('journal')}"
+            f"There is no record {path.stem} in {path.parent}.",
+            Advice("List them:", format_cli_command("journal")),
         ) from exc
     except OSError as exc:
         raise JournalError(f"The record {path} cannot be read: {describe_os_error(exc)}.") from exc

@@ -22,7 +22,7 @@ from typing import Any, Protocol
 import msgspec
 
 from etcdtui import __version__
-from etcdtui.advice_text import encode_as_text
+from etcdtui.advice_text import Advice, encode_as_text
 from etcdtui.config.operator_process import OperatorProcess, get_current_process
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import NotAllowed
@@ -274,7 +274,7 @@ class Journal:
     def _get_record_path(self, run_id: str) -> Path:
         if not _RUN_ID_PATTERN.match(run_id):
             raise JournalError(
-                f"{run_id!r} is not a valid run ID.", f"List the runs: {format_cli_command('journal')}"
+                f"{run_id!r} is not a valid run ID.", Advice("List the runs:", format_cli_command("journal"))
             )
         return self.directory / f"{run_id}.jsonl"
 

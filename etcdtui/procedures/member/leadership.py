@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.etcd import stderr_causes
 from etcdtui.etcd.commands import ClientAccess, make_move_leader_command
@@ -200,7 +201,7 @@ def check_can_lead(view: ClusterView, member_id: int, name: str) -> CheckResult:
     blocker = find_blocker(Intent(Action.LEAD, member_id, name).list_obstacles(view))
     if blocker is None:
         return CheckResult(True, f"{name} can become leader.")
-    message = f"{blocker.sentence.rstrip('.')}: it cannot become leader. {blocker.hint}".rstrip()
+    message = Advice(f"{blocker.sentence.rstrip('.')}: it cannot become leader.", blocker.hint)
     return refuse_for(blocker, message, Refusal.MEMBER_UNHEALTHY)
 
 
@@ -222,7 +223,9 @@ def _check_new_leader_is_eligible(context: StepContext, transfer: LeadershipTran
         return refuse_unconfirmed_member_list(view)
     result = check_can_lead(view, transfer.to, transfer.name)
     return (
-        result if result.allowed else replace(result, reason=f"{result.reason} If that stays so, plan again.")
+        result
+        if result.allowed
+        else replace(result, reason=Advice(result.reason, "If that stays so, plan again."))
     )
 
 

@@ -11,6 +11,7 @@ from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -157,8 +158,8 @@ def _prepare_leadership_transfer(
 
 def _list_reasons(verdict: MaintenanceVerdict) -> tuple[str, ...]:
     """Return the verdict's message, then the reasons that it does not mention, most severe first."""
-    obstacles = [f"No: {blocker.message}" for blocker in verdict.blockers]
-    obstacles += [f"Warning: {warning.message}" for warning in verdict.warnings]
+    obstacles = [Advice("No:", blocker.message) for blocker in verdict.blockers]
+    obstacles += [Advice("Warning:", warning.message) for warning in verdict.warnings]
     return (verdict.message, *obstacles[1:], *verdict.passed_checks)
 
 
@@ -300,7 +301,7 @@ def _check_can_take_down(context: StepContext, decision: MaintenanceDecision) ->
     )
     # The plan has a row for each check, so this names only what speaks against it.
     further = (verdict.blockers or verdict.warnings)[1:]
-    message = " ".join((verdict.message, *(obstacle.sentence for obstacle in further)))
+    message = Advice(verdict.message, *(obstacle.sentence for obstacle in further))
     return refuse_as_unknown(message) if verdict.is_unknown else CheckResult(verdict.allowed, message)
 
 
@@ -355,7 +356,7 @@ class _OutageTracker:
             self.healthy_since = None
             is_still_down = find_down_member(view, member_id) is not None
             state = self._describe_outage() if is_still_down else back_check.reason
-            return CheckResult(False, f"{state} {others_warning}".strip())
+            return CheckResult(False, Advice(state, others_warning))
         if self.healthy_since is None:
             self.healthy_since = view.now
         if view.now - self.healthy_since < STAY_HEALTHY_SECONDS:
@@ -365,12 +366,13 @@ class _OutageTracker:
             )
             return CheckResult(False, f"{progress} {others_warning}".strip())
         if self.down_since is None:
-            return CheckResult(True, f"{back_check.reason} {others_warning}".strip())
+            return CheckResult(True, Advice(back_check.reason, others_warning))
         self.outage_seconds = self.healthy_since - self.down_since
         return CheckResult(
             True,
-            f"{back_check.reason} It was down for {format_duration(self.outage_seconds)}. "
-            f"{others_warning}".strip(),
+            Advice(
+                back_check.reason, f"It was down for {format_duration(self.outage_seconds)}. {others_warning}"
+            ),
         )
 
     def report_next_node(self, context: StepContext) -> CheckResult:
@@ -382,7 +384,7 @@ class _OutageTracker:
         next_verdict = check_take_down_any(_observe_for_take_down(context), done=(decision.member,))
         back_check = check_member_recovered(context.view(), decision.member)
         status_text = f"{decision.name} is back{duration_text}." if back_check.allowed else back_check.reason
-        return CheckResult(True, f"{status_text} {next_verdict.message}")
+        return CheckResult(True, Advice(status_text, next_verdict.message))
 
     def _describe_outage(self) -> str:
         since = time.strftime("%H:%M:%S", time.localtime(self.down_since))

@@ -6,6 +6,7 @@ from collections.abc import Collection
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -72,7 +73,8 @@ def plan_csr_approval(
     if not waiting:
         details = f" {' '.join(unapprovable[:MAX_LISTED_OBJECTIONS])}" if unapprovable else ""
         raise NothingToDo(
-            f"No certificate request from a known node is pending.{details}", "To list them all: oc get csr"
+            f"No certificate request from a known node is pending.{details}",
+            Advice("To list them all:", ShellCommand("oc get csr")),
         )
     reasons = (*(request.describe(cluster.now()) for request in waiting), *unapprovable)
     summary = tuple(
@@ -91,7 +93,7 @@ def build(procedure_id: str, cluster: str, decision: CsrRequest, reasons: tuple[
     until = WaitCondition(
         _check_node_ready(node),
         NODE_READY_TIMEOUT,
-        f"Try again. If {node} stays NotReady: oc describe node {node}",
+        Advice(f"Try again. If {node} stays NotReady:", ShellCommand(f"oc describe node {node}")),
     )
     step = make_known_node_approver().make_step(
         "approve", "Approve certificate requests", _STEP_EXPLANATION, until if node else None
@@ -115,7 +117,10 @@ def _check_nodes_known(context: StepContext) -> CheckResult:
     """Check that the nodes can be read. Each request is compared with them again before its approval."""
     if context.get_api_client().get_list(NODES_PATH, (("limit", "1"),)):
         return CheckResult(True, "The API lists the nodes that the requests must match.")
-    message = "The API lists no nodes, so no request can be verified. Review them by hand: oc get csr"
+    message = Advice(
+        "The API lists no nodes, so no request can be verified. Review them by hand:",
+        ShellCommand("oc get csr"),
+    )
     return CheckResult(False, message, code=Refusal.STATE_CHANGED)
 
 

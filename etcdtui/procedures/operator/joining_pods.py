@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.platform import PodFacts
 from etcdtui.model.cluster.view import ClusterView
@@ -35,9 +36,13 @@ def watch_joining_pods(is_joining: Callable[[str], bool], goal: Goal) -> Goal:
             has_exited_again = first_exit_counts.setdefault(pod.node, pod.etcd_exits) != pod.etcd_exits
             if has_exited_again and pod.etcd_exits >= CRASH_LOOP_EXITS:
                 crashing_nodes.append(pod.node)
-                messages.append(f"Read its log with “oc logs -n {NAMESPACE} {pod.name} -c etcd --previous”.")
+                messages.append(
+                    Advice(
+                        "Read its log:", ShellCommand(f"oc logs -n {NAMESPACE} {pod.name} -c etcd --previous")
+                    )
+                )
         ordered = (*messages, result.reason) if crashing_nodes else (result.reason, *messages)
-        return CheckResult(False, " ".join(ordered), {OBSTACLES_FACT: crashing_nodes})
+        return CheckResult(False, Advice(*ordered), {OBSTACLES_FACT: crashing_nodes})
 
     return replace(goal, check=check)
 

@@ -11,6 +11,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Any
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import EtcdTuiError, Forbidden, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -78,7 +79,9 @@ class OperatorWait:
         """Return this check as the goal of a step."""
         alternatives = ""
         if self._path == ETCD_PATH:
-            alternatives = f"If there is no progress, read the operator's log: {LOG_COMMAND}"
+            alternatives = Advice(
+                "If there is no progress, read the operator's log:", ShellCommand(LOG_COMMAND)
+            )
         return Goal(self, timeout, usual_seconds=USUAL_ROLLOUT_SECONDS, alternatives=alternatives)
 
     def __call__(self, context: StepContext) -> CheckResult:
@@ -160,12 +163,15 @@ def _suggest_next_step(view: ClusterView) -> str:
     Neither of these clears by itself.
     """
     if stuck_target := describe_blocked_rollout(view):
-        return f"For now {stuck_target.state}. {stuck_target.step.message}"
+        return Advice(f"For now {stuck_target.state}.", stuck_target.step.message)
     health = assess_cluster(view).health
     if health.expected_members and is_guard_blocking(view.platform.seen_etcd_operator, health):
-        return f"The quorum guard is blocking the rollout. To turn the quorum guard off: {GUARD_OFF_COMMAND}"
+        return Advice(
+            "The quorum guard is blocking the rollout. To turn the quorum guard off:",
+            ShellCommand(GUARD_OFF_COMMAND),
+        )
     return ""
 
 
 def _join_messages(*messages: str) -> str:
-    return " ".join(filter(None, messages))
+    return Advice(*messages)

@@ -7,13 +7,14 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import ClassVar
 
+from etcdtui.advice_text import Advice, punctuate
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import (
     format_cli_command,
     format_download_hint,
     format_key,
 )
-from etcdtui.guidance.hints import ReadKey
+from etcdtui.guidance.hints import ReadKey, explain_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import find_best_backup, find_proposed_backup
 from etcdtui.model.backups.locations import LOCAL_MACHINE
@@ -80,9 +81,7 @@ class RecoverRequest:
             raise
         except EtcdTuiError as error:
             message = f"A recovery needs the API. {error.message}"
-            raise NotAllowed(
-                message, f"{error.hint} {_suggest_extract()}".strip(), code=Refusal.NO_API
-            ) from error
+            raise NotAllowed(message, Advice(error.hint, _suggest_extract()), code=Refusal.NO_API) from error
         if self.name_typed:
             phrase = ""
         elif len(decision.namespaces) == 1:
@@ -105,7 +104,9 @@ class RecoverRequest:
                     message, "Check the backup directory, then try again.", code=Refusal.STALE_DATA
                 )
             message = f"No usable backup of {view.name} is on this machine."
-            raise NotAllowed(message, f"Download one: {format_download_hint()}.", code=Refusal.NO_BACKUP)
+            raise NotAllowed(
+                message, Advice("Download one:", punctuate(format_download_hint())), code=Refusal.NO_BACKUP
+            )
         for stamp in stamps:
             source = find_recovery_source(view, stamp)
             try:
@@ -115,7 +116,7 @@ class RecoverRequest:
                     raise
         raise NotAllowed(
             f"None of the {len(stamps)} local backups has {sanitize(self.namespace) or 'these objects'}.",
-            f"Check the name, or download an older one: {format_download_hint()}.",
+            Advice("Check the name, or download an older one:", punctuate(format_download_hint())),
             code=Refusal.DATA_MISSING,
         )
 
@@ -138,7 +139,7 @@ def find_recovery_source(view: ClusterView, stamp: str) -> RecoverySource:
         raise NotAllowed(
             f"The backup {backup.stamp} is from another cluster, so its volumes and accounts do not "
             f"belong to {view.name}.",
-            f"Use a backup of this cluster. {_suggest_extract()}",
+            Advice("Use a backup of this cluster.", _suggest_extract()),
             code=Refusal.OTHER_CLUSTER,
         )
     local_copy = backup.find_copy(LOCAL_MACHINE)
@@ -168,7 +169,7 @@ def _verify_first_time(view: ClusterView, snapshot: Path, resources: Path) -> st
         raise NotAllowed(result.damage, "Use another backup.", code=Refusal.BAD_BACKUP)
     origin = identify_origin(result.snapshot.facts, get_cluster_identity(view))
     if origin.is_foreign:
-        hint = f"Use a backup of this cluster. {_suggest_extract()}"
+        hint = Advice("Use a backup of this cluster.", _suggest_extract())
         raise NotAllowed(
             f"{snapshot.name} cannot be used. {origin.evidence}", hint, code=Refusal.OTHER_CLUSTER
         )
@@ -211,12 +212,14 @@ def _explain_empty_plan(decision: RecoverDecision, present_keys: set[str]) -> No
     groups = result_text.group_outcomes(outcomes)
     listings = [group.format_line(MAX_NAMES_PER_GROUP) for group in groups if group.note]
     if count_shortfalls(outcomes):
-        hint = " ".join(result_text.list_next_steps(decision, outcomes) or listings)
+        hint = Advice(*(result_text.list_next_steps(decision, outcomes) or listings))
         return NotAllowed(f"Nothing can be created. {summary}", hint, code=Refusal.ALL_REFUSED)
     return NoItemToChange(
         " ".join((f"There is nothing to create from {decision.source.stamp}.", summary, *listings)),
-        "Existing objects are never overwritten. If something is missing, use an older backup: "
-        f"{format_key(ReadKey.BACKUPS)}",
+        Advice(
+            "Existing objects are never overwritten. If something is missing, use an older backup:",
+            format_key(ReadKey.BACKUPS),
+        ),
         groups,
     )
 
@@ -268,4 +271,4 @@ def build(procedure_id: str, cluster: str, decision: RecoverDecision) -> Procedu
 
 
 def _suggest_extract() -> str:
-    return f"{format_cli_command('extract BACKUP')} prints the objects without a cluster."
+    return explain_hint(format_cli_command("extract BACKUP"), "prints the objects without a cluster")

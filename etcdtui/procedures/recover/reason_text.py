@@ -49,7 +49,7 @@ REMARK_BY_REASON: Mapping[DispositionReason, Remark] = {
     ),
     DispositionReason.NOT_BOUND: Remark(
         "not bound to its volume, so its pods cannot start",
-        "Fix the cause that oc describe pvc shows, or delete the claim once its volume is set to Retain. "
+        "Fix the cause that the claim's events show, or delete the claim once its volume is set to Retain. "
         "Then recover again.",
     ),
     DispositionReason.DATA_MISSING: Remark(

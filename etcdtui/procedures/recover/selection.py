@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
@@ -57,7 +58,7 @@ def read_scope(source: RecoverySource, choice: ObjectChoice) -> RecoveryScope:
         if len(selected) > MAX_OBJECTS_PER_RUN:
             raise NotAllowed(
                 f"More than {format_number(MAX_OBJECTS_PER_RUN)} objects are selected.",
-                f"Recover one kind at a time: {format_cli_command('recover BACKUP KIND -n NAMESPACE')}",
+                Advice("Recover one kind at a time:", format_cli_command("recover BACKUP KIND -n NAMESPACE")),
                 code=Refusal.OVER_LIMIT,
             )
     chosen_keys = frozenset(stored.key for stored in selected if is_chosen(stored.name))

@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import Cancelled
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -130,7 +131,7 @@ def check_snapshot_unchanged(source: RecoverySource) -> CheckResult:
     except LocalFileError as error:
         problem = error.message
     advice = "Restore the original file, or make a new plan with another backup."
-    return CheckResult(False, f"{problem} {advice}", code=Refusal.FILE_CHANGED)
+    return CheckResult(False, Advice(problem, advice), code=Refusal.FILE_CHANGED)
 
 
 def check_namespaces_not_terminating(live: LiveObjects, names: Iterable[str]) -> CheckResult:
@@ -138,9 +139,11 @@ def check_namespaces_not_terminating(live: LiveObjects, names: Iterable[str]) ->
         if is_being_deleted(live.find(make_namespace_ref(name))):
             return CheckResult(
                 False,
-                f"The namespace {sanitize(name)} is still being deleted and accepts no new objects. "
-                "Try again when it is gone. "
-                f"To see what is blocking it, run: oc describe namespace {sanitize(name)}",
+                Advice(
+                    f"The namespace {sanitize(name)} is still being deleted and accepts no new objects. "
+                    "Try again when it is gone. To see what is blocking it, run:",
+                    ShellCommand(f"oc describe namespace {sanitize(name)}"),
+                ),
                 code=Refusal.NAMESPACE_TERMINATING,
             )
     return CheckResult(True, "No namespace is being deleted.")

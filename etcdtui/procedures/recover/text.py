@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command
 from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.procedures.engine.procedure import LabelledLines
@@ -134,7 +135,7 @@ def _format_remark(decision: RecoverDecision, names: Sequence[str], remark: Rema
             f"recover again with {ALLOW_NEW_VOLUMES_FLAG}",
         ),
     )
-    return f"{format_first_names(names)}: {remark.summary}. {advice}".rstrip()
+    return Advice(f"{format_first_names(names)}: {remark.summary}.", advice)
 
 
 def describe_reasons(decision: RecoverDecision, reasons: Iterable[DispositionReason]) -> Iterator[str]:

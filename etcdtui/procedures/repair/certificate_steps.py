@@ -6,6 +6,7 @@ from collections.abc import Mapping
 from dataclasses import replace
 from typing import Any
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import ConfigError, NotAllowed, NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -56,7 +57,7 @@ def decide_certificate_renewal(
     except (ConfigError, NotFound) as exc:
         raise NotAllowed(
             f"{decision.what}. This cluster has no OpenShift etcd operator that could issue a new one.",
-            f"Issue it manually. See {cluster.view().hints.format_help_command('certificates')}",
+            Advice("Issue it manually. See", cluster.view().hints.format_help_command("certificates")),
             code=Refusal.NO_REPAIR,
         ) from exc
     operator_check = _check_operator_can_issue(cluster)
@@ -71,7 +72,7 @@ def decide_certificate_renewal(
     if not secrets:
         raise NotAllowed(
             f"The certificate secrets of {decision.name} are gone and have not been recreated yet.",
-            f"Wait a minute for the etcd operator, then read its log: {LOG_COMMAND}",
+            Advice("Wait a minute for the etcd operator, then read its log:", ShellCommand(LOG_COMMAND)),
             code=Refusal.NOTHING_TO_DO,
         )
     spec = etcd.get("spec")
@@ -102,9 +103,11 @@ def _check_operator_can_issue(cluster: ClusterAccess) -> CheckResult:
         return CheckResult(True, "The etcd operator can issue certificates.")
     return CheckResult(
         False,
-        "The etcd operator will not issue certificates until its rollout has finished. "
-        f"{rollout.description} "
-        "Try again afterwards. If it is stuck, see “A stuck rollout” in: etcdtui help diagnosis",
+        Advice(
+            "The etcd operator will not issue certificates until its rollout has finished. "
+            f"{rollout.description} Try again afterwards. If it is stuck, see “A stuck rollout” in:",
+            ShellCommand("etcdtui help diagnosis"),
+        ),
         code=Refusal.ROLLOUT_RUNNING,
     )
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.stderr_causes import find_last_error_line
 from etcdtui.guidance.check_result import CheckResult
@@ -42,7 +43,12 @@ def decide_clock_repair(
         reason = "PTP sets the clock" if time_source.alternative_source == "PTP" else "chronyd is disabled"
         raise NotAllowed(
             f"{decision.what}. On {host}, {reason}, and chrony would conflict with that setup.",
-            "Check PTP: oc get pods -n openshift-ptp. Without PTP: sudo systemctl enable --now chronyd",
+            Advice(
+                "Check PTP:",
+                ShellCommand("oc get pods -n openshift-ptp"),
+                "Without PTP:",
+                ShellCommand("sudo systemctl enable --now chronyd"),
+            ),
             code=Refusal.NO_TIME_SERVER,
         )
     result = cluster.runner(host).run(
@@ -51,7 +57,7 @@ def decide_clock_repair(
     # Without a time source, it is unknown whether chronyd was disabled on purpose.
     if not result.ok and time_source is not None:
         failure = find_last_error_line(result.stdout_text()) or result.reason
-        chrony_status = f"chrony is not responding: {failure}"
+        chrony_status = Advice("chrony is not responding:", failure)
         return replace(
             decision, argv=chrony.build_restart_command(decision.layout), chrony=chrony_status, stopped=True
         )
@@ -60,7 +66,10 @@ def decide_clock_repair(
         raise NotAllowed(
             f"{decision.what}. {host} has no time server to synchronize with: "
             f"{chrony.describe_time_source(tracking)}.",
-            "Restore access to one of its time servers, then try again. To list them: chronyc sources -v",
+            Advice(
+                "Restore access to one of its time servers, then try again. To list them:",
+                ShellCommand("chronyc sources -v"),
+            ),
             code=Refusal.NO_TIME_SERVER,
         )
     return replace(

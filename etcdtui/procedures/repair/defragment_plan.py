@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError, NotAllowed, NotFound, NothingToDo
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import get_hint_style
@@ -246,5 +247,5 @@ def _check_undisturbed(context: StepContext, decision: DefragmentDecision) -> Ch
     if result.code is not Refusal.NO_API:
         return result
     return replace(
-        result, reason=f"{result.reason} A plan that is made without the API does without this check."
+        result, reason=Advice(result.reason, "A plan that is made without the API does without this check.")
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, attach_command
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -190,15 +191,17 @@ def _check_still_superseded(
 
 def _make_free_space_step(decision: RepairDecision, largest: Sequence[PathSize]) -> Step:
     directory_list = (
-        ", ".join(f"{sanitize(usage.path)} {format_size(usage.size)}" for usage in largest)
-        or "see: sudo du -xh /var"
+        ", ".join(f"{sanitize(usage.path)} {format_size(usage.size)}" for usage in largest) or "unknown"
     )
     return Step(
         key="room",
         title=f"Free space on {decision.host}",
-        explanation=f"Largest directories: {directory_list}. Delete what you can, "
-        f"but leave {decision.layout.data}/member "
-        "alone. The run continues as soon as there is enough space.",
+        explanation=Advice(
+            f"Largest directories: {directory_list}. Delete what you can, "
+            f"but leave {decision.layout.data}/member "
+            "alone. The run continues as soon as there is enough space.",
+            "" if largest else attach_command("To find them", "sudo du -xh /var", decision.host),
+        ),
         action=ManualTask(),
         host=decision.host,
         already_done=_check_disk_has_space(decision),

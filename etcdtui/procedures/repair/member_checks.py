@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.member_return import check_member_recovered
@@ -51,10 +52,15 @@ def check_cause_unchanged(context: StepContext, decision: RepairDecision) -> Che
     if decision.cause is Cause.MANIFEST_MISSING and has_trait(diagnosis.cause, Trait.NO_PROCESS_FOUND):
         return CheckResult(
             False,
-            f"The manifest is on {decision.host}, but the kubelet is not running etcd. To see why, run this "
-            "on the host: sudo journalctl -u kubelet",
+            Advice(
+                f"The manifest is on {decision.host}, but the kubelet is not running etcd. To see why, "
+                "run this on the host:",
+                ShellCommand("sudo journalctl -u kubelet"),
+            ),
         )
-    return CheckResult(False, f"The cause has changed, so plan the repair again. {diagnosis.one_line_text}")
+    return CheckResult(
+        False, Advice("The cause has changed, so plan the repair again.", diagnosis.one_line_text)
+    )
 
 
 def make_cause_condition(decision: RepairDecision, keys: frozenset[str]) -> Condition:
@@ -106,7 +112,7 @@ def check_can_stop_etcd(view: ClusterView, member_id: int, cause: Cause) -> Chec
     """Check that stopping this member's etcd now would not lose quorum."""
     if blocker := find_blocker(Intent(get_repair_action(cause), member_id).list_obstacles(view)):
         return refuse_for(
-            blocker, f"Its container cannot be stopped now: {blocker.reason}. {blocker.hint}".rstrip()
+            blocker, Advice(f"Its container cannot be stopped now: {blocker.reason}.", blocker.hint)
         )
     return CheckResult(True, f"{describe_remaining_votes(view, member_id)}.")
 
@@ -125,7 +131,7 @@ def check_other_members_healthy(context: StepContext, decision: RepairDecision) 
     blocker = find_blocker(intent.list_obstacles(observe_for(context, intent.action, ObstacleKind.FAULT)))
     if blocker is None:
         return CheckResult(True, "All other members are healthy.")
-    message = f"Every member would be restarted, but {blocker.reason}. {blocker.hint}"
+    message = Advice(f"Every member would be restarted, but {blocker.reason}.", blocker.hint)
     if blocker.code is Refusal.ROLLOUT_RUNNING:
         return refuse_during_rollout(message)
     return refuse_for(blocker, message, Refusal.QUORUM_AT_RISK)

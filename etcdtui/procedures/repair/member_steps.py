@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from etcdtui.guidance.current_hints import format_diagnosis_hint
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.diagnosis.causes import Cause, RepairKind
 from etcdtui.procedures.engine.procedure import ClusterAccess, Condition, Goal, Step
@@ -83,8 +84,10 @@ def _make_catch_up_step(decision: RepairDecision) -> Step:
             UnlessOtherProblem(member_checks.check_member_caught_up(decision), decision),
             CATCH_UP_TIMEOUT,
             usual_seconds=90.0,
-            alternatives="If it does not come back, diagnose it again "
-            f"({format_diagnosis_hint(decision.name, decision.name)}).",
+            alternatives=cite_hint(
+                "If it does not come back, diagnose it again",
+                format_diagnosis_hint(decision.name, decision.name),
+            ),
         ),
         estimate=60.0,
     )

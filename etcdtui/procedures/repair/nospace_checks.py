@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 
+from etcdtui.advice_text import Advice, attach_command
 from etcdtui.etcd import stderr_causes
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, format_key_hint
-from etcdtui.guidance.hints import ReadKey
+from etcdtui.guidance.hints import ReadKey, cite_hint, explain_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.defragmentation import NOSPACE, get_database_size
@@ -90,8 +91,8 @@ def check_below_quota(context: StepContext, left_out: Collection[int]) -> CheckR
     returned = [row for row in members if row.member.id in left_out]
     if sizes := _describe_members_over_quota_share(returned, share=1.0):
         message = f"A member has returned with a full database: {sizes}."
-        advice = f"Repair again to include it ({format_key_hint('F', 'fix NODE')})."
-        return CheckResult(False, f"{message} {advice}", code=Refusal.DATABASE_FULL)
+        advice = cite_hint("Repair again to include it", format_key_hint("F", "fix NODE"))
+        return CheckResult(False, Advice(message, advice), code=Refusal.DATABASE_FULL)
     if all(
         can_delete_over_quota(member_health.status.version)
         for member_health in members
@@ -99,14 +100,19 @@ def check_below_quota(context: StepContext, left_out: Collection[int]) -> CheckR
     ):
         delete_command = "oc delete events -A --all"
     else:
-        delete_command = "etcdctl del --prefix /kubernetes.io/events/ (before 3.5.7 etcd refuses oc delete)"
+        delete_command = "etcdctl del --prefix /kubernetes.io/events/  # before 3.5.7 etcd refuses oc delete"
     return CheckResult(
         False,
-        f"Not enough space was freed: {full_members}. Delete objects that you do not need, such as events: "
-        f"{delete_command}. "
-        f"{format_key(ReadKey.SPACE)} shows what is largest. "
-        f"Then repair again ({format_key_hint('F', 'fix NODE')}), "
-        "because only a new compaction frees the deleted keys.",
+        Advice(
+            f"Not enough space was freed: {full_members}.",
+            attach_command("Delete objects that you do not need, such as events", delete_command),
+            explain_hint(format_key(ReadKey.SPACE), "shows what is largest"),
+            cite_hint(
+                "Then repair again",
+                format_key_hint("F", "fix NODE"),
+                ", because only a new compaction frees the deleted keys.",
+            ),
+        ),
         code=Refusal.DATABASE_FULL,
     )
 
@@ -124,8 +130,11 @@ def make_near_quota_gate(context: StepContext) -> Gate:
             ("Database", nearly_full_members),
             (
                 "Then",
-                f"delete unneeded objects ({format_key(ReadKey.SPACE)}), "
-                f"and {format_key(WriteKey.DEFRAGMENTATION)}",
+                Advice(
+                    cite_hint("delete unneeded objects", format_key(ReadKey.SPACE), ""),
+                    "and",
+                    format_key(WriteKey.DEFRAGMENTATION),
+                ),
             ),
         ),
         action="Disarm",

@@ -9,6 +9,7 @@ import time
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import Cancelled, EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
@@ -83,7 +84,9 @@ def predict_gain(
                 ((GAIN_LABEL, f"at least {format_size(reclaimable_bytes)}; not measured yet"),),
                 postponed=True,
             )
-        gain = f"at least {format_size(reclaimable_bytes)}; {format_key(ReadKey.SPACE)} measures it"
+        gain = Advice(
+            f"at least {format_size(reclaimable_bytes)}; to measure it, run", format_key(ReadKey.SPACE)
+        )
         return GainPrediction(((GAIN_LABEL, gain),), f"The history was not measured: {error.message}")
     return GainPrediction(_format_gain_rows(space, members))
 
@@ -138,7 +141,7 @@ def _measure_gain(context: StepContext, report: Reporter, database_bytes: int) -
     except Cancelled:
         raise
     except EtcdTuiError as error:  # the repair does not depend on it
-        return pass_with_warnings("", f"Not measured: {error}")
+        return pass_with_warnings("", Advice("Not measured:", str(error)))
     gain_rows = _format_gain_rows(space, assess_cluster(context.view()).health.members)
     _, gain_text = gain_rows[0]
     return CheckResult(True, f"{GAIN_LABEL}: {gain_text}.", {"gain": [list(row) for row in gain_rows]})
@@ -154,7 +157,7 @@ def _format_gain_rows(space: SpaceUsage, members: Sequence[MemberHealth]) -> Lab
             facts.append(("By hand", first.command))
         if others:
             other_names = join_with_and([sanitize(deletion.group.name) for deletion in others])
-            facts.append(("Also", f"{other_names}: see {format_key(ReadKey.SPACE)}"))
+            facts.append(("Also", Advice(f"{other_names}: see", format_key(ReadKey.SPACE))))
     elif space.groups:
         largest = max(space.groups, key=lambda group: group.live + group.history)
         sizes = f"{format_size(largest.live)} live, {format_size(largest.history)} of history"

@@ -13,6 +13,7 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING, ClassVar
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.etcd.commands import (
     make_alarm_disarm_command,
@@ -160,8 +161,11 @@ def plan_nospace_repair(
     if alarms != {NOSPACE}:
         raise NotAllowed(
             f"{join_with_and(sorted(alarms))} are raised together, and etcd disarms all alarms at once.",
-            f"Compare the members' data ({format_key(ReadKey.HASHES)}), then clear the CORRUPT alarm first: "
-            f"{format_help_command('replace')}",
+            Advice(
+                f"Compare the members' data ({format_key(ReadKey.HASHES)}), then clear the CORRUPT alarm "
+                "first:",
+                format_help_command("replace"),
+            ),
             code=Refusal.ALARM,
         )
     voters = [member_health for member_health in health.members if not member_health.member.learner]

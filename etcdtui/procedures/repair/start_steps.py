@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -145,8 +146,11 @@ def decide_manifest_restore(
 def _make_pruned_revision_error(host: str, source: str) -> NotAllowed:
     return NotAllowed(
         f"The manifest {source} on {host} cannot be used, because the files of its revision are gone.",
-        "Force a redeployment, which needs quorum, and the quorum guard off while this member is down. "
-        f"The operator then installs a new revision: {format_redeployment_command('etcd')}",
+        Advice(
+            "Force a redeployment, which needs quorum, and the quorum guard off while this member is "
+            "down. The operator then installs a new revision:",
+            ShellCommand(format_redeployment_command("etcd")),
+        ),
         code=Refusal.NO_REPAIR,
     )
 
@@ -172,8 +176,11 @@ def _check_revision_installed(context: StepContext, decision: RepairDecision) ->
         return CheckResult(True, f"The revision of {decision.source} is installed on {decision.host}.")
     return CheckResult(
         False,
-        f"{decision.source} or the files of its revision are no longer on {decision.host}. "
-        f"Plan the repair again, or force a redeployment: {format_redeployment_command('etcd')}",
+        Advice(
+            f"{decision.source} or the files of its revision are no longer on {decision.host}. Plan the "
+            "repair again, or force a redeployment:",
+            ShellCommand(format_redeployment_command("etcd")),
+        ),
     )
 
 

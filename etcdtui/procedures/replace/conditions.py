@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
@@ -256,4 +257,4 @@ def _add_restart_advice(context: StepContext, decision: ReplaceDecision, check: 
     result = evaluate_check(check, context)
     if result.allowed:
         return result
-    return replace(result, reason=f"{result.reason} {stop_etcd.advise_restart(decision, context)}".rstrip())
+    return replace(result, reason=Advice(result.reason, stop_etcd.advise_restart(decision, context)))

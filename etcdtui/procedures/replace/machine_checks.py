@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.advice_text import Advice, ShellCommand, punctuate
 from etcdtui.errors import NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -87,7 +88,7 @@ def add_machine_progress(context: StepContext, decision: ReplaceDecision, result
     messages = [result.reason, *(machine.description for machine in machines)]
     obstacles = [claim for machine in machines for claim in machine.unbound_claims]
     if obstacles:
-        messages.append(f"{advise_binding_claim(obstacles[0], context.view().hints)}.")
+        messages.append(punctuate(advise_binding_claim(obstacles[0], context.view().hints)))
     if decision.platform.rebuild is MachineReplacement.MACHINE_SET:
         messages.append(describe_machine_set(list_if_supported(api, machine_api.MACHINE_SETS_PATH)))
         if not machines:  # the set fails on a deleted Machine without a Node, but says so only much later
@@ -98,9 +99,7 @@ def add_machine_progress(context: StepContext, decision: ReplaceDecision, result
     if machines and not any(machine.is_usable for machine in machines):
         messages.append(advise_new_plan())
         obstacles += [machine.name for machine in machines]
-    return CheckResult(
-        False, " ".join(filter(None, messages)), {OBSTACLES_FACT: obstacles} if obstacles else {}
-    )
+    return CheckResult(False, Advice(*messages), {OBSTACLES_FACT: obstacles} if obstacles else {})
 
 
 def _explain_machine_set_blockers(context: StepContext) -> dict[str, str]:
@@ -113,10 +112,15 @@ def _explain_machine_set_blockers(context: StepContext) -> dict[str, str]:
         if member_list is None or not machine.node or machine.node in node_names:
             continue
         name, node = sanitize(machine.name), sanitize(machine.node)
-        step = f"If its host is gone for good, run “oc delete machine -n {machine_api.NAMESPACE} {name}”."
+        step = Advice(
+            "If its host is gone for good, run:",
+            ShellCommand(f"oc delete machine -n {machine_api.NAMESPACE} {name}"),
+        )
         if any(member.name == machine.node for member in member_list.members):
             step = f"Restart the kubelet on {node}, which registers it again."
-        advice[machine.name] = f"The machine set creates nothing while the Node of {name} is missing. {step}"
+        advice[machine.name] = Advice(
+            f"The machine set creates nothing while the Node of {name} is missing.", step
+        )
     return advice
 
 
@@ -137,8 +141,11 @@ def check_deletable(context: StepContext, decision: ReplaceDecision) -> CheckRes
     if decision.platform.rebuild is MachineReplacement.MACHINE_SET and not _is_machine_set_active(api):
         return CheckResult(
             False,
-            f"The control plane machine set is no longer active, so nothing would replace {name}. Set its "
-            f"state to Active, then try again: oc edit controlplanemachineset -n {machine_api.NAMESPACE}",
+            Advice(
+                f"The control plane machine set is no longer active, so nothing would replace {name}. "
+                "Set its state to Active, then try again:",
+                ShellCommand(f"oc edit controlplanemachineset -n {machine_api.NAMESPACE}"),
+            ),
         )
     return check_not_rejoined(decision, context.view())
 
@@ -174,8 +181,10 @@ def check_machine_count(context: StepContext, decision: ReplaceDecision) -> Chec
     unusable = " ".join(sanitize(machine.name) for machine in machines if _is_unusable(decision, machine))
     return CheckResult(
         False,
-        f"The control plane already has {len(machines)} machines. Delete the failed one, then try again: "
-        f"oc delete machine -n {machine_api.NAMESPACE} {unusable}",
+        Advice(
+            f"The control plane already has {len(machines)} machines. Delete the failed one, then try again:",
+            ShellCommand(f"oc delete machine -n {machine_api.NAMESPACE} {unusable}"),
+        ),
     )
 
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.procedures.engine.procedure import ManualCommand, ManualTask, Step
 from etcdtui.procedures.replace.decision import ReplaceDecision
 from etcdtui.procedures.replace.host_names import describe_kept_hosts, describe_old_host
@@ -59,7 +60,8 @@ def _describe_manual_rebuild(decision: ReplaceDecision) -> str:
         advice = (
             f"Give it a new name and address, add it to DNS and the load balancers, and leave {node} running."
         )
-    return (
-        f"Boot a new host with empty disks and the control plane's Ignition config, the way {node} was built "
-        f"(BMC, PXE or ISO). {advice}"
+    return Advice(
+        f"Boot a new host with empty disks and the control plane's Ignition config, the way {node} "
+        "was built (BMC, PXE or ISO).",
+        advice,
     )

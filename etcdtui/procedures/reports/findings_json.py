@@ -4,16 +4,21 @@ from __future__ import annotations
 
 from typing import Any
 
+from etcdtui.advice_text import list_commands
 from etcdtui.guidance.next_step import NextStep
+from etcdtui.guidance.step_text import commands_to_json
 from etcdtui.model.findings.finding import Finding
 from etcdtui.model.sources.evidence_rows import EvidenceRows
 
 
 def step_to_json(step: NextStep) -> dict[str, Any]:
+    commands = list_commands(step.instruction)
+    first_command = commands[0] if commands and not step.is_command_held else None
     return {
         "action": step.kind,
         "node": step.node or None,
-        "command": step.command or None,
+        "command": step.command or first_command,
+        "commands": commands,
         "run_on": step.host or None,
         "sentence": step.message,
         "problem": step.problem or None,
@@ -40,4 +45,5 @@ def finding_to_json(finding: Finding) -> dict[str, Any]:
         "evidence": finding.evidence_text,
         "evidence_rows": evidence_to_json(finding.evidence),
         "next_step": finding.next_step,
+        **commands_to_json(finding.next_step),
     }

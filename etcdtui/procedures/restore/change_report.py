@@ -8,8 +8,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_key, get_hint_style
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.history import RunHistory, build_history
@@ -91,7 +93,7 @@ def summarise_changes(procedure: Procedure, history: RunHistory) -> str:
         messages.insert(0, "The undo is not finished.")
     elif changes:
         messages.insert(0, advise_undoing() if _needs_undo(changes) else "Nothing needs to be undone.")
-    return " ".join(messages)
+    return Advice(*messages)
 
 
 def _describe_host_changes(host: str, changes: list[StepChange]) -> str:
@@ -132,4 +134,4 @@ def advise_undoing() -> str:
 
 
 def advise_resuming() -> str:
-    return f"Resume it to finish the undo ({format_key(WriteKey.RESUME)})."
+    return cite_hint("Resume it to finish the undo", format_key(WriteKey.RESUME))

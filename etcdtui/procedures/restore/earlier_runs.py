@@ -6,6 +6,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 from itertools import takewhile
 
+from etcdtui.advice_text import Advice, punctuate
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
@@ -123,8 +124,11 @@ def require_undoable_restore(restore: RunRecord, runs: Iterable[RunRecord], now:
             ago = format_duration(now - run.updated_at)
             raise NotAllowed(
                 f"That restore was undone {ago} ago, so there is nothing left to undo.",
-                "If clients still show the undone objects, take a backup and restore it, or restore the "
-                f"pre-restore backup: {format_key(WriteKey.RESTORE)}.",
+                Advice(
+                    "If clients still show the undone objects, take a backup and restore it, or restore "
+                    "the pre-restore backup:",
+                    punctuate(format_key(WriteKey.RESTORE)),
+                ),
                 code=Refusal.NOTHING_TO_DO,
             )
         if run.is_alive or run.is_resumable or run.is_retriable:
@@ -155,4 +159,6 @@ def require_undoable_restore(restore: RunRecord, runs: Iterable[RunRecord], now:
 
 
 def suggest_restoring_old_data() -> str:
-    return f"To go back to earlier data, restore a backup of it: {format_key(WriteKey.RESTORE)}."
+    return Advice(
+        "To go back to earlier data, restore a backup of it:", punctuate(format_key(WriteKey.RESTORE))
+    )

@@ -6,6 +6,7 @@ from collections import defaultdict
 from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import AcceptableRisk
@@ -149,7 +150,7 @@ def require_recovery_host(survey: Survey, host: HostView, sizes: tuple[int, int]
     """Return the host as a candidate. Raises NotAllowed."""
     view, report = survey.view, survey.reports.get(host.name, "it was not queried")
     if isinstance(report, str):
-        hint = f"Make “ssh {host.name}” work, then plan again."
+        hint = Advice("Make SSH work, then plan again:", ShellCommand(f"ssh {host.name}"))
         raise NotAllowed(f"it cannot be checked: {report.rstrip('.')}.", hint, code=Refusal.NO_HOST)
     if blocker := find_blocker(list_host_obstacles(view, host, Action.RESTORE)):
         raise make_refusal(view, blocker)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, attach_command, punctuate
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.advice.full_disks import add_disk_contents
@@ -48,9 +49,9 @@ def require_stoppable_hosts(view: ClusterView) -> None:
 
 def make_refusal(view: ClusterView, obstacle: Obstacle) -> NotAllowed:
     cure = _find_cure(view, obstacle)
-    hint = f"{cure.message.removesuffix('.')}. Then plan again." if cure else obstacle.hint
+    hint = Advice(punctuate(cure.instruction), "Then plan again.") if cure else obstacle.hint
     if len(view.hosts) > 1:
-        hint += " If it cannot be repaired, power the host off."
+        hint = Advice(hint, "If it cannot be repaired, power the host off.")
     message = add_disk_contents(obstacle.sentence, view, obstacle.diagnosis)
     return NotAllowed(message, hint, code=obstacle.code, next_step=cure)
 
@@ -60,8 +61,8 @@ def list_host_risks(view: ClusterView, obstacles: Iterable[Obstacle]) -> tuple[A
     risks = []
     for obstacle in obstacles:
         cure = _find_cure(view, obstacle)
-        advice = f" To avoid that, repair it first. {cure.message}" if cure else ""
-        risks += [replace(risk, sentence=f"{risk.sentence}{advice}") for risk in list_risks([obstacle])]
+        advice = Advice("To avoid that, repair it first.", cure.message) if cure else ""
+        risks += [replace(risk, sentence=Advice(risk.sentence, advice)) for risk in list_risks([obstacle])]
     return tuple(risks)
 
 
@@ -74,7 +75,7 @@ def _find_cure(view: ClusterView, obstacle: Obstacle) -> NextStep | None:
     if cure is None or cure.kind is not NextStepKind.REPAIR or not (is_hidden and diagnosis.command):
         return cure
     # A repair treats only the member's main problem, such as its missing data.
-    message = f"{diagnosis.step} on {cure.node}: {diagnosis.command}"
+    message = attach_command(Advice(diagnosis.step, f"on {cure.node}"), diagnosis.command, diagnosis.host)
     return replace(
         cure, kind=NextStepKind.MANUAL, message=message, command=diagnosis.command, host=diagnosis.host
     )

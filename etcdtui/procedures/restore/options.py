@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import find_proposed_backup
@@ -129,4 +130,4 @@ def _describe_refusal(host: str, refusal: NotAllowed) -> str:
     message = refusal.message
     if not message.startswith((host, "etcd")):
         message = f"{message[:1].upper()}{message[1:]}"
-    return f"{message} {refusal.next_step.message}" if refusal.next_step else message
+    return Advice(message, refusal.next_step.message) if refusal.next_step else message

@@ -6,6 +6,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.data_inventory import list_hosts
@@ -220,7 +221,7 @@ def format_restore_warning(survey: Survey, decision: RestoreTargets, advice: Res
     """Return the reasons against a restore. Unrelated pods come first, because only the plan shows them."""
     api_warning = _warn_about_token(survey.view, decision) if survey.view.api_configured else NO_API_WARNING
     warnings = (warn_about_foreign_pods(survey, decision), api_warning, explain_why_not_recommended(advice))
-    return " ".join(filter(None, warnings))
+    return Advice(*warnings)
 
 
 def _warn_about_token(view: ClusterView, decision: RestoreTargets) -> str:
@@ -289,7 +290,7 @@ def require_restore_possible(view: ClusterView, pacemaker: bool) -> None:
     if ssh_problem:  # a host would become unreachable once its API server stops
         raise NotAllowed(
             ssh_problem,
-            "Make “ssh core@HOST” work for every control plane host, or plan the restore on a machine where "
+            "Make SSH as core work for every control plane host, or plan the restore on a machine where "
             "it does. You can copy a local backup there, since it is just two files.",
             code=Refusal.NEEDS_SSH,
         )

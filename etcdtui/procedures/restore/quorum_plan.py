@@ -12,6 +12,7 @@ from dataclasses import dataclass, replace
 from itertools import count
 from typing import ClassVar
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
@@ -141,9 +142,10 @@ def _warn_about_alarms(view: ClusterView, host: str) -> str:
     alarms = sorted({alarm for status in statuses for alarm in status.alarms})
     if "CORRUPT" not in alarms:  # the run clears NOSPACE itself
         return ""
-    return (
-        f"The data has the alarm {join_with_and(alarms)}, so the run will stall once etcd has started. "
-        f"If you trust the data of {host}, then run “etcdctl alarm disarm” in its etcd container."
+    return Advice(
+        f"The data has the alarm {join_with_and(alarms)}, so the run will stall once etcd has "
+        f"started. If you trust the data of {host}, then run this in its etcd container:",
+        ShellCommand("etcdctl alarm disarm"),
     )
 
 

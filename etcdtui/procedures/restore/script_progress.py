@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from etcdtui.advice_text import Advice, ShellCommand, fill_template
 from etcdtui.openshift import releases
 from etcdtui.openshift.containers import list_foreign_pods
 from etcdtui.procedures.engine.procedure import JobStatus, JobWatch, StepContext
@@ -21,9 +22,11 @@ MAX_SILENCE_SECONDS = 120.0  # Longer silence is unusual, unless the script is w
 USUAL_STOP_SECONDS_BY_CONTAINER = {"etcd": 40.0, "etcdctl": 40.0, "kube-apiserver": 150.0}
 """The usual seconds until a container has stopped. etcd took about 30 on a busy host."""
 DEFAULT_USUAL_STOP_SECONDS = 40.0
-SLOW_STOP_ADVICE = (
-    "Keep waiting, read the container's log on {host} (sudo crictl logs ID), or stop it there "
-    "(sudo crictl stop ID), which loses no data."
+SLOW_STOP_ADVICE = Advice(
+    "Keep waiting, or read the container's log on {host}:",
+    ShellCommand("sudo crictl logs ID"),
+    "Or stop it there, which loses no data:",
+    ShellCommand("sudo crictl stop ID"),
 )
 
 
@@ -52,7 +55,7 @@ def make_script_watcher(
         alarm = (
             f"{script} on {watched.node.host} has printed nothing for {format_duration(silent_seconds)}. "
             f"{progress.message} "
-            "Keep waiting, check the host with “ps -ef” and “df -h”, or cancel, which stops the script "
+            "Keep waiting, check the host's processes and disks, or cancel, which stops the script "
             f"halfway. {watched.undo_advice}"
         )
         return JobStatus(
@@ -111,11 +114,11 @@ def _report_container_wait(
         if restored_manifests
         else ""
     )
-    alarm = (
+    alarm = Advice(
         f"{watched.script} on {host} has waited {format_duration(waited_seconds)} for the container "
-        f"{container} to stop (usually "
-        f"up to {format_duration(usual_seconds)}): "
-        f"{container_status}.{manifest_advice} {SLOW_STOP_ADVICE.format(host=host)}"
+        f"{container} to stop (usually up to {format_duration(usual_seconds)}): "
+        f"{container_status}.{manifest_advice}",
+        fill_template(SLOW_STOP_ADVICE, host=host),
     )
     return JobStatus(f"{status_text} {container_status[0].upper()}{container_status[1:]}.", alarm, container)
 

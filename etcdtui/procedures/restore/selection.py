@@ -6,11 +6,13 @@ import time
 from dataclasses import replace
 from pathlib import Path
 
+from etcdtui.advice_text import Advice
 from etcdtui.config.user import get_state_directory
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import (
     format_cli_command,
 )
+from etcdtui.guidance.hints import explain_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import (
     find_packed_newer_backup,
@@ -48,8 +50,12 @@ def find_backup(view: ClusterView, stamp: str | None) -> Backup:
         if proposed is None:
             raise NotAllowed(
                 qualify_missing_backup(view, f"No usable backup of {view.name} was found"),
-                f"List all backups with {format_cli_command('backups')}. For a backup kept elsewhere: "
-                f"{format_cli_command('restore --dry-run --backup FOLDER')}.",
+                Advice(
+                    "List all backups with",
+                    format_cli_command("backups"),
+                    "For a backup kept elsewhere:",
+                    format_cli_command("restore --dry-run --backup FOLDER"),
+                ),
                 code=Refusal.NO_BACKUP,
             )
         return proposed
@@ -107,8 +113,11 @@ def name_other_backups(view: ClusterView, backup: Backup, chosen_backup: ChosenB
         skipped.append(_describe_skipped_backup(unreachable))
     if packed := find_packed_newer_backup(view, backup):
         skipped.append(
-            f"the newer backup {packed.stamp} {_format_location(packed.copies[0])}, which is packed. "
-            f"To use it, run {format_cli_command('fetch', packed.stamp)} and plan again"
+            Advice(
+                f"the newer backup {packed.stamp} {_format_location(packed.copies[0])}, which is packed. "
+                "To use it, fetch it and plan again:",
+                format_cli_command("fetch", packed.stamp),
+            )
         )
     return replace(
         chosen_backup,
@@ -128,7 +137,7 @@ def _require_usable_copies(view: ClusterView, backup: Backup) -> list[BackupCopy
     """Return the copies that can be restored. Raises NotAllowed if there is none."""
     label = format_backup_label(backup, view.now)
     if backup.is_packed:
-        hint = f"Unpack it first: {format_cli_command('fetch', backup.stamp)}"
+        hint = Advice("Unpack it first:", format_cli_command("fetch", backup.stamp))
         raise NotAllowed(f"The {label} is packed.", hint, code=Refusal.BAD_BACKUP)
     if not backup.is_complete:
         message = f"The {label} is incomplete: one of its two files is missing or cut short."
@@ -190,8 +199,10 @@ def add_snapshot_version(view: ClusterView, backup: Backup, chosen_backup: Chose
             f"The {format_backup_label(backup, view.now)} is from another cluster ({snapshot_identity}; "
             f"{view.name} has the ID "
             f"{view.openshift.cluster_id}). Restoring it would destroy this one.",
-            "Choose a backup of this cluster. This backup's manifest is wrong: "
-            f"{format_cli_command('verify', backup.stamp)} corrects it.",
+            Advice(
+                "Choose a backup of this cluster. This backup's manifest is wrong.",
+                explain_hint(format_cli_command("verify", backup.stamp), "corrects it"),
+            ),
             code=Refusal.OTHER_CLUSTER,
         )
     return replace(chosen_backup, version=snapshot_identity.version or chosen_backup.version)

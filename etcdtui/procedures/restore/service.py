@@ -7,6 +7,7 @@ from functools import cached_property
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.monitoring import Cluster
@@ -96,8 +97,10 @@ class RestoreOperations:
                 f"“{sanitize(newest.title)}” was recorded under the former name "
                 f"{sanitize(newest.cluster)}, on "
                 "this cluster or another one.",
-                "Adopt it on the cluster that it ran on, then try again. If it was this one: "
-                f"{self._journal.format_adopt_command(newest)}",
+                Advice(
+                    "Adopt it on the cluster that it ran on, then try again. If it was this one:",
+                    self._journal.format_adopt_command(newest),
+                ),
                 code=Refusal.OTHER_CLUSTER,
             )
         return newest

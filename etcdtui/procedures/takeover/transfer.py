@@ -10,6 +10,7 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
+from etcdtui.advice_text import Advice
 from etcdtui.config.operator_process import get_current_process
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command
@@ -165,4 +166,4 @@ def _replace_locks(
 
 
 def _make_changed_error(message: str) -> NotAllowed:
-    return NotAllowed(message, f"See its state: {format_cli_command('status')}", code=Refusal.LOCKED)
+    return NotAllowed(message, Advice("See its state:", format_cli_command("status")), code=Refusal.LOCKED)

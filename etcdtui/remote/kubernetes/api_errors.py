@@ -12,6 +12,7 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import (
     AlreadyExists,
     AuthFailed,
@@ -27,6 +28,7 @@ from etcdtui.errors import (
     WriteUnconfirmed,
 )
 from etcdtui.guidance.current_hints import format_help_command
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.openshift import oc_command
 from etcdtui.openshift.json_values import dict_at, text_at
 from etcdtui.remote.kubernetes.redaction import redact_object_contents
@@ -99,7 +101,7 @@ def make_unconfirmed_write_error(server: str, request: ApiRequest, reason: str) 
     if "database space exceeded" in reason:  # etcd's error, which the API passes on without a code
         return DatabaseFull(
             f"The API {server} was asked to {request.description}, but etcd is full.",
-            f"Free space ({format_help_command('maintenance')}), then try again.",
+            cite_hint("Free space", format_help_command("maintenance"), ", then try again."),
             reason=reason,
         )
     return WriteUnconfirmed(
@@ -127,7 +129,7 @@ def make_status_error(
         return AuthFailed(
             f"The API {server} does not accept the credentials of {credentials_source}: "
             f"{reason}.{write_note}",
-            "Log in again: oc login",
+            Advice("Log in again:", ShellCommand("oc login")),
         )
     if status == 403:
         return _make_forbidden_error(server, request, reason, body)

@@ -9,6 +9,7 @@ from contextlib import suppress
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import (
     AlreadyExists,
     DatabaseFull,
@@ -212,7 +213,7 @@ class DebugPod:
             except WriteUnconfirmed as exc:
                 failure = exc
         if isinstance(failure, DatabaseFull):
-            hint = f"Free space in etcd first: {format_cli_command('fix', self._node)}"
+            hint = Advice("Free space in etcd first:", format_cli_command("fix", self._node))
         else:
             hint = "Try again, or use SSH."
         raise Unreachable(

@@ -20,6 +20,7 @@ from typing import Any
 
 from yaml import YAMLError
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.config.go_yaml import parse_first_document, resolve_types
 from etcdtui.config.text_files import decode_text, read_bytes
 from etcdtui.errors import AuthFailed
@@ -118,7 +119,7 @@ class LoginProgram:
                 reason = exc.strerror if isinstance(exc, OSError) and exc.strerror else str(exc)
                 raise AuthFailed(
                     f"The login program {name} of the kubeconfig cannot be started: {reason}.",
-                    f"Is it installed, and on the PATH? {install_hint}".rstrip(),
+                    Advice("Is it installed, and on the PATH?", install_hint),
                 ) from exc
         # Standard error is read apart, because an agent that the program has started may keep it open.
         stderr_tail = bytearray()
@@ -235,4 +236,7 @@ def _parse_credentials(output: bytes, name: str, version: str) -> Credentials:
 
 
 def _format_login_hint() -> str:
-    return f"Run it by hand (for instance: oc login), then {choose_wording('press r or ', '')}start again."
+    return Advice(
+        f"Run it by hand, then {choose_wording('press r or ', '')}start again. For instance:",
+        ShellCommand("oc login"),
+    )

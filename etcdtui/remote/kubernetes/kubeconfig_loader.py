@@ -19,6 +19,7 @@ from urllib.parse import quote, urlsplit
 from kubernetes import client, config
 from kubernetes.config import kube_config
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.config.kubeconfig import (
     CHECK_HINT,
     Kubeconfig,
@@ -84,14 +85,17 @@ def _fill_in_settings(
         except config.ConfigException as exc:
             raise ConfigError(
                 "There is no kubeconfig (KUBECONFIG or ~/.kube/config), and etcdtui is not running in a pod.",
-                "Log in with oc login, or set kubeconfig in the configuration.",
+                Advice("Set kubeconfig in the configuration, or log in:", ShellCommand("oc login")),
             ) from exc
         settings.namespace = Path(_POD_NAMESPACE_FILE).read_text(encoding="utf-8").strip()
         _configure_proxy(settings, None)
         return _IN_CLUSTER_SOURCE
     merged = read_kubeconfig(files)
     if not merged.files:
-        raise ConfigError(f"The kubeconfig {os.pathsep.join(files)} is empty.", "Log in again: oc login")
+        raise ConfigError(
+            f"The kubeconfig {os.pathsep.join(files)} is empty.",
+            Advice("Log in again:", ShellCommand("oc login")),
+        )
     paths = os.pathsep.join(merged.files)
     active_context = _choose_context(merged, context, paths)
     cluster = merged.clusters[str(active_context.get("cluster", ""))].values
@@ -136,21 +140,23 @@ def _choose_context(merged: Kubeconfig, context: str | None, paths: str) -> dict
     if not name:
         raise ConfigError(
             f"The kubeconfig {paths} has no current context.",
-            "Choose a context with oc config use-context NAME, or set context in the configuration.",
+            Advice(
+                "Set context in the configuration, or choose one:", ShellCommand("oc config use-context NAME")
+            ),
         )
     if name not in merged.contexts:
         raise ConfigError(
             f"The kubeconfig {paths} has no context {name!r}.",
             f"Choose one of the kubeconfig's contexts: {sanitize(', '.join(merged.contexts), 1000)}."
             if merged.contexts
-            else "Add a context to the kubeconfig by logging in: oc login",
+            else Advice("Add a context to the kubeconfig by logging in:", ShellCommand("oc login")),
         )
     values = merged.contexts[name].values
     cluster_name = str(values.get("cluster", ""))
     if cluster_name not in merged.clusters:
         raise ConfigError(
             f"The kubeconfig {paths} has no cluster {cluster_name!r}, which its context {name!r} refers to.",
-            "Choose another context, or log in again: oc login",
+            Advice("Choose another context, or log in again:", ShellCommand("oc login")),
         )
     return values
 
@@ -198,7 +204,10 @@ def _check_server_url(url: str, paths: str) -> None:
     if is_invalid:
         raise ConfigError(
             f"The kubeconfig {paths} has an invalid server address: {sanitize(url, 200)!r}.",
-            "Write the kubeconfig's server as https://HOST:6443, or log in again: oc login",
+            Advice(
+                "Write the kubeconfig's server as https://HOST:6443, or log in again:",
+                ShellCommand("oc login"),
+            ),
         )
 
 

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any
 
 import urllib3.exceptions
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import (
     ConnectionDropped,
     EtcdTuiError,
@@ -106,7 +107,7 @@ def _make_start_error(container: ExecTarget, reason: str) -> Unreachable:
     if _KUBELET_TLS_PATTERN.search(short_reason):
         return Unreachable(
             f"TLS between the API and the kubelet of {container.host} is failing: {detail}.",
-            "Check for pending CSRs of that node: oc get csr",
+            Advice("Check for pending CSRs of that node:", ShellCommand("oc get csr")),
         )
     if _KUBELET_UNREACHABLE_PATTERN.search(reason):
         return KubeletUnreachable(

@@ -8,6 +8,7 @@ import ssl
 import urllib3.exceptions
 from kubernetes import client
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import (
     ConnectionRefused,
     EtcdTuiError,
@@ -36,7 +37,7 @@ def make_transport_error(
             proxies.suggest_proxy_remedy(proxy, cause, "certificate-authority-data of the kubeconfig"),
         )
     if proxy:
-        error.hint = f"{error.hint} {proxies.describe_route(proxy)}".strip()
+        error.hint = Advice(error.hint, proxies.describe_route(proxy))
     return error
 
 

@@ -14,6 +14,7 @@ from dataclasses import dataclass, field
 import paramiko
 from paramiko.ssh_exception import IncompatiblePeer
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import (
     AuthFailed,
     ConnectionRefused,
@@ -139,15 +140,16 @@ def open_connection(
         if isinstance(exc, Unreachable | AuthFailed | HostKeyUnknown | HostKeyChanged):
             # An ignored option of ssh_config may be the reason.
             ignored = explain_ignored_keywords(hop.ignored_keywords, exc)
-            exc.hint = " ".join(filter(None, (exc.hint, *ignored, *hop.notes)))
+            exc.hint = Advice(exc.hint, *ignored, *hop.notes)
         if isinstance(exc, AuthFailed) and hop is not target:
-            exc.hint += (
-                f" ssh itself may be able to log in. Keep a connection open with ControlMaster, and in "
+            exc.hint = Advice(
+                exc.hint,
+                f"ssh itself may be able to log in. Keep a connection open with ControlMaster, and in "
                 f"ssh_config replace the ProxyJump of {target.name} with: "
-                f"ProxyCommand ssh -W %h:%p {hop.name}"
+                f"ProxyCommand ssh -W %h:%p {hop.name}",
             )
         elif isinstance(exc, AuthFailed) and hop.user != "core":
-            exc.hint += f" On OpenShift the user is core: core@{hop.name}."
+            exc.hint = Advice(exc.hint, f"On OpenShift the user is core: core@{hop.name}.")
         raise
 
 
@@ -351,7 +353,7 @@ def _start_transport(
         if proxy_command and not has_timed_out and (error_text := proxy_command.describe_failure()):
             raise Unreachable(
                 f"The ProxyCommand to {hop.name} failed to connect: {error_text}.",
-                f"Try it by hand: ssh {hop.name}",
+                Advice("Try it by hand:", ShellCommand(f"ssh {hop.name}")),
             ) from exc
         if has_timed_out:
             if proxy_command:
@@ -359,7 +361,7 @@ def _start_transport(
                 raise TimedOut(
                     f"The ProxyCommand ({proxy_command.program}) did not reach {hop.name} "
                     f"within {timeouts.banner:g} s.{output}",
-                    f"{SLOW_LOGIN_HINT} Try it by hand: ssh {hop.name}",
+                    Advice(f"{SLOW_LOGIN_HINT} Try it by hand:", ShellCommand(f"ssh {hop.name}")),
                 ) from exc
             raise make_unresponsive_error(hop, f"no SSH greeting within {timeouts.banner:g} s") from exc
         raise Unreachable(

@@ -7,6 +7,7 @@ import subprocess
 
 import paramiko
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import HostKeyChanged, HostKeyUnknown
 from etcdtui.remote.ssh import certificates, known_hosts
 from etcdtui.remote.ssh.config import SshTarget
@@ -66,7 +67,7 @@ class HostKeyCheck:
                 can_trust = blocked_files.isdisjoint(hop.known_hosts[:1])
                 error = known_hosts.KnownHostsUnreadable(unknown, reason, can_trust=can_trust)
             error.file = str(next(iter(hop.known_hosts), error.file))
-            error.hint = " ".join((error.hint, *known.notes[:MAX_NOTES]))
+            error.hint = Advice(error.hint, *known.notes[:MAX_NOTES])
             raise error from None
 
     def _run_known_hosts_command(

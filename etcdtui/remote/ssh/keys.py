@@ -12,6 +12,7 @@ from cryptography.exceptions import UnsupportedAlgorithm
 from paramiko.agent import AgentKey
 from paramiko.pkey import PublicBlob
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.remote.ssh.certificates import get_certified_key
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.key_files import find_public_key, load_private_key, read_public_blob
@@ -88,7 +89,12 @@ def build_key_ring(target: SshTarget, agent: SocketAgent | None) -> KeyRing:
             ring.encrypted_files.append(_abbreviate_home(path))
         except UnsupportedAlgorithm:
             name = _abbreviate_home(path)
-            ring.notes.append(f"{name} is for a security key, which needs the ssh-agent: run ssh-add {name}.")
+            ring.notes.append(
+                Advice(
+                    f"{name} is for a security key, which needs the ssh-agent: run",
+                    ShellCommand(f"ssh-add {name}"),
+                )
+            )
         except (OSError, ValueError, paramiko.SSHException) as exc:
             ring.notes.append(f"The key {_abbreviate_home(path)} cannot be used: {describe_exception(exc)}.")
     named_agent_keys = [(key.comment, key) for key in agent_keys]

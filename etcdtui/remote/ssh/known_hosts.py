@@ -18,6 +18,7 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.config.text_files import decode_key_file, read_bytes
 from etcdtui.errors import ConfigError, HostKeyChanged, HostKeyUnknown
 from etcdtui.text import describe_exception, sanitize
@@ -152,9 +153,11 @@ class KnownHosts:
             f"{key_type} {format_fingerprint(blob)} "
             f"instead of {known_entry.key_type} {format_fingerprint(known_entry.blob)} ({known_entry.file}, "
             f"line {known_entry.line}).",
-            "If the machine was rebuilt, compare the fingerprint on its console, then run: "
-            f"ssh-keygen -R '{name}' -f {known_entry.file}. If it was not rebuilt, do not "
-            "connect: the connection may be intercepted.",
+            Advice(
+                "If the machine was rebuilt, compare the fingerprint on its console, then run:",
+                ShellCommand(f"ssh-keygen -R '{name}' -f {known_entry.file}"),
+                "If it was not rebuilt, do not connect: the connection may be intercepted.",
+            ),
         )
 
 

@@ -7,6 +7,7 @@ from collections.abc import Callable
 import paramiko
 from paramiko.agent import AgentKey
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import AuthFailed, TimedOut
 from etcdtui.remote.ssh.config import SshTarget
 from etcdtui.remote.ssh.keys import KeyRing, build_key_ring, open_agent
@@ -107,8 +108,10 @@ def _make_auth_error(
     hints = []
     if ring.encrypted_files:
         hints.append(
-            f"{', '.join(ring.encrypted_files)} is encrypted and not in the ssh-agent: "
-            f"run ssh-add {ring.encrypted_files[0]}."
+            Advice(
+                f"{', '.join(ring.encrypted_files)} is encrypted and not in the ssh-agent: run",
+                ShellCommand(f"ssh-add {ring.encrypted_files[0]}"),
+            )
         )
     hints += ring.notes
     # sshd disconnects after too many attempts (MaxAuthTries).
@@ -121,4 +124,4 @@ def _make_auth_error(
         )
     if unsupported:
         hints.append(unsupported)
-    return AuthFailed(f"{target.name} refused the login of {target.user} {method}{detail}.", " ".join(hints))
+    return AuthFailed(f"{target.name} refused the login of {target.user} {method}{detail}.", Advice(*hints))

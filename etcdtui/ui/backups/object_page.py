@@ -8,6 +8,7 @@ from typing import ClassVar
 from textual.app import ComposeResult
 from textual.binding import BindingType
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import Cancelled, EtcdTuiError
 from etcdtui.model.backups.contents import parse_object_name
 from etcdtui.model.backups.locations import Backup
@@ -131,7 +132,7 @@ class ObjectScreen(RecoveryPage, TextPage):
         except Cancelled:
             raise
         except EtcdTuiError as error:
-            return ObjectVersion("the cluster", problem=f"{error.message} {error.hint}".strip())
+            return ObjectVersion("the cluster", problem=Advice(error.message, error.hint))
 
     def show_results(self) -> None:
         text = self._object_text or ObjectText()

@@ -209,19 +209,5 @@ def render_banner(state: ScreenState, width: int) -> list[Line]:
     first_line: Line = ((" ✗ ", Role.BAD), (summary, Role.BAD), (more_note, Role.PLAIN))
     lines = wrap_line(first_line, width - 1, 3)
     if worst.next_step:
-        lines += _render_next_step(worst, width - 1)
+        lines += wrap_line((("   → ", Role.KEY), (sanitize(worst.next_step), Role.PLAIN)), width - 1, 5)
     return lines
-
-
-def _render_next_step(finding: Finding, width: int) -> list[Line]:
-    """Wrap the step. If that is needed, a command that ends it gets a line of its own, ready to copy."""
-
-    def wrap_step(text: str) -> list[Line]:
-        return wrap_line((("   → ", Role.KEY), (sanitize(text), Role.PLAIN)), width, 5)
-
-    lines = wrap_step(finding.next_step)
-    command = finding.step.command if finding.step else ""
-    if len(lines) == 1 or not command or not finding.next_step.endswith(f": {command}"):
-        return lines
-    command_line: Line = (("     ", Role.PLAIN), (sanitize(command), Role.STRONG))
-    return [*wrap_step(finding.next_step.removesuffix(f" {command}")), *wrap_line(command_line, width, 5)]

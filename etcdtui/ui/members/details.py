@@ -7,7 +7,9 @@ from collections.abc import Iterable
 from typing import Any
 
 from etcdtui import text
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.current_hints import get_hint_style
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.certificate_expiry import is_due_for_renewal
 from etcdtui.model.cluster.health import MemberHealth
@@ -315,7 +317,7 @@ def _render_host(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
         return paragraphs
     if not facts.has_host_access:
         key = get_hint_style().format_write_key(WriteKey.BACKUP, state.view.read_only)
-        note = f"Only etcd's pod is visible. To see backups and jobs, take a backup ({key})."
+        note = Advice("Only etcd's pod is visible.", cite_hint("To see backups and jobs, take a backup", key))
         paragraphs.append(make_titled_row("", note))
     offset = facts.clock_offset
     rows = [

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import replace
 
+from etcdtui.advice_text import ShellCommand
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.measurements.profile import AuditSample
@@ -63,7 +64,7 @@ def apply_next_step(diagnosis: DiagnosisReport, next_step: NextStep | None) -> D
     is_delayed = next_step.kind is NextStepKind.WAIT and diagnosis.advice is not RecommendedAction.WAIT
     if is_own_step and not is_delayed and diagnosis.is_repairable == (next_step.kind is NextStepKind.REPAIR):
         return diagnosis
-    return replace(diagnosis, step=next_step.message, command="")
+    return replace(diagnosis, step=next_step.instruction, command="")
 
 
 def render_diagnosis(
@@ -131,15 +132,8 @@ def render_conclusion(
     if shows_step:
         paragraphs.append(Paragraph(step_line, 4))
     if diagnosis.command:
-        host_note = f"    on {sanitize(diagnosis.host, 100)}" if diagnosis.host else ""
-        command = (
-            ("    $ ", Role.MUTED),
-            (sanitize(diagnosis.command, 1000), Role.STRONG),
-        )
-        if is_narrow and host_note:
-            paragraphs += [Paragraph(command, 6), Paragraph(((f"  {host_note}", Role.MUTED),), 6)]
-        else:
-            paragraphs.append(Paragraph((*command, (host_note, Role.MUTED)), 6))
+        command = sanitize(ShellCommand(diagnosis.command, diagnosis.host))
+        paragraphs.append(Paragraph(((command, Role.STRONG),), 4))
     if diagnosis.conditional_replacement and shows_step:
         verb, key = (
             ("see", f":help {WriteKey.REPLACE.page}") if read_only else ("press", WriteKey.REPLACE.key)

@@ -12,6 +12,7 @@ from textual.binding import Binding, BindingType
 from textual.containers import Horizontal
 from textual.screen import ModalScreen
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -34,8 +35,7 @@ from etcdtui.ui.members.diagnosis_text import (
 )
 from etcdtui.ui.messages import ReplaceRequested
 from etcdtui.ui.rendering.long_names import replace_names
-from etcdtui.ui.rendering.prose import shorten_prose
-from etcdtui.ui.rendering.styled_text import Paragraph, Role
+from etcdtui.ui.rendering.styled_text import Paragraph, Role, join_commands
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.clipboard import copy_text
 from etcdtui.ui.widgets.text_view import TextView
@@ -159,6 +159,8 @@ class MemberScreen(DocumentScreen):
         diagnosis = self._get_diagnosis(self._state)
         if self.tab is MemberTab.DIAGNOSIS and diagnosis.command:
             copy_text(self, diagnosis.command)
+        elif self.tab is MemberTab.DIAGNOSIS and (commands := join_commands(self.body.paragraphs)):
+            copy_text(self, commands)
         else:
             super().action_copy()
 
@@ -275,7 +277,7 @@ class MemberScreen(DocumentScreen):
             replace(layer, summary=replace_names(layer.summary, names)) for layer in diagnosis.layers
         )
         headline, *rest = render_diagnosis(
-            replace(diagnosis, layers=layers, step=shorten_prose(diagnosis.step, names)),
+            replace(diagnosis, layers=layers),
             next_step,
             read_only=self.app.cluster.read_only,
         )
@@ -318,5 +320,5 @@ class MemberScreen(DocumentScreen):
     def _render_error(self) -> list[Paragraph]:
         if self._error is None:
             return []
-        message = f"The diagnosis failed: {self._error.message} {self._error.hint}".strip()
+        message = Advice(f"The diagnosis failed: {self._error.message}", self._error.hint)
         return [Paragraph((("✗ ", Role.BAD), (message, Role.BAD)), 2), Paragraph(())]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
 
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.model.cluster.health import MemberHealth, MemberState
@@ -19,12 +18,12 @@ from etcdtui.ui.finding_text import (
     render_evidence,
     render_finding_evidence,
     shorten_finding,
+    shorten_step,
 )
 from etcdtui.ui.members.diagnosis_text import apply_next_step, render_conclusion, render_layers
 from etcdtui.ui.members.node_ref import (
     format_node_label,
 )
-from etcdtui.ui.rendering.prose import shorten_prose
 from etcdtui.ui.rendering.styled_text import Paragraph, Role
 from etcdtui.ui.rendering.symbols import MEMBER_STATE_SYMBOLS, SEVERITY_SYMBOLS, describe_member_state
 from etcdtui.ui.screen_state import ScreenState
@@ -51,7 +50,7 @@ def render_member_verdict(
         has_banner_step = any(finding.code is FindingCode.QUORUM_LOST for finding in visible)
         advised = apply_next_step(diagnosis, next_step)
         headline, *rest = render_conclusion(
-            replace(advised, step=shorten_prose(advised.step, state.short_names)),
+            advised,
             next_step,
             state.read_only,
             is_narrow=True,
@@ -115,7 +114,7 @@ def render_node_verdict(
     if problem is None:
         return [Paragraph(((f"{format_node_label(node)} has no member", Role.STRONG),))]
     symbol = ("… ", Role.WARN) if problem.step.kind is NextStepKind.WAIT else ("✗ ", Role.BAD)
-    message = shorten_prose(problem.step.message, state.short_names)
+    message = shorten_step(problem.step, state.short_names)
     step = Paragraph((("  → ", Role.KEY), (sanitize(message, 1000), Role.PLAIN)), 4)
     reasons = problem.diagnosis.reasons if problem.diagnosis else ()
     return [

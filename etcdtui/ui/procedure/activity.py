@@ -43,7 +43,9 @@ def _render_step(run: DisplayedRun, step: Step, *, is_current: bool) -> list[Par
     # An earlier answer about a reboot may be outdated, and the current one is above the panes.
     if record.state in COMPLETED_STATES and record.message and not (is_in_banner or step.answers_reboot):
         message_role = Role.WARN if record.warning else Role.MUTED
-        paragraphs.append(Paragraph(((f"{INDENT}{run.format_prose(record.message)}", message_role),), 2))
+        paragraphs.append(
+            Paragraph(((INDENT, Role.PLAIN), (run.format_prose(record.message), message_role)), 2)
+        )
     return paragraphs
 
 

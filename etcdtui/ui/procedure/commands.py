@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import shlex
 
+from etcdtui.advice_text import ShellCommand
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.procedure import Gate, LocalWork, ManualCommand, ManualTask, Procedure, Step
 from etcdtui.procedures.plan_lines import format_fallback_note
@@ -30,7 +31,9 @@ def list_user_commands(step: Step) -> tuple[ManualCommand, ...]:
 
 def render_user_command(command: ManualCommand, width: int, hint: str = "") -> list[Line]:
     """Render a command that the user runs, ready to copy."""
-    return _render_with_note(command.command, _format_note("you run this", command.host, hint), width)
+    return _render_with_note(
+        ShellCommand(command.command), _format_note("you run this", command.host, hint), width
+    )
 
 
 def render_own_command(command: str, host: str, width: int, hint: str = "") -> list[Line]:
@@ -50,7 +53,11 @@ def _render_with_note(command: str, note: str, width: int) -> list[Line]:
     lines = align_left_and_right(left, right, width)
     if len(lines) == 1:
         return lines
-    return [*wrap_line(left, width, 4), (("    ", Role.PLAIN), *right)]
+    is_copied = isinstance(command, ShellCommand)
+    return [
+        *(wrap_line(left[1:], width, 2) if is_copied else wrap_line(left, width, 4)),
+        (("    ", Role.PLAIN), *right),
+    ]
 
 
 def render_gate_commands(procedure: Procedure, step: Step, gate: Gate, width: int) -> list[Line]:

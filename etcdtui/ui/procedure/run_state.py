@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING
 
 from rich.cells import cell_len
 
+from etcdtui.advice_text import change_sentences
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.phases import PlanPhase, group_into_phases
 from etcdtui.procedures.engine.procedure import Gate, ManualTask, Procedure, Step
@@ -15,7 +16,8 @@ from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.text import format_duration, format_size, sanitize, sanitize_lines
 from etcdtui.ui import keys
 from etcdtui.ui.ports import EngineHandle, InterruptedRun
-from etcdtui.ui.rendering.prose import shorten_prose
+from etcdtui.ui.rendering.host_roots import abbreviate_lab_directory
+from etcdtui.ui.rendering.long_names import replace_names
 from etcdtui.ui.rendering.styled_text import (
     Line,
     Role,
@@ -107,8 +109,8 @@ class DisplayedRun:
         self._last_event_at = 0.0
 
     def format_prose(self, text: str, limit: int = 1000) -> str:
-        """Sanitize and shorten a text. The title, the summary and the questions name their target in full."""
-        return shorten_prose(sanitize(text, limit), self.short_names)
+        """Sanitize a text, and shorten the demo's paths. Names stay whole, since the user may act on them."""
+        return change_sentences(sanitize(text, limit), abbreviate_lab_directory)
 
     def format_step_title(self, title: str, *steps: Step) -> str:
         """A step that changes something, is confirmed or is done by hand names its target in full."""
@@ -117,7 +119,7 @@ class DisplayedRun:
             for step in steps
         ):
             return sanitize(title, 200)
-        return self.format_prose(title, 200)
+        return replace_names(self.format_prose(title, 200), self.short_names)
 
     @property
     def has_started(self) -> bool:

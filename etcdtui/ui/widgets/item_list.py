@@ -9,7 +9,7 @@ from typing import Any
 from rich.style import Style
 from textual import events
 
-from etcdtui.ui.rendering.styled_text import Paragraph, muted_line, to_plain_text
+from etcdtui.ui.rendering.styled_text import Paragraph, join_commands, muted_line, to_plain_text
 from etcdtui.ui.widgets.cursor_view import CursorView
 from etcdtui.ui.widgets.wrapped import WrappedView
 
@@ -77,7 +77,10 @@ class ItemList(WrappedView, CursorView):
 
     def get_selected_text(self) -> str:
         item = self.current
-        return "\n".join(to_plain_text(paragraph.line) for paragraph in item.paragraphs) if item else ""
+        paragraphs = item.paragraphs if item else ()
+        return join_commands(paragraphs) or "\n".join(
+            to_plain_text(paragraph.line) for paragraph in paragraphs
+        )
 
     def on_click(self, event: events.Click) -> None:
         row = event.get_content_offset_capture(self).y + self.scroll_offset.y

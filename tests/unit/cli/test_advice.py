@@ -95,6 +95,4 @@ def test_suggested_command_targets_the_selected_cluster(advise, cluster_options)
 def test_usage_error_repeats_the_cluster_options_in_its_suggestions(capsys):
     assert main(["restore", "--cluster", "west"]) == 64
     stderr = capsys.readouterr().err
-    assert (
-        "etcdtui --cluster west restore --dry-run" in stderr and "Start etcdtui --cluster west and" in stderr
-    )
+    assert "etcdtui --cluster west restore --dry-run" in stderr and "$ etcdtui --cluster west\n" in stderr

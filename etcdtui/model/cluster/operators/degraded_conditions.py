@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from etcdtui.advice_text import Advice, ShellCommand, attach_command, fill_template
 from etcdtui.model.cluster.operators.messages import end_sentence, shorten_message
 from etcdtui.model.cluster.platform import OperatorCondition
 from etcdtui.text import sanitize
@@ -34,7 +35,7 @@ class ConditionMeaning:
     needs_revision: bool = False  # if it lasts, only a new revision starts another installer at once
 
     def format_step(self, operator: str) -> str:
-        return self.step.format(namespace=f"openshift-{operator}", log=format_log_command(operator))
+        return fill_template(self.step, namespace=f"openshift-{operator}", log=format_log_command(operator))
 
 
 GUARD_REFUSAL = ConditionMeaning(
@@ -44,7 +45,7 @@ GUARD_REFUSAL = ConditionMeaning(
     follows_member=True,
     blocks_rollout=True,
 )
-_UNKNOWN = ConditionMeaning((), "", "Look for the error in the operator's log: {log}")
+_UNKNOWN = ConditionMeaning((), "", attach_command("Look for the error in the operator's log", "{log}"))
 # Causes come before their effects.
 MEANINGS = (
     ConditionMeaning(
@@ -61,33 +62,48 @@ MEANINGS = (
     ConditionMeaning(
         ("InstallerPodNetworking",),
         "an installer pod gets no network",
-        "Repair the network pods on its node: oc get pods -A -o wide | grep -E 'ovn|sdn|multus'",
+        Advice(
+            "Repair the network pods on its node:",
+            ShellCommand("oc get pods -A -o wide | grep -E 'ovn|sdn|multus'"),
+        ),
         blocks_rollout=True,
         needs_revision=True,
     ),
     ConditionMeaning(
         ("InstallerPod",),  # Pending and ContainerWaiting
         "an installer pod does not start",
-        "Check the kubelet, CRI-O and the image pull on its node: oc get events -n {namespace}",
+        Advice(
+            "Check the kubelet, CRI-O and the image pull on its node:",
+            ShellCommand("oc get events -n {namespace}"),
+        ),
         blocks_rollout=True,
         needs_revision=True,
     ),
     ConditionMeaning(
         ("NodeInstaller",),
         "the installer of a new revision has failed",
-        "Fix the error in the installer's log: oc logs -n {namespace} -l app=installer --prefix --tail=20",
+        Advice(
+            "Fix the error in the installer's log:",
+            ShellCommand("oc logs -n {namespace} -l app=installer --prefix --tail=20"),
+        ),
         blocks_rollout=True,
         needs_revision=True,
     ),
     ConditionMeaning(
         ("StaticPodFallback", "StartupMonitor"),
         "a new revision does not start, so the last good one is used",
-        "Undo the last change to its configuration. The reason is in: oc get events -n {namespace}",
+        Advice(
+            "Undo the last change to its configuration. The reason is in:",
+            ShellCommand("oc get events -n {namespace}"),
+        ),
     ),
     ConditionMeaning(
         ("StaticPods",),
         "a container of its pod is failing",
-        "Read the last log of that container: oc logs -n {namespace} POD -c CONTAINER --previous",
+        Advice(
+            "Read the last log of that container:",
+            ShellCommand("oc logs -n {namespace} POD -c CONTAINER --previous"),
+        ),
         follows_member=True,
     ),
     ConditionMeaning(
@@ -105,43 +121,57 @@ MEANINGS = (
     ConditionMeaning(
         ("EtcdMembersController",),
         "it cannot list the members",
-        f"If etcd itself is healthy, make the operator reconnect: {RESTART_OPERATOR_COMMAND}",
+        Advice(
+            "If etcd itself is healthy, make the operator reconnect:", ShellCommand(RESTART_OPERATOR_COMMAND)
+        ),
         follows_member=True,
     ),
     ConditionMeaning(
         ("EtcdMembers",),
         "a member fails its health check",
-        "If that member is healthy, check that pods can reach its port 2379, and restart the operator: "
-        f"{RESTART_OPERATOR_COMMAND}",
+        Advice(
+            "If that member is healthy, check that pods can reach its port 2379, and restart the operator:",
+            ShellCommand(RESTART_OPERATOR_COMMAND),
+        ),
         follows_member=True,
     ),
     GUARD_REFUSAL,
     ConditionMeaning(
         ("ClusterMemberRemoval",),
         "it cannot remove a member",
-        "Look for a member without a Machine or a Node, and make the other members healthy first: "
-        "oc get machines -n openshift-machine-api -o wide",
+        Advice(
+            "Look for a member without a Machine or a Node, and make the other members healthy first:",
+            ShellCommand("oc get machines -n openshift-machine-api -o wide"),
+        ),
         follows_member=True,
         blocks_rollout=True,
     ),
     ConditionMeaning(
         ("ClusterMember",),
         "it cannot add or promote a member",
-        "Make all members healthy, and check that the new node has an internal IP and a Machine: "
-        "oc get nodes,machines -n openshift-machine-api -o wide",
+        Advice(
+            "Make all members healthy, and check that the new node has an internal IP and a Machine:",
+            ShellCommand("oc get nodes,machines -n openshift-machine-api -o wide"),
+        ),
         follows_member=True,
         blocks_rollout=True,
     ),
     ConditionMeaning(
         ("MachineDeletionHooks",),
         "it cannot update the hooks that protect members from a Machine's deletion",
-        "Delete no control plane Machine, and check the Machine API: oc get pods -n openshift-machine-api",
+        Advice(
+            "Delete no control plane Machine, and check the Machine API:",
+            ShellCommand("oc get pods -n openshift-machine-api"),
+        ),
         follows_member=True,
     ),
     ConditionMeaning(
         ("EtcdMemberIPMigrator",),
         "it cannot change a member's peer URL to its IP address",
-        "Check that the member's DNS name resolves to its node's internal IP: oc get nodes -o wide",
+        Advice(
+            "Check that the member's DNS name resolves to its node's internal IP:",
+            ShellCommand("oc get nodes -o wide"),
+        ),
     ),
     ConditionMeaning(
         ("BootstrapTeardown",),
@@ -152,66 +182,88 @@ MEANINGS = (
     ConditionMeaning(
         ("EtcdCertSigner",),
         "it cannot issue certificates",
-        "Check that the signers' secrets exist and that no node's IP has changed. Never delete a signer: "
-        "oc get secrets -A | grep -E 'etcd-(metric-)?signer'",
+        Advice(
+            "Check that the signers' secrets exist and that no node's IP has changed. Never delete a signer:",
+            ShellCommand("oc get secrets -A | grep -E 'etcd-(metric-)?signer'"),
+        ),
         blocks_rollout=True,
     ),
     ConditionMeaning(
         ("ConfigObservation",),
         "it cannot use the cluster's configuration",
-        "Correct the setting that it names, such as the TLS profile: oc get apiserver cluster -o yaml",
+        Advice(
+            "Correct the setting that it names, such as the TLS profile:",
+            ShellCommand("oc get apiserver cluster -o yaml"),
+        ),
         blocks_rollout=True,
     ),
     ConditionMeaning(
         ("EnvVar",),
         "it cannot work out etcd's settings",
-        "Check that each node has an internal IP, and that the TLS profile has a cipher that etcd supports: "
-        "oc get nodes -o wide",
+        Advice(
+            "Check that each node has an internal IP, and that the TLS profile has a cipher that etcd "
+            "supports:",
+            ShellCommand("oc get nodes -o wide"),
+        ),
         blocks_rollout=True,
     ),
     ConditionMeaning(
         ("EtcdEndpoints",),
         "it cannot update the API servers' list of members",
-        "Compare that list with the members, which must all be reachable: "
-        "oc get configmap etcd-endpoints -n openshift-etcd -o yaml",
+        Advice(
+            "Compare that list with the members, which must all be reachable:",
+            ShellCommand("oc get configmap etcd-endpoints -n openshift-etcd -o yaml"),
+        ),
         follows_member=True,
         blocks_rollout=True,
     ),
     ConditionMeaning(
         ("TargetConfigController",),
         "it cannot write the pod of the next revision",
-        "Look for a setting that it lacks, or a write that is rejected: {log}",
+        attach_command("Look for a setting that it lacks, or a write that is rejected", "{log}"),
         blocks_rollout=True,
     ),
     ConditionMeaning(
         ("ScriptController",),
         "it cannot update the backup and restore scripts",
-        "Look for a setting that it lacks, or a write that is rejected: {log}",
+        attach_command("Look for a setting that it lacks, or a write that is rejected", "{log}"),
     ),
     ConditionMeaning(
         ("RevisionController",),
         "it cannot create a revision",
-        "Check that the ConfigMap or Secret that it names exists: oc get configmaps,secrets -n {namespace}",
+        Advice(
+            "Check that the ConfigMap or Secret that it names exists:",
+            ShellCommand("oc get configmaps,secrets -n {namespace}"),
+        ),
         follows_member=True,
         blocks_rollout=True,
     ),
     ConditionMeaning(
         ("InstallerController",),
         "it cannot create an installer pod",
-        "Check that what it names exists, and that no webhook rejects pods: "
-        "oc get events -n {namespace}-operator",
+        Advice(
+            "Check that what it names exists, and that no webhook rejects pods:",
+            ShellCommand("oc get events -n {namespace}-operator"),
+        ),
         blocks_rollout=True,
     ),
     ConditionMeaning(
         ("ResourceSync", "BackingResource", "EtcdStaticResources", "MonitoringResource"),
         "it cannot write its own objects",
-        "Look for a webhook or a quota that rejects the object that it names: "
-        "oc get validatingwebhookconfigurations,mutatingwebhookconfigurations,resourcequotas -A",
+        Advice(
+            "Look for a webhook or a quota that rejects the object that it names:",
+            ShellCommand(
+                "oc get validatingwebhookconfigurations,mutatingwebhookconfigurations,resourcequotas -A"
+            ),
+        ),
     ),
     ConditionMeaning(
         ("GuardController", "QuorumGuardController"),
         "a node lacks its pod, or the pod that protects it from a drain",
-        "Drain no control plane node, and see which pod is missing: oc get pods -n {namespace} -o wide",
+        Advice(
+            "Drain no control plane node, and see which pod is missing:",
+            ShellCommand("oc get pods -n {namespace} -o wide"),
+        ),
         follows_member=True,
     ),
     ConditionMeaning(
@@ -223,23 +275,31 @@ MEANINGS = (
     ConditionMeaning(
         ("UpgradeBackup",),
         "it cannot take the backup that an update waits for",
-        "Fix the error in the backup pod's log: oc logs -n openshift-etcd cluster-backup",
+        Advice(
+            "Fix the error in the backup pod's log:", ShellCommand("oc logs -n openshift-etcd cluster-backup")
+        ),
     ),
     ConditionMeaning(
         ("PeriodicBackup",),
         "it cannot schedule the automatic backups",
-        "Correct their schedule, time zone or retention: oc get backups.config.openshift.io -o yaml",
+        Advice(
+            "Correct their schedule, time zone or retention:",
+            ShellCommand("oc get backups.config.openshift.io -o yaml"),
+        ),
     ),
     ConditionMeaning(
         ("Pacemaker",),
         "pacemaker reports a fault in this two-node cluster",
-        "On a node, see which resource or fencing device has failed: sudo pcs status --full",
+        Advice(
+            "On a node, see which resource or fencing device has failed:",
+            ShellCommand("sudo pcs status --full"),
+        ),
         follows_member=True,
     ),
     ConditionMeaning(
         ("TNF", "tnf-"),
         "a job that sets up pacemaker has failed",
-        "Fix the error in the failed job's log: oc get jobs -n openshift-etcd",
+        Advice("Fix the error in the failed job's log:", ShellCommand("oc get jobs -n openshift-etcd")),
     ),
     _UNKNOWN,
 )

@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from etcdtui.advice_text import Advice, ShellCommand, fill_template
 from etcdtui.model.cluster.operators.messages import end_sentence, shorten_message
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.text import sanitize
@@ -22,11 +23,13 @@ class NodeFault:
     step: str
 
 
-_NETWORK_STEP = (
-    "Find the network pod that does not start on it: "
-    "oc get pods -A --field-selector spec.nodeName={node} | grep -E 'ovn|sdn|multus'"
+_NETWORK_STEP = Advice(
+    "Find the network pod that does not start on it:",
+    ShellCommand("oc get pods -A --field-selector spec.nodeName={node} | grep -E 'ovn|sdn|multus'"),
 )
-_RUNTIME_STEP = "Check CRI-O on {node}, and restart it if it hangs: sudo systemctl status crio"
+_RUNTIME_STEP = Advice(
+    "Check CRI-O on {node}, and restart it if it hangs:", ShellCommand("sudo systemctl status crio")
+)
 _KUBELET_FAULTS = (
     NodeFault(
         ("no cni configuration", "cni config uninitialized"), "it has no CNI configuration", _NETWORK_STEP
@@ -45,8 +48,10 @@ _UPDATE_FAULTS = (
     NodeFault(
         ("failed to drain",),
         "it cannot be drained",
-        "Find the pod that cannot be evicted, and never force out the pod that protects etcd: "
-        f"{UPDATE_LOG_COMMAND}",
+        Advice(
+            "Find the pod that cannot be evicted, and never force out the pod that protects etcd:",
+            ShellCommand(UPDATE_LOG_COMMAND),
+        ),
     ),
     NodeFault(
         ("unexpected on-disk state", "content mismatch", "mode mismatch"),
@@ -56,13 +61,15 @@ _UPDATE_FAULTS = (
     NodeFault(
         ("no space left on device",),
         "its disk is full",
-        "Free up space on {node}: sudo du -xhd2 /var | sort -h | tail",
+        Advice("Free up space on {node}:", ShellCommand("sudo du -xhd2 /var | sort -h | tail")),
     ),
     NodeFault(
         ("unreconcilable", "can't reconcile config"),
         "its new MachineConfig cannot be applied",
-        "Correct or delete the newest MachineConfig: "
-        "oc get machineconfigs --sort-by=.metadata.creationTimestamp",
+        Advice(
+            "Correct or delete the newest MachineConfig:",
+            ShellCommand("oc get machineconfigs --sort-by=.metadata.creationTimestamp"),
+        ),
     ),
 )
 
@@ -79,7 +86,7 @@ def _find_fault(faults: Sequence[NodeFault], message: str, node: str) -> NodeFau
     message = message.lower()
     for fault in faults:
         if any(marker in message for marker in fault.markers):
-            return replace(fault, step=fault.step.format(node=shlex.quote(sanitize(node, 253))))
+            return replace(fault, step=fill_template(fault.step, node=shlex.quote(sanitize(node, 253))))
     return None
 
 

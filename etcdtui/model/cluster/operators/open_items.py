@@ -11,7 +11,8 @@ import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from etcdtui.guidance.hints import HintStyle
+from etcdtui.advice_text import Advice, ShellCommand, attach_command, lower_first, upper_first
+from etcdtui.guidance.hints import HintStyle, cite_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
@@ -123,7 +124,7 @@ def format_node_deletion_command(name: str) -> str:
 
 def advise_binding_claim(claim: str, hints: HintStyle) -> str:
     page = hints.format_help_command("replace")
-    return f"Create an IPAddress, and bind ipaddressclaim {sanitize(claim, 253)} to it (see {page})"
+    return Advice(f"Create an IPAddress, and bind ipaddressclaim {sanitize(claim, 253)} to it. See", page)
 
 
 def advise_on_unready_node(view: ClusterView, name: str) -> str:
@@ -138,11 +139,11 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
         return f"Find out why {node_name} is down."
     if any(member.name == name for member in member_list.members):
         replace_key = view.hints.format_write_key(WriteKey.REPLACE, view.read_only)
-        return (
-            f"Bring {node_name} back, or replace its member ({replace_key}): it still counts toward quorum."
+        return cite_hint(
+            f"Bring {node_name} back, or replace its member", replace_key, ": it still counts toward quorum."
         )
     command = format_node_deletion_command(name)
-    return f"If you are rebuilding {node_name}, keep it off and delete it: {command}"
+    return Advice(f"If you are rebuilding {node_name}, keep it off and delete it:", ShellCommand(command))
 
 
 def describe_blocked_rollout(view: ClusterView) -> OpenItem | None:
@@ -180,11 +181,16 @@ def describe_overdue_rollout(view: ClusterView) -> OpenItem | None:
     state = f"the rollout has not started after {format_duration(seconds)}"
     if is_guard_blocking(facts, assess_cluster_health(view)):
         return OpenItem(
-            state, make_manual_step(f"Turn the quorum guard off until all members vote: {GUARD_OFF_COMMAND}")
+            state,
+            make_manual_step(
+                Advice("Turn the quorum guard off until all members vote:", ShellCommand(GUARD_OFF_COMMAND))
+            ),
         )
     if find_rollout_obstacle(facts.conditions):
         return explain_overdue_rollout(view, "etcd", state)
-    return OpenItem(state, make_manual_step(f"Restart the etcd operator: {RESTART_OPERATOR_COMMAND}"))
+    return OpenItem(
+        state, make_manual_step(Advice("Restart the etcd operator:", ShellCommand(RESTART_OPERATOR_COMMAND)))
+    )
 
 
 def _describe_failed_installer(view: ClusterView) -> OpenItem | None:
@@ -213,9 +219,12 @@ def explain_overdue_rollout(view: ClusterView, operator: str, state: str) -> Ope
     condition = find_rollout_obstacle(view.platform.list_conditions(operator))
     if condition is None:
         command = f"oc get pods -n openshift-{operator} -o wide"
-        step = "Look for an installer that has not completed, or a pod that is not ready. If there is none, "
+        step = "Look for an installer that has not completed, or a pod that is not ready. If there is none,"
         return OpenItem(
-            state, make_manual_step(f"{step}restart the operator's pod. To list them, run: {command}")
+            state,
+            make_manual_step(
+                Advice(step, "restart the operator's pod. To list them, run:", ShellCommand(command))
+            ),
         )
     meaning = get_meaning(condition)
     state = f"{state}, because {meaning.meaning}"
@@ -230,9 +239,14 @@ def _advise_new_revision(view: ClusterView, operator: str, state: str, *first_st
     is_safe = health.level is HealthLevel.HEALTHY and health.is_confirmed_by_etcd
     if not is_safe:
         first_steps = (*first_steps, "make sure that all members are healthy")
-    step = ", then ".join((*first_steps, f"force a new revision: {command}"))
-    message = f"{step[0].upper()}{step[1:]}"
-    return OpenItem(state, NextStep(NextStepKind.MANUAL, message, command=command if is_safe else ""))
+    step = ", then ".join((*first_steps, "force a new revision"))
+    message = attach_command(upper_first(step), command)
+    return OpenItem(
+        state,
+        NextStep(
+            NextStepKind.MANUAL, message, command=command if is_safe else "", is_command_held=not is_safe
+        ),
+    )
 
 
 def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:
@@ -266,7 +280,7 @@ def advise_enabling_quorum_guard(view: ClusterView, health: ClusterHealth) -> Ne
     )
     if health.expected_members or not all(row.is_voting for row in health.members):
         count = health.expected_members or len(health.members)
-        instruction = f"When all {count} members are voting, {instruction[:1].lower()}{instruction[1:]}"
+        instruction = Advice(f"When all {count} members are voting,", lower_first(instruction))
     return NextStep(NextStepKind.GUARD, instruction, command=view.hints.format_command(WriteKey.QUORUM_GUARD))
 
 

@@ -11,6 +11,7 @@ import shlex
 from collections.abc import Collection, Sequence
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.model.cluster.measurements import load
 from etcdtui.model.cluster.measurements.delays import list_log_events
 from etcdtui.model.cluster.measurements.harm import ONGOING_SECONDS, get_current_profile
@@ -257,7 +258,9 @@ def _explain_missing_account(
     """Return why the audit logs have no such requests, and the next step."""
     release = _RELEASE_PATTERN.match(view.openshift.version)
     if audit.is_outdated:
-        step = "Check whether the audit profile is None: oc get apiserver cluster -o yaml"
+        step = Advice(
+            "Check whether the audit profile is None:", ShellCommand("oc get apiserver cluster -o yaml")
+        )
         return "the audit logs have no recent entries, so these requests are not recorded", step
     if (
         resource is not None
@@ -265,7 +268,7 @@ def _explain_missing_account(
         and (release is None or (int(release[1]), int(release[2])) < FIRST_RELEASE_AUDITING_EVENTS)
     ):
         scope = f"-n {shlex.quote(resource.namespace)}" if resource.namespace else "-A"
-        step = f"Find their source: oc get events {scope} -o wide"
+        step = Advice("Find their source:", ShellCommand(f"oc get events {scope} -o wide"))
         return "OpenShift up to 4.17 does not record requests for Events in its audit logs", step
     if audit.read_errors:
         return audit.read_errors[0].rstrip("."), "Find the client in the audit logs that could not be read"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.advice_text import Advice
 from etcdtui.model.cluster.probes.probe import ContainerInfo, StartupPhase
 from etcdtui.model.diagnosis.causes import Cause, Confidence, Diagnosis, format_default_step
 from etcdtui.model.diagnosis.evidence import Evidence
@@ -36,7 +37,7 @@ def diagnose_stray_process(evidence: Evidence) -> Diagnosis | None:
         step = "Keep the member. Make sure that its pod can start, then end that process"
     quorum = evidence.health.quorum
     if quorum.has_majority and not quorum.fault_tolerance and not evidence.row.member.learner:
-        step = f"Ending that process loses quorum until the pod has started etcd. {step}"
+        step = Advice("Ending that process loses quorum until the pod has started etcd.", step)
     return Diagnosis(
         Cause.STRAY_PROCESS,
         f"another etcd process on {evidence.name}, outside its pod, holds the ports",

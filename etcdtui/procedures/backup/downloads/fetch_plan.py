@@ -6,6 +6,7 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import ClassVar
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import DamagedBackup, NeedsFetch, NotAllowed
 from etcdtui.guidance.current_hints import (
     choose_wording,
@@ -13,6 +14,7 @@ from etcdtui.guidance.current_hints import (
     format_download_hint,
     format_key,
 )
+from etcdtui.guidance.hints import explain_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.backup_proposal import find_best_backup
@@ -76,7 +78,9 @@ def find_backup_by_stamp(view: ClusterView, stamp: str, store: str | None = None
     if not matches:
         raise NotAllowed(
             qualify_missing_backup(view, f"No backup called {stamp} was found"),
-            f"Use a time stamp as {format_cli_command('backups')} shows it, such as 2026-11-23_020004.",
+            Advice(
+                "Use a time stamp such as 2026-11-23_020004. To list them:", format_cli_command("backups")
+            ),
             code=Refusal.NO_BACKUP,
         )
     matches = [backup for backup in matches if store and _list_sources(backup, store)] or matches
@@ -105,7 +109,7 @@ def make_fetch_refusal(backup: Backup) -> NeedsFetch:
     """Return the refusal of a plan that needs the plain files of this backup on this machine."""
     state = "packed" if backup.is_packed else "not on this machine"
     hint = choose_wording(format_download_hint(), format_cli_command("fetch", backup.stamp))
-    return NeedsFetch(backup.stamp, f"The backup {backup.stamp} is {state}.", f"Fetch it: {hint}")
+    return NeedsFetch(backup.stamp, f"The backup {backup.stamp} is {state}.", Advice("Fetch it:", hint))
 
 
 def plan_fetch(
@@ -188,7 +192,7 @@ def _choose_copy(
             f"Known locations: {join_with_and(backup.location_labels)}.",
             "Omit --store."
             if store
-            else f"Check the local copy: {format_cli_command('verify', backup.stamp)}",
+            else Advice("Check the local copy:", format_cli_command("verify", backup.stamp)),
             code=Refusal.NO_BACKUP,
         )
     # Damage that an earlier download found may have happened on the way.
@@ -236,7 +240,9 @@ def build(
     procedure_id: str, cluster: str, decision: FetchDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
     """Build the plan that downloads a backup and verifies it."""
-    cancel_note = f"Downloaded data is kept, and {format_key(WriteKey.RESUME)} continues from there."
+    cancel_note = Advice(
+        "Downloaded data is kept.", explain_hint(format_key(WriteKey.RESUME), "continues from there")
+    )
     steps = (
         Step(
             key="fetch",

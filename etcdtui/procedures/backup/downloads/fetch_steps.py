@@ -13,6 +13,7 @@ from dataclasses import dataclass, field, replace
 from pathlib import Path
 
 from etcdtui import __version__
+from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.guidance.check_result import CheckResult
@@ -319,7 +320,7 @@ def _verify_without_manifest(
         record_damage(decision.files, damage)
         shutil.rmtree(directory, ignore_errors=True)  # the next fetch would reuse the files
         advice = "The download was removed. Abandon this run, then fetch it again or use another backup."
-        return CheckResult(False, f"{damage} {advice}", code=Refusal.BAD_BACKUP)
+        return CheckResult(False, Advice(damage, advice), code=Refusal.BAD_BACKUP)
     record_verification(decision.files, result, download=snapshot)
     origin = identify_origin(result.snapshot.facts, backup_inventory.get_cluster_identity(context.view()))
     return pass_with_warnings(

@@ -7,6 +7,7 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -61,7 +62,7 @@ class DownloadedBackup:
         paths = (Path(self.backup.directory, file.name) for file in self.backup.files)
         record_damage(list_local_files(*paths), f"{file_name} is NOT good: {failed_check.message}")
         manifest_note = manifests.invalidate_manifest(self.manifest_path)
-        message = f"{file_name} is NOT good: {failed_check.message} {advice} {manifest_note}"
+        message = Advice(f"{file_name} is NOT good: {failed_check.message}", advice, manifest_note)
         return CheckResult(False, message.rstrip(), code=Refusal.BAD_BACKUP)
 
     def save_manifest(self, manifest: Manifest, known_manifests: Iterable[Manifest] = ()) -> Manifest:

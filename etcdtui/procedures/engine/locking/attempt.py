@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass, field
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.refusals import Refusal
@@ -42,13 +43,13 @@ def judge_attempt(attempt: LockAttempt, procedure: Procedure, step: Step) -> Che
         hint = attempt.hint
         if attempt.full_hosts:
             command = format_cli_command("fix", min(attempt.full_hosts))
-            hint += f" If etcd shares that disk, repair it ({command})."
-        message = f"No host could be locked against other runs. {reasons} {hint}".strip()
+            hint = Advice(hint, "If etcd shares that disk, repair it:", command)
+        message = Advice(f"No host could be locked against other runs. {reasons}", hint)
         if attempt.unreachable_hosts:
             return refuse_as_unknown(message, Refusal.LOCKED)
         return CheckResult(False, message, code=Refusal.LOCKED)
     if step.host in attempt.unreachable_hosts:
         message = f"The lock on {step.host} could not be confirmed. {attempt.failures[step.host]}"
         advice = "Try again when it is back, or abandon this run and plan again."
-        return refuse_as_unknown(f"{message} {advice}", Refusal.LOCKED)
+        return refuse_as_unknown(Advice(message, advice), Refusal.LOCKED)
     return CheckResult(True, "")

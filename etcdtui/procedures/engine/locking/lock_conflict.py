@@ -8,9 +8,11 @@ from contextlib import suppress
 from dataclasses import dataclass, replace
 from typing import NoReturn
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -59,9 +61,9 @@ class LockConflict:
             busy_host, job_id = self.session.run_with_progress(
                 step, lambda: self._find_running_job(other_lock.run), "Looking for its commands"
             )
-        message = (
-            f"{other_lock.description} Its lock is on {sanitize(host)}. "
-            f"{self._advise_on_lock(other_lock, busy_host, job_id)}"
+        message = Advice(
+            f"{other_lock.description} Its lock is on {sanitize(host)}.",
+            self._advise_on_lock(other_lock, busy_host, job_id),
         )
         # Even if its owner is gone, its command may still be running.
         if busy_host or not other_lock.may_be_broken:
@@ -89,7 +91,7 @@ class LockConflict:
 
     def _make_locked_ending(self, step: Step, message: str) -> EndRun:
         ending = Ending.STOPPED if self.session.history.has_side_effects else Ending.REFUSED
-        return EndRun(ending, f"Stopped before “{step.title}”: {message}", Refusal.LOCKED)
+        return EndRun(ending, Advice(f"Stopped before “{step.title}”:", message), Refusal.LOCKED)
 
     def _find_running_job(self, run_id: str) -> tuple[str, str]:
         """Return the host and ID of a job of that run that is known to be running, or empty strings."""
@@ -110,14 +112,14 @@ class LockConflict:
             if all(host.access_method is not AccessMethod.SSH for host in shared.view.hosts):
                 return f"{running}To take that run over, connect with --ssh core@NODE."
             if shared.holds_nothing and not busy_host:
-                return f"Take that run over and abandon it ({format_key(WriteKey.RESUME)})."
+                return cite_hint("Take that run over and abandon it", format_key(WriteKey.RESUME))
             goal = "to stop that command or to finish the run" if busy_host else "so that no step is left out"
-            return f"{running}Take that run over ({format_key(WriteKey.RESUME)}), {goal}."
+            return cite_hint(f"{running}Take that run over", format_key(WriteKey.RESUME), f", {goal}.")
         if busy_host:
             layout = self.cluster.get_layout(busy_host)
             pid_file = shlex.quote(sanitize(f"{layout.resolve(layout.jobs)}/{job_id}/pid"))
             command = f"sudo kill -- -$(sudo cut -d ' ' -f 1 {pid_file})"
-            return f"{running}Wait for it to finish, or end it there: {command}"
+            return Advice(f"{running}Wait for it to finish, or end it there:", ShellCommand(command))
         if other_lock.may_be_broken:
             return "Two procedures at once can break quorum. Break the lock only if no other one is running."
         if other_lock.awaits_user or other_lock.is_interrupted:

@@ -14,6 +14,7 @@ from dataclasses import replace
 from functools import partial
 from typing import TypeVar
 
+from etcdtui.advice_text import Advice
 from etcdtui.config.operator_process import get_current_process
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.guidance.check_result import CheckResult
@@ -221,7 +222,7 @@ class RunLocks:
                 self._cluster, self._procedure.id, self._publisher, self._held_hosts or hosts, self._ask_hosts
             )
             lock_note = "Its lock stays on the hosts until it is resumed or abandoned."
-            return replace(finished, message=f"{finished.message} {lock_note}")
+            return replace(finished, message=Advice(finished.message, lock_note))
         retired_hosts = self._list_retired_hosts() if finished.ending is Ending.DONE else set()
         failures = self._release_hosts(hosts)
         runtime, timeout = self._session.runtime, self._session.intervals.lock_release_timeout
@@ -238,7 +239,7 @@ class RunLocks:
             f"The lock on {join_with_and(sorted(failures))} could not be released: "
             f"{' '.join(failures.values())}"
         )
-        return replace(finished, message=f"{finished.message} {warning}")
+        return replace(finished, message=Advice(finished.message, warning))
 
     def _list_retired_hosts(self) -> set[str]:
         """Leave out a host whose successor has the same name."""

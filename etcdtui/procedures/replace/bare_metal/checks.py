@@ -5,6 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Mapping
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
@@ -139,6 +140,10 @@ def check_no_unplanned_erasure(context: StepContext, decision: ReplaceDecision) 
     if host and host.is_erased_on_release and host.uid not in may_erase:
         command = shlex.join(build_oc_command("patch", host.path, {"spec": KEEP_DISKS}))
         return CheckResult(
-            False, f"This would erase all disks of {host.name}. Turn cleaning off, then try again: {command}"
+            False,
+            Advice(
+                f"This would erase all disks of {host.name}. Turn cleaning off, then try again:",
+                ShellCommand(command),
+            ),
         )
     return CheckResult(True, "No other disks are erased than planned.")

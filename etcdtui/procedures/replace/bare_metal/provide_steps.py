@@ -7,6 +7,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import Forbidden, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -257,7 +258,10 @@ class HostProvision:
 
         advice = f"Check the console of {self._server_name}."
         if self.new.manifest:
-            advice = f"To start over, abandon this run, then: oc delete bmh -n {NAMESPACE} {self.new.name}"
+            advice = Advice(
+                "To start over, abandon this run, then:",
+                ShellCommand(f"oc delete bmh -n {NAMESPACE} {self.new.name}"),
+            )
         timeout = BOOT_TIMEOUT if self.new.is_installed else INSTALLATION_TIMEOUT
         return replace(
             step,
@@ -272,9 +276,9 @@ class HostProvision:
 
     def _make_address_step(self) -> Step:
         new = self.new
-        advice = (
-            "Check that Metal3 is running, and put the node's address first in spec.hardware.nics: "
-            f"oc edit hardwaredata -n {NAMESPACE} {new.name}"
+        advice = Advice(
+            "Check that Metal3 is running, and put the node's address first in spec.hardware.nics:",
+            ShellCommand(f"oc edit hardwaredata -n {NAMESPACE} {new.name}"),
         )
         return make_write_step(
             "link",
@@ -307,7 +311,11 @@ class HostProvision:
             ),
             StepChange(f"the machine {machine} refers to its node"),
             Effect.CHANGES_NEW_SERVER,
-            Goal(self._check_running, LINK_TIMEOUT, alternatives=f"Read why: {MACHINE_LOG_COMMAND}"),
+            Goal(
+                self._check_running,
+                LINK_TIMEOUT,
+                alternatives=Advice("Read why:", ShellCommand(MACHINE_LOG_COMMAND)),
+            ),
         )
         return replace(step, skippable=True, added_on_resume=True)
 

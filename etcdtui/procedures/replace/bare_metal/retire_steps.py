@@ -6,6 +6,7 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS
@@ -359,7 +360,9 @@ class HostRetirement:
             Goal(
                 self._check_gone,
                 DELETION_TIMEOUT,
-                alternatives=f"Check that Metal3 is running: oc get pods -n {NAMESPACE}",
+                alternatives=Advice(
+                    "Check that Metal3 is running:", ShellCommand(f"oc get pods -n {NAMESPACE}")
+                ),
             ),
         )
         gate = Gate() if old.bmc_address or not old.may_run else self._build_off_gate()
@@ -408,7 +411,7 @@ def make_machine_deletion_step(decision: ReplaceDecision, key: str, uids: Mappin
 
     names = join_with_and(list(uids))
     paths = [build_machine_path(name) for name in uids]
-    advice = f"Read why: {MACHINE_LOG_COMMAND}"
+    advice = Advice("Read why:", ShellCommand(MACHINE_LOG_COMMAND))
     step = make_write_step(
         key,
         f"Delete the machine {names}",

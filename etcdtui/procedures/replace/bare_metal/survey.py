@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import ConfigError, Forbidden, InvalidObject, NotAllowed, WebhookFailed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.membership.members import Member
@@ -41,7 +42,7 @@ def survey_bare_metal(
     """Add the hosts to the decision. Raises ServerRequired, NotAllowed and the errors of the API."""
     unavailable = NotAllowed(
         "The bare-metal operator is not available, so no host can be deleted or registered.",
-        f"Repair it, then plan again: oc get pods -n {NAMESPACE}",
+        Advice("Repair it, then plan again:", ShellCommand(f"oc get pods -n {NAMESPACE}")),
         code=Refusal.OPERATOR_LAGGING,
     )
     conditions = dicts_at(fetch_object(api, _OPERATORS_PATH, "baremetal"), "status", "conditions")
@@ -139,7 +140,12 @@ class _Survey:
             base = replace(base, machine="", machine_uid="")
         if base.needs_power_off and hosts.old and hosts.old.bmc_address:
             command = shlex.join(build_oc_command("patch", hosts.old.path, {"spec": {"online": False}}))
-            base = replace(base, note=f"After the drain, keep Metal3 from switching it on again: {command}")
+            base = replace(
+                base,
+                note=Advice(
+                    "After the drain, keep Metal3 from switching it on again:", ShellCommand(command)
+                ),
+            )
         new_node = node.new.name if node.new.node else ""
         provider_id = text_at(self._fleet.nodes, new_node, "spec", "providerID")
         if provider_id and any(
@@ -163,7 +169,7 @@ class _Survey:
             failed_machines={name: uid for name, uid in machines.items() if name != base.machine},
             existing_host=hosts.new_machine.name if hosts.new_machine else new_node,
             done=(*base.done, *done),
-            warning=" ".join(filter(None, (base.warning, *self._list_warnings(new)))),
+            warning=Advice(base.warning, *self._list_warnings(new)),
         )
 
     def _list_member_hosts(self) -> Iterator[tuple[str, str]]:
@@ -223,7 +229,9 @@ class _Survey:
         except (Forbidden, InvalidObject) as exc:
             if isinstance(exc, Forbidden) and exc.permission:
                 raise
-            hint = f"Correct the host, then plan again: oc edit bmh -n {NAMESPACE} {host.name}"
+            hint = Advice(
+                "Correct the host, then plan again:", ShellCommand(f"oc edit bmh -n {NAMESPACE} {host.name}")
+            )
             raise ConfigError(fields.remove_url_credentials(exc.message), hint) from exc
         self._api.delete(host.path, dry_run=True)
 
@@ -264,7 +272,10 @@ class _Survey:
             return
         raise ConfigError(
             f"A copy of the machine {template.name} cannot install a server: {problem}.",
-            f"Correct its providerSpec, then plan again: oc edit machine -n {NAMESPACE} {template.name}",
+            Advice(
+                "Correct its providerSpec, then plan again:",
+                ShellCommand(f"oc edit machine -n {NAMESPACE} {template.name}"),
+            ),
         )
 
     def _list_remaining_hosts(self) -> Sequence[BareMetalHost]:

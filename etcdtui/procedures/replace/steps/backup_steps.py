@@ -6,6 +6,7 @@ import time
 from collections.abc import Sequence
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, punctuate
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_cli_command, format_download_hint
@@ -56,9 +57,10 @@ def describe_endangered_backup(view: ClusterView, hosts: Sequence[str]) -> str:
     backup = find_newest_backup_if_only_on(view, hosts)
     if backup is None:
         return ""
-    return (
-        f"The newest backup is only on {join_with_and(list(backup.location_labels))}. "
-        f"To keep it, download it: {format_download_hint()}."
+    return Advice(
+        f"The newest backup is only on {join_with_and(list(backup.location_labels))}. To keep it, "
+        "download it:",
+        punctuate(format_download_hint()),
     )
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.sources.unknown import Unknown
@@ -149,7 +150,7 @@ def _check_new_node(decision: ReplaceDecision, context: StepContext) -> CheckRes
         unready = min(unready_nodes, key=lambda node: node.name == decision.target.name)
         reason = f" ({sanitize(unready.reason, 80)})" if unready.reason else ""
         advice = _advise_on_unready_node(decision, context, unready)
-        return CheckResult(False, f"The node {unready.name} is not Ready yet{reason}.{advice}")
+        return CheckResult(False, Advice(f"The node {unready.name} is not Ready yet{reason}.", advice))
     if _may_reuse_name(decision) or decision.platform.existing_host:
         return CheckResult(
             False,
@@ -169,9 +170,10 @@ def _advise_on_unready_node(decision: ReplaceDecision, context: StepContext, nod
         return ""
     if not node.is_kubelet_silent and not _is_older_than_installation(decision, context, node):
         return ""
-    return (
-        " A node object that is older than its rebuilt host never becomes Ready. In that case delete it, "
-        f"then restart the host's kubelet: oc delete node {node.name}"
+    return Advice(
+        "A node object that is older than its rebuilt host never becomes Ready. In that case delete "
+        "it, then restart the host's kubelet:",
+        ShellCommand(f"oc delete node {node.name}"),
     )
 
 

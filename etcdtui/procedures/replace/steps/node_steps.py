@@ -10,6 +10,7 @@ import re
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.operators.open_items import advise_on_unready_node
@@ -136,7 +137,10 @@ def _check_old_node_gone(context: StepContext, decision: ReplaceDecision) -> Che
 def _advise_on_ready_node(decision: ReplaceDecision) -> str:
     if decision.platform.node_uid is None or decision.platform.machine:
         return ""
-    return f"If you rebuild its host, power it off first and run: oc delete node {decision.target.name}"
+    return Advice(
+        "If you rebuild its host, power it off first and run:",
+        ShellCommand(f"oc delete node {decision.target.name}"),
+    )
 
 
 @deferred
@@ -174,9 +178,9 @@ def describe_unready_nodes(view: ClusterView, ignored: Collection[str] = ()) -> 
     if not names:
         return ""
     name_list = join_with_and([sanitize(name) for name in names])
-    return (
-        f"The etcd operator's rollout waits for every node that is not Ready: {name_list}. "
-        f"{advise_on_unready_node(view, names[0])}"
+    return Advice(
+        f"The etcd operator's rollout waits for every node that is not Ready: {name_list}.",
+        advise_on_unready_node(view, names[0]),
     )
 
 
@@ -223,7 +227,11 @@ def _check_static_pods(context: StepContext, kept_names: Collection[str]) -> Che
     if not unconfirmed:
         return CheckResult(True, message)
     return pass_with_warnings(
-        message, f"Degraded or unreadable: {join_with_and(unconfirmed)}. Run: oc get clusteroperators"
+        message,
+        Advice(
+            f"Degraded or unreadable: {join_with_and(unconfirmed)}. Run:",
+            ShellCommand("oc get clusteroperators"),
+        ),
     )
 
 

@@ -10,6 +10,7 @@ import shlex
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Any
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotFound
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
@@ -98,7 +99,10 @@ def check_guard_still_off(context: StepContext) -> CheckResult:
     command = shlex.join(oc_command.build_oc_command("patch", ETCD_PATH, quorum_guard.build_disable_patch()))
     return CheckResult(
         False,
-        f"The quorum guard is on again, and would block the rollout. Turn it off, then try again: {command}",
+        Advice(
+            "The quorum guard is on again, and would block the rollout. Turn it off, then try again:",
+            ShellCommand(command),
+        ),
         code=Refusal.STATE_CHANGED,
     )
 

@@ -5,11 +5,13 @@ from __future__ import annotations
 from collections.abc import Callable, Collection
 from functools import partial
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import EtcdTuiError, Unreachable
 from etcdtui.etcd import stderr_causes
 from etcdtui.etcd.commands import make_member_promote_command
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import check_member_addition
@@ -80,7 +82,7 @@ def make_scale_up_step(decision: ReplaceDecision) -> Step:
     goal = Goal(
         OperatorWait(members=check_new_voter(decision)),
         SCALE_UP_TIMEOUT,
-        alternatives=f"If there is no progress, read the operator's log: {LOG_COMMAND}",
+        alternatives=Advice("If there is no progress, read the operator's log:", ShellCommand(LOG_COMMAND)),
     )
     return Step(
         key="scale",
@@ -209,7 +211,7 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
             _describe_api_progress(decision, view),
             _advise_on_old_disk(decision),
         )
-        return CheckResult(False, " ".join(["No new member yet.", *filter(None, obstacles)]))
+        return CheckResult(False, Advice("No new member yet.", *obstacles))
     if len(rows) > 1 + len(decision.replaced_later) + decision.missing_voter_count:
         names = join_with_and([f"{new_row.member.label} ({new_row.member.hex_id})" for new_row in rows])
         return CheckResult(False, f"{names} are new, but only one was expected. Find out who added them.")
@@ -217,16 +219,16 @@ def check_new_voter(context: StepContext, decision: ReplaceDecision) -> CheckRes
     name = f"{row.member.label} ({row.member.hex_id})"
     if not row.member.started:
         message = f"{name} was added but has not started. {_describe_api_progress(decision, view)}"
-        return CheckResult(False, message.strip())
+        return CheckResult(False, message)
     if row.member.learner and row.state in {MemberState.DOWN, MemberState.UNRESPONSIVE}:
         advice = "That is usual for up to a minute after its start."
         if row.since is None or view.now - row.since > USUAL_LEARNER_SILENCE_SECONDS:
-            advice = (
-                f"If that lasts, abandon this run ({format_key(WriteKey.ABANDON)}) "
-                f"and diagnose it ({format_diagnosis_hint('its row')})."
+            advice = cite_hint(
+                f"If that lasts, abandon this run ({format_key(WriteKey.ABANDON)}) and diagnose it",
+                format_diagnosis_hint("its row"),
             )
-        message = f"{name} is a learner that {describe_member_state(row.state)}. {advice}"
-        return CheckResult(False, f"{message} {_describe_api_progress(decision, view)}".strip())
+        message = Advice(f"{name} is a learner that {describe_member_state(row.state)}.", advice)
+        return CheckResult(False, Advice(message, _describe_api_progress(decision, view)))
     if row.member.learner or row.state is MemberState.LEARNER:
         return CheckResult(
             False, f"{name} is a learner{_format_lag(row)}. {_describe_api_progress(decision, view)}".strip()
@@ -260,9 +262,10 @@ def _advise_on_old_disk(decision: ReplaceDecision) -> str:
         or not decision.reusable_name
     ):
         return ""
-    return (
-        f"If {decision.name} came back with its old disk, the old data keeps it from joining. "
-        f"On that host, run: sudo mv -T {decision.data_path} {decision.moved_data_path}"
+    return Advice(
+        f"If {decision.name} came back with its old disk, the old data keeps it from joining. On "
+        "that host, run:",
+        ShellCommand(f"sudo mv -T {decision.data_path} {decision.moved_data_path}"),
     )
 
 
@@ -286,7 +289,7 @@ def _describe_api_progress(decision: ReplaceDecision, view: ClusterView) -> str:
     rollout = facts.seen_etcd_operator.find_condition("NodeInstallerProgressing")
     if rollout is not None and rollout.status == "True":
         messages.append(f"Rollout: {sanitize(rollout.message, 120)}.")
-    return " ".join(messages)
+    return Advice(*messages)
 
 
 @precheck(Refusal.QUORUM_AT_RISK)
@@ -400,7 +403,7 @@ def _check_cluster_healthy(context: StepContext, decision: ReplaceDecision) -> C
         return CheckResult(False, f"Alarms: {join_with_and(alarms)}.")
     for finding in assess_cluster(view).findings_with_cures:
         if finding.code is FindingCode.API_STALE:
-            return CheckResult(False, f"{finding.summary} {finding.next_step}")
+            return CheckResult(False, Advice(finding.summary, finding.next_step))
     tolerance = decision.final_failure_tolerance
     if health.quorum.fault_tolerance < tolerance:
         return CheckResult(

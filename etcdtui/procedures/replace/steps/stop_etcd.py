@@ -5,6 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from functools import partial
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
@@ -194,7 +195,9 @@ def advise_restart(decision: ReplaceDecision, context: StepContext) -> str:
     if aside.succeeded:
         moved_path = apply_recorded_move(decision, aside).moved_data_path
         command = f"sudo mv -T {moved_path} {decision.data_path} && {command}"
-    return f"If quorum needs {decision.name}, start its etcd again on that host: {command}"
+    return Advice(
+        f"If quorum needs {decision.name}, start its etcd again on that host:", ShellCommand(command)
+    )
 
 
 def read_host_state(decision: ReplaceDecision, context: StepContext) -> frozenset[str] | None:
@@ -222,13 +225,18 @@ def _check_etcd_stopped(context: StepContext, decision: ReplaceDecision) -> Chec
     if "manifest" in state:
         return CheckResult(
             False,
-            f"{decision.manifest_path} is still on {decision.host}, so the kubelet will start etcd. "
-            f"Move it away: sudo mv {decision.manifest_path} {decision.moved_manifest_path}",
+            Advice(
+                f"{decision.manifest_path} is still on {decision.host}, so the kubelet will start etcd. "
+                "Move it away:",
+                ShellCommand(f"sudo mv {decision.manifest_path} {decision.moved_manifest_path}"),
+            ),
         )
     if "no-runtime" in state:
         return refuse_as_unknown(
-            f"crictl on {decision.host} cannot tell whether etcd is still running. "
-            "Start CRI-O there: sudo systemctl start crio",
+            Advice(
+                f"crictl on {decision.host} cannot tell whether etcd is still running. Start CRI-O there:",
+                ShellCommand("sudo systemctl start crio"),
+            ),
             Refusal.MEMBER_ALIVE,
         )
     if "running" in state:
@@ -267,8 +275,10 @@ def _check_data_moved(context: StepContext, decision: ReplaceDecision) -> CheckR
             )
         return CheckResult(
             False,
-            f"{decision.data_path} is still on {decision.host}. "
-            f"Stop etcd there, then run: sudo mv -T {decision.data_path} {decision.moved_data_path}",
+            Advice(
+                f"{decision.data_path} is still on {decision.host}. Stop etcd there, then run:",
+                ShellCommand(f"sudo mv -T {decision.data_path} {decision.moved_data_path}"),
+            ),
         )
     if "data-kept" in state:
         return CheckResult(

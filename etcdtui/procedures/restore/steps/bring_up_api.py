@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import AuthFailed, ClusterMismatch, ConfigError, Forbidden, Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.api_route import ApiRoute
@@ -77,7 +78,10 @@ def make_wait_for_api_step(decision: RestoreTargets, explanation: str) -> Step:
             _check_api_is_up(decision),
             API_START_TIMEOUT,
             usual_seconds=300.0,
-            alternatives=f"Keep waiting, or read the log of kube-apiserver on {host} (sudo crictl logs ID).",
+            alternatives=Advice(
+                f"Keep waiting, or read the log of kube-apiserver on {host}:",
+                ShellCommand("sudo crictl logs ID"),
+            ),
         ),
         estimate=60.0 if decision.etcd_only else 120.0,
         permissions=(make_permission("list", NODES_PATH),),
@@ -157,7 +161,9 @@ def _make_kubelet_restart_step(node: ControlPlaneNode) -> Step:
             check_kubelet_active,
             timeout=60.0,
             usual_seconds=15.0,
-            alternatives=f"Read its log on {node.host} (sudo journalctl -u {unit}), or skip this.",
+            alternatives=Advice(
+                f"Skip this, or read its log on {node.host}:", ShellCommand(f"sudo journalctl -u {unit}")
+            ),
         ),
         estimate=15.0,
         changes=(

@@ -8,6 +8,7 @@ from dataclasses import asdict, replace
 from functools import partial
 from typing import Final, TypeVar
 
+from etcdtui.advice_text import Advice, punctuate
 from etcdtui.errors import NotAllowed, NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.guidance.check_result import CheckResult
@@ -178,7 +179,7 @@ def _use_first_intact(
     locations = join_with_and([f"{file.path or 'the old data'} on {file.host}" for file in files])
     raise NotAllowed(
         f"None of these files is intact: {locations}. Nothing was stopped.",
-        f"Abandon this run, and restore a backup: {format_key(WriteKey.RESTORE)}.",
+        Advice("Abandon this run, and restore a backup:", punctuate(format_key(WriteKey.RESTORE))),
         code=Refusal.DATA_MISSING,
     )
 

@@ -9,6 +9,7 @@ from collections.abc import Mapping
 from functools import partial
 from typing import Any
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster import platform
 from etcdtui.model.cluster.operators.open_items import find_restore_pods
@@ -149,7 +150,7 @@ def _wait_for_revision(context: StepContext, report: Reporter, decision: Restore
         elif now - stalled_since > ROLLOUT_STALL_SECONDS:
             if requested:
                 return CheckResult(
-                    False, f"The operator was asked to redeploy etcd, but did not. {last_reason}"
+                    False, Advice("The operator was asked to redeploy etcd, but did not.", last_reason)
                 )
             report.log(
                 f"No progress for {format_duration(ROLLOUT_STALL_SECONDS)}: "
@@ -158,11 +159,13 @@ def _wait_for_revision(context: StepContext, report: Reporter, decision: Restore
             send_writes(context, report, list_redeployment_writes(decision, ETCD_PATH))
             stalled_since, requested = now, True
         if now - started > ROLLOUT_TIMEOUT:
-            return CheckResult(False, f"{last_reason} Read the operator's log: {LOG_COMMAND}")
+            return CheckResult(
+                False, Advice(last_reason, "Read the operator's log:", ShellCommand(LOG_COMMAND))
+            )
         uses_host_api = bool(context.view().api_route.host)
         pause = choose_goal_pause(POLL_INTERVALS, now - started, uses_host_api=uses_host_api)
         if report.cancelled.wait(pause):
-            return CheckResult(False, f"Stopped watching. {last_reason}")
+            return CheckResult(False, Advice("Stopped watching.", last_reason))
     return result
 
 

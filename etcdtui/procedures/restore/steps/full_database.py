@@ -7,10 +7,11 @@ from __future__ import annotations
 
 from functools import partial
 
+from etcdtui.advice_text import Advice
 from etcdtui.etcd import commands
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, format_key_hint
-from etcdtui.guidance.hints import ReadKey
+from etcdtui.guidance.hints import ReadKey, cite_hint, explain_hint
 from etcdtui.model.advice.defragmentation import NOSPACE
 from etcdtui.model.obstacles.obstacle import DISK_RESERVE_BYTES
 from etcdtui.model.sources.poll_scope import PollScope
@@ -79,7 +80,7 @@ def _check_nothing_to_clear(context: StepContext, decision: RestoreTargets) -> C
         return CheckResult(True, "CORRUPT is raised too, and etcd disarms all alarms at once.")
     if len(etcdctl.list_members(url).members) > 1:
         return CheckResult(
-            True, f"others have joined, so use the repair ({format_key_hint('F', 'fix NODE')})."
+            True, cite_hint("others have joined, so use the repair", format_key_hint("F", "fix NODE"))
         )
     return CheckResult(False, f"The {NOSPACE} alarm has returned with the data.")
 
@@ -126,8 +127,10 @@ def _clear_alarm(context: StepContext, report: Reporter, decision: RestoreTarget
             raise
         return CheckResult(
             False,
-            f"Not enough space was freed ({sizes}). Delete objects that you do not need, then try again. "
-            f"{format_key(ReadKey.SPACE)} shows what is largest, and how to delete it.",
+            Advice(
+                f"Not enough space was freed ({sizes}). Delete objects that you do not need, then try again.",
+                explain_hint(format_key(ReadKey.SPACE), "shows what is largest, and how to delete it"),
+            ),
         )
     run("delete the test key", commands.make_delete_command(access, TEST_KEY, [url]))
     return CheckResult(True, f"The {NOSPACE} alarm is cleared, and etcd is accepting writes ({sizes}).")

@@ -6,6 +6,7 @@ import posixpath
 import shlex
 from collections.abc import Iterable
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -159,8 +160,11 @@ def check_manifest_usable(
     )
     return CheckResult(
         False,
-        f"{pod} cannot start on {node.host}, because {problem}. "
-        f"When the API is up, force a redeployment: {shlex.join(command)}",
+        Advice(
+            f"{pod} cannot start on {node.host}, because {problem}. When the API is up, force a "
+            "redeployment:",
+            ShellCommand(shlex.join(command)),
+        ),
         code=Refusal.DATA_MISSING,
     )
 

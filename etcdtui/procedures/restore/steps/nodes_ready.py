@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift.csrs import CertificateRequest
 from etcdtui.openshift.node_lists import fetch_control_plane_nodes
@@ -23,10 +24,12 @@ USUAL_READY_SECONDS = 300.0
 
 _APPROVAL_NOTE = "Only requests from known nodes are offered, and each is shown before it is approved."
 _LATER_REQUESTS_NOTE = "A node may request another certificate later."
-_NOT_READY_ADVICE = (
-    "Check any other pending CSRs yourself: oc get csr, oc describe csr NAME. If a node stays NotReady "
-    "with all requests approved, move the PEM files out of /var/lib/kubelet/pki on that node and restart "
-    "its kubelet."
+_NOT_READY_ADVICE = Advice(
+    "Check any other pending CSRs yourself:",
+    ShellCommand("oc get csr"),
+    ShellCommand("oc describe csr NAME"),
+    "If a node stays NotReady with all requests approved, move the PEM files out of "
+    "/var/lib/kubelet/pki on that node and restart its kubelet.",
 )
 _USUAL_DURATION_NOTE = f"It usually takes up to {format_duration(USUAL_READY_SECONDS)}."
 

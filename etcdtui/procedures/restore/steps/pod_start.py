@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -99,8 +100,13 @@ def make_etcd_start_goal(decision: RestoreTargets, check_etcd: Check) -> Goal:
         check,
         ETCD_START_TIMEOUT,
         usual_seconds=USUAL_START_SECONDS,
-        alternatives=f"Keep waiting, or read the logs on {node.host} (sudo journalctl -u kubelet, "
-        f"sudo crictl ps -a {ETCD_POD_FILTER}, sudo crictl logs ID). {advise_undo(decision)}",
+        alternatives=Advice(
+            f"Keep waiting, or read the logs on {node.host}:",
+            ShellCommand("sudo journalctl -u kubelet"),
+            ShellCommand(f"sudo crictl ps -a {ETCD_POD_FILTER}"),
+            ShellCommand("sudo crictl logs ID"),
+            advise_undo(decision),
+        ),
         polls=PollScope.NOTHING,
     )
 

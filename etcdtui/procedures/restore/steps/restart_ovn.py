@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.openshift import ovn
 from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, NODES_PATH, parse_nodes, parse_version
@@ -238,7 +239,10 @@ def _recreate_pods(context: StepContext, report: Reporter, app: str, nodes: froz
         if len(ready_pods) >= wanted_count:
             return CheckResult(True, message, {"restarted": True})
         if context.now() > deadline:
-            return CheckResult(False, f"{message} Check with “oc -n {ovn.NAMESPACE} get pods -o wide”.")
+            return CheckResult(
+                False,
+                Advice(f"{message} Check with:", ShellCommand(f"oc -n {ovn.NAMESPACE} get pods -o wide")),
+            )
         if report.cancelled.wait(POLL_INTERVAL):
             return CheckResult(False, f"Stopped watching. {message}")
 

@@ -8,9 +8,11 @@ from dataclasses import replace
 from functools import partial
 from typing import Any
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel, describe_member_state
@@ -113,8 +115,10 @@ def make_wait_for_members_step(decision: RestoreTargets) -> Step:
         OperatorWait(members=make_members_joined_check(decision)),
         MEMBER_JOIN_TIMEOUT,
         usual_seconds=300.0,
-        alternatives=f"Keep waiting, or read the operator's log ({LOG_COMMAND}). On a host where etcd "
-        "does not start, the data directory must not contain a member directory.",
+        alternatives=Advice(
+            cite_hint("Keep waiting, or read the operator's log", ShellCommand(LOG_COMMAND)),
+            "On a host where etcd does not start, the data directory must not contain a member directory.",
+        ),
     )
     return Step(
         key="members",

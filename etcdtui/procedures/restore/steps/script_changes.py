@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import replace
 
 from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange
 from etcdtui.procedures.engine.history import StepHistory
@@ -103,7 +104,7 @@ def _make_still_running_change(decision: RestoreTargets, script_label: str) -> S
         )
     return StepChange(
         description,
-        f"first resume this restore ({format_key(WriteKey.RESUME)}) and let the script finish",
+        cite_hint("first resume this restore", format_key(WriteKey.RESUME), " and let the script finish"),
         decision.recovery.host,
     )
 

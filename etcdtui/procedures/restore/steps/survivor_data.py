@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import asdict, replace
 from typing import Final
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import NotFound
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.guidance.check_result import CheckResult
@@ -140,7 +141,7 @@ def _verify_current_data(context: StepContext, report: Reporter, decision: Resto
             context, report, decision, OldFile(host, path), "current"
         )
     except (NotFound, DamagedDatabase) as error:
-        return CheckResult(False, f"The data of {host} cannot be used. {error.message} {advice}")
+        return CheckResult(False, Advice(f"The data of {host} cannot be used. {error.message}", advice))
     packing = save_resources(decision)(context, report)
     try:
         archive = database_copies.collect_archive(
@@ -148,7 +149,9 @@ def _verify_current_data(context: StepContext, report: Reporter, decision: Resto
         )
     except (NotFound, DamagedDatabase) as error:
         problem = packing.facts.get(WARNING_FACT) or error.message
-        return CheckResult(False, f"The restore needs the static pods' files of {host}. {problem} {advice}")
+        return CheckResult(
+            False, Advice(f"The restore needs the static pods' files of {host}. {problem}", advice)
+        )
     backup = database_copies.describe_collected_backup(decision.backup, facts, snapshot, archive)
     note = database_copies.describe_verification(context, decision, OldFile(host, path))
     result = _report_snapshot(backup, note, facts, decision.planned_revision, advice)
@@ -175,9 +178,11 @@ def _verify_stopped_data(context: StepContext, report: Reporter, decision: Resto
     except (NotFound, DamagedDatabase) as error:
         return CheckResult(
             False,
-            f"The data of {recovery.host} cannot be used since it was stopped. {error.message} Its first "
-            f"copy is intact, at revision {format_number(first.revision)}. "
-            f"{_advise_first_copy(context, decision)}",
+            Advice(
+                f"The data of {recovery.host} cannot be used since it was stopped. {error.message} Its "
+                f"first copy is intact, at revision {format_number(first.revision)}.",
+                _advise_first_copy(context, decision),
+            ),
         )
     backup = database_copies.describe_collected_backup(decision.backup, facts, snapshot, first.resources)
     note = database_copies.describe_verification(context, decision, database)
@@ -198,7 +203,7 @@ def _advise_first_copy(context: StepContext, decision: RestoreDecision) -> str:
     if not (directory / decision.backup.snapshot.name).exists():
         download = f"copy {decision.restore_directory} from that host to {directory}, "
     command = format_cli_command("restore --dry-run --backup", str(directory))
-    return f"To restore that, abandon this run, {download}then run: {command}"
+    return Advice(f"To restore that, abandon this run, {download}then run:", command)
 
 
 def _report_snapshot(
@@ -209,8 +214,11 @@ def _report_snapshot(
     if facts.revision < expected_revision:
         return CheckResult(
             False,
-            f"The database of {host} is at revision {revision}, but its data was at "
-            f"{format_number(expected_revision)}. {advice}",
+            Advice(
+                f"The database of {host} is at revision {revision}, but its data was at "
+                f"{format_number(expected_revision)}.",
+                advice,
+            ),
         )
     result = pass_with_warnings(
         f"The data of {host} is intact, at revision {revision}. {note}",

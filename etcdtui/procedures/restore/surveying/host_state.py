@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import Unreachable
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -182,7 +183,9 @@ def _check_pod_stopped_in_state(
     if not state.runtime_responded:
         return CheckResult(
             False,
-            f"crictl on {node.host} is not responding. Run: sudo systemctl start crio",
+            Advice(
+                f"crictl on {node.host} is not responding. Run:", ShellCommand("sudo systemctl start crio")
+            ),
             code=Refusal.STALE_DATA,
         )
     still_running = [name for name in list_pod_containers(decision, pod) if name in state.running_containers]
@@ -238,7 +241,8 @@ def check_hosts_as_left(
                     "If somebody has repaired the cluster, abandon this run. Otherwise fix that and retry."
                 )
                 return replace(
-                    verdict, reason=f"{node.host} has changed since it was stopped. {verdict.reason} {advice}"
+                    verdict,
+                    reason=Advice(f"{node.host} has changed since it was stopped. {verdict.reason}", advice),
                 )
             if not verdict.allowed:
                 return verdict

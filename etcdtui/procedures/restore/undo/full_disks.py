@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.model.cluster.view import ClusterView
@@ -23,9 +24,11 @@ def name_full_disks(step: Step, files: MovedFiles) -> Step:
         hosts = sorted(node.host for node in files.nodes_with_data if is_disk_full(view, node.host))
         if result.allowed or not hosts:
             return result
-        reason = (
-            f"{result.reason} etcd's disk is full on {join_with_and(hosts)}. Free space there, "
-            f"or stop this undo and repair the disk ({format_cli_command('fix', hosts[0])})."
+        reason = Advice(
+            result.reason,
+            f"etcd's disk is full on {join_with_and(hosts)}. Free space there, "
+            "or stop this undo and repair the disk:",
+            format_cli_command("fix", hosts[0]),
         )
         can_form_quorum = 2 * (len(files.nodes_with_data) - len(hosts)) > 1 + len(files.restore.others)
         facts = result.facts if can_form_quorum else {**result.facts, OBSTACLES_FACT: ["full disk"]}

@@ -8,6 +8,7 @@ from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, punctuate
 from etcdtui.errors import CommandFailed, NotAllowed
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.refusals import Refusal
@@ -207,7 +208,10 @@ def _make_missing_data_error(restore: RestoreTargets, searched: Collection[Contr
 def _make_unreadable_data_error(restore: RestoreTargets, hosts: Sequence[str]) -> NotAllowed:
     return NotAllowed(
         f"The data from before {restore.description} cannot be read on {join_with_and(hosts)}.",
-        f"Make it readable and try again, or restore a backup or other data: {format_key(WriteKey.RESTORE)}.",
+        Advice(
+            "Make it readable and try again, or restore a backup or other data:",
+            punctuate(format_key(WriteKey.RESTORE)),
+        ),
         code=Refusal.DATA_MISSING,
     )
 

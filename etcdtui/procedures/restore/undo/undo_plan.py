@@ -10,8 +10,10 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.current_hints import format_cli_command, format_key
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -164,9 +166,15 @@ def _plan_undo(context: PlanContext, run: RunRecord, transfer_planner: TransferP
         raise NotAllowed(
             f"{run.cluster_label} has quorum, and the restored etcd never started. Moving the old files "
             "back now could cost quorum or newer data.",
-            f"Abandon the restore ({format_key(WriteKey.RESUME)}), which frees its lock, "
-            "and repair or replace the members that are still down. "
-            f"To see what it moved, run: {format_cli_command('journal', run.id)}",
+            Advice(
+                cite_hint(
+                    "Abandon the restore",
+                    format_key(WriteKey.RESUME),
+                    ", which frees its lock, and repair or replace the members that are still down.",
+                ),
+                "To see what it moved, run:",
+                format_cli_command("journal", run.id),
+            ),
             code=Refusal.CLUSTER_RUNS,
         )
     survey = survey_hosts(cluster)

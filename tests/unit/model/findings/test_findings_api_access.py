@@ -57,7 +57,7 @@ def test_login_without_exec_permission_gives_a_single_finding():
 
 def test_api_outage_finding_includes_the_hosts_that_it_makes_unreachable():
     findings = collect_findings_by_key(make_view_without_access(API_DOWN, API_DOWN))
-    assert "Get “ssh core@masternode1” working" in findings["api"].next_step
+    assert "Get SSH working: ssh core@masternode1" in findings["api"].next_step
     assert "masternode2: not reachable through the API" in findings["api"].evidence_text
     assert not [key for key in findings if key.startswith("host-")]
 

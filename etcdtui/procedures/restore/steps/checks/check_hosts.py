@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -106,7 +107,7 @@ def check_no_new_host_fault(context: StepContext, decision: RestoreTargets) -> C
     for risk in list_risks(obstacles):
         if not accepted_causes.get(risk.phrase, set()).issuperset(risk.causes):
             advice = "Fix that and try again, or abandon this run and accept it in a new plan."
-            return CheckResult(False, f"{risk.sentence} Nothing was stopped. {advice}")
+            return CheckResult(False, Advice(f"{risk.sentence} Nothing was stopped.", advice))
     for member_id, name in hosts.items():
         probe = view.probes.get(member_id)
         if probe is None or probe.own_host is None or probe.started_at < asked_at:
@@ -121,9 +122,11 @@ def check_no_new_host_fault(context: StepContext, decision: RestoreTargets) -> C
         ):
             return CheckResult(
                 False,
-                f"CRI-O on {node.host} is not running, so a restore could not stop and start "
-                "its pods. Nothing was stopped. Power it off and plan again, or run there: "
-                "sudo systemctl start crio",
+                Advice(
+                    f"CRI-O on {node.host} is not running, so a restore could not stop and start its "
+                    "pods. Nothing was stopped. Power it off and plan again, or run there:",
+                    ShellCommand("sudo systemctl start crio"),
+                ),
             )
     return CheckResult(True, "No host has a new fault.")
 

@@ -9,7 +9,7 @@ from pathlib import Path
 
 import msgspec
 
-from etcdtui.advice_text import encode_as_text
+from etcdtui.advice_text import Advice, encode_as_text
 from etcdtui.errors import NotFound, UnexpectedOutput
 from etcdtui.etcd.snapshot.bbolt import DamagedDatabase
 from etcdtui.guidance.check_result import CheckResult
@@ -189,7 +189,7 @@ def _compare_with_plan(
     origin = identify_origin(facts, cluster)
     if origin.is_foreign:
         advice = _advise_next_backup(backup)
-        message = f"{backup.snapshot.name} will not be restored. {origin.evidence} {advice}"
+        message = Advice(f"{backup.snapshot.name} will not be restored. {origin.evidence}", advice)
         return CheckResult(False, message, code=Refusal.OTHER_CLUSTER)
     if backup.is_verified:
         return CheckResult(True, verdict)
