@@ -19,7 +19,7 @@ from pathlib import Path
 from textual.pilot import Pilot
 
 from etcdtui.config import clusters
-from etcdtui.drill.demo import INITIAL_BACKUP_COUNT, Demo
+from etcdtui.drill.demo import Demo
 from etcdtui.drill.lab_findings import collect_demo_findings
 from etcdtui.lab.demo import Lab
 from etcdtui.lab.faults.load import NAMESPACE
@@ -291,7 +291,7 @@ def select_scenes(scenes: Mapping[Scene, Sequence[str]], names: Collection[str])
 async def capture_scenes(camera: Camera, scenes: Sequence[Scene]) -> bool:
     """Capture the scenes, and return whether the program reached them."""
     try:
-        await camera.wait_for(lambda: count_backups(camera.app) >= INITIAL_BACKUP_COUNT)
+        await camera.wait_for(lambda: count_backups(camera.app) > 0)
         for scene in scenes:
             await scene(camera)
     except TimeoutError:

@@ -8,6 +8,7 @@ import shlex
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
@@ -94,6 +95,7 @@ def _run_demo(options: argparse.Namespace) -> int:
 
         from etcdtui.config.user import get_state_directory
         from etcdtui.drill.demo import Demo
+        from etcdtui.drill.manual_steps import find_lab_work
         from etcdtui.ui.demo import DemoTui
 
         if vars(options).get("read_only"):
@@ -110,6 +112,8 @@ def _run_demo(options: argparse.Namespace) -> int:
                     demo.list_faults,
                     demo.apply_fault,
                     usage_notes,
+                    find_work=partial(find_lab_work, lab),
+                    is_backing_up=lambda: demo.is_backing_up,
                 )
 
             return open_dashboard(cluster, make_app, mouse=not options.no_mouse)

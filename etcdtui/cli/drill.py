@@ -6,6 +6,7 @@ import argparse
 import sys
 from collections.abc import Callable
 from contextlib import AbstractContextManager
+from functools import partial
 from typing import TYPE_CHECKING
 
 from etcdtui.cli.dashboard import open_dashboard
@@ -13,6 +14,7 @@ from etcdtui.config.user import get_state_directory
 from etcdtui.drill import drill_text
 from etcdtui.drill.catalogue import DRILLS, find_drill
 from etcdtui.drill.debrief import evaluate_drill
+from etcdtui.drill.manual_steps import find_lab_work
 from etcdtui.drill.pace import DEMO_INTERVALS
 from etcdtui.drill.run import DrillSession
 from etcdtui.errors import ConfigError, EtcdTuiError
@@ -46,7 +48,7 @@ def run_drill(
         session.prepare(print)
         print("\n".join(drill_text.format_briefing(selected_drill, lab.directory)))
         try:
-            _run_session(session, cluster, mouse=not options.no_mouse)
+            _run_session(session, lab, cluster, mouse=not options.no_mouse)
             report = evaluate_drill(selected_drill, session.collect_facts())
         finally:
             session.close()
@@ -54,16 +56,17 @@ def run_drill(
         return EXIT_GOAL_REACHED if report.goal_reached else EXIT_GOAL_NOT_REACHED
 
 
-def _run_session(session: DrillSession, config: ClusterConfig, *, mouse: bool) -> None:
+def _run_session(session: DrillSession, lab: Lab, config: ClusterConfig, *, mouse: bool) -> None:
     """Open the dashboard, and reopen it until the drill's goals are met or the user gives up."""
     from etcdtui.drill.lab_findings import collect_lab_findings
     from etcdtui.drill.observer import ObservedCluster
     from etcdtui.procedures.service import Operations
-    from etcdtui.ui.app import EtcdTui
+    from etcdtui.ui.lab_app import LabTui
 
-    def make_app(cluster: Cluster) -> EtcdTui:
+    def make_app(cluster: Cluster) -> LabTui:
         operations = Operations(cluster, get_state_directory(), DEMO_INTERVALS)
-        return EtcdTui(ObservedCluster(cluster, session.record_diagnosis), operations, collect_lab_findings)
+        observed = ObservedCluster(cluster, session.record_diagnosis)
+        return LabTui(observed, operations, collect_lab_findings, partial(find_lab_work, lab))
 
     _read_input("Press Enter to open etcdtui. ")
     session.start()

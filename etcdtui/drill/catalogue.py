@@ -191,7 +191,7 @@ DRILLS: tuple[Drill, ...] = (
         faults=(DrillAction("machine-api-off"), DrillAction("destroy-node", M3)),
         causes={M3: (Cause.NODE_DOWN, Cause.MACHINE_GONE)},
         solution="Press X to remove the member and its Node. When the plan asks for a new host, have the "
-        "technician install the spare machine (lab action: build-node masternode3). The plan then approves "
+        "technician install the spare machine (in the lab, press e). The plan then approves "
         "its certificate requests.",
         mistakes=_REPLACEMENT_MISTAKES,
         down_members=frozenset({M3}),
@@ -297,8 +297,8 @@ DRILLS: tuple[Drill, ...] = (
         causes={M1: (Cause.NO_QUORUM,), **dict.fromkeys((M2, M3), (Cause.NODE_DOWN, Cause.MACHINE_GONE))},
         solution="Two of three members were lost for good, so no member could be removed or added. "
         "masternode1 still had the orders, which the backup lacks. Press R, then Enter, to continue from its "
-        "data. Then press X on each lost node, and rebuild its host when the plan asks for that (lab action: "
-        "build-node).",
+        "data. Then press X on each lost node, and rebuild its host when the plan asks for that (in the lab, "
+        "press e).",
         mistakes={
             Mistake.DATA_LOST: "the backup lacks the orders that came in overnight, and masternode1 has them",
             Mistake.CHECK_SKIPPED: _SKIPPED_CHECK_REASON,

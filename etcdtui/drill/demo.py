@@ -1,4 +1,4 @@
-"""What the demo adds to a lab: initial backups and a menu of faults."""
+"""What the demo adds to a lab: an initial backup and a menu of faults."""
 
 from __future__ import annotations
 
@@ -26,16 +26,15 @@ from etcdtui.procedures.planning import PlanRequest
 from etcdtui.procedures.service import Operations
 from etcdtui.ui.ports import MenuEntry
 
-INITIAL_BACKUP_COUNT = 3
 MAX_BACKUP_ATTEMPTS = 5
 FIRST_VIEW_TIMEOUT = 5.0  # seconds for which the dashboard has the machine to itself
 
 
 class Demo:
-    """A context manager that takes the demo's initial backups.
+    """A context manager that takes the demo's initial backup.
 
-    They start once the dashboard has its data, and end when the user does something. Any plan or fault
-    waits for the first one, so that there is always a backup to restore.
+    It starts once the dashboard has its data. Any plan or fault waits for it, so that there is always a
+    backup to restore.
     """
 
     def __init__(
@@ -45,7 +44,7 @@ class Demo:
         self._config = config
         self._state_dir = state_dir
         self._report = report
-        self._wanted_count = INITIAL_BACKUP_COUNT
+        self._is_closing = False
         self._backup_thread: threading.Thread | None = None
         self._offered_faults: dict[str, DemoFault] = {}
 
@@ -54,25 +53,25 @@ class Demo:
 
     def __exit__(self, *_: object) -> None:
         # A running backup would write into the lab's directory while that is being removed.
-        self._wanted_count = 0
-        if self._is_backing_up:
+        self._is_closing = True
+        if self.is_backing_up:
             self._report("waiting for the backup to finish")
-        self.stop_backups()
+        self.wait_for_backup()
 
     @property
-    def _is_backing_up(self) -> bool:
+    def is_backing_up(self) -> bool:
         return self._backup_thread is not None and self._backup_thread.is_alive()
 
     def create_operations(self, cluster: Cluster) -> Operations:
-        """Return the operations for the dashboard's cluster, and start the backups."""
+        """Return the operations for the dashboard's cluster, and start the backup."""
         self._backup_thread = threading.Thread(
-            target=self._take_backups, args=(cluster,), name="demo-backups", daemon=True
+            target=self._take_backup, args=(cluster,), name="demo-backups", daemon=True
         )
         self._backup_thread.start()
-        return _DemoOperations(cluster, self._state_dir, self.stop_backups)
+        return _DemoOperations(cluster, self._state_dir, self.wait_for_backup)
 
     def collect_findings(self, assessment: Assessment) -> tuple[Finding, ...]:
-        return collect_demo_findings(assessment, is_backing_up=self._is_backing_up)
+        return collect_demo_findings(assessment, is_backing_up=self.is_backing_up)
 
     def list_faults(self) -> tuple[MenuEntry, ...]:
         """Return the fault menu for the lab's current state. Blocks, and raises EtcdTuiError."""
@@ -85,43 +84,40 @@ class Demo:
 
         Raises EtcdTuiError.
         """
-        self.stop_backups()
+        self.wait_for_backup()
         fault = self._offered_faults[name]
         output = self._lab.run_action(fault.action, fault.node)
         return f"{output}\n{fault.next_step}" if fault.next_step else output
 
-    def stop_backups(self) -> None:
-        """Start no more backups after the first, and wait for the one that is running."""
-        self._wanted_count = min(self._wanted_count, 1)
+    def wait_for_backup(self) -> None:
         if self._backup_thread is not None:
             self._backup_thread.join()
 
-    def _take_backups(self, dashboard: Cluster) -> None:
-        dashboard.wait(lambda view: not self._wanted_count or is_view_complete(view), FIRST_VIEW_TIMEOUT)
-        if not self._wanted_count:
+    def _take_backup(self, dashboard: Cluster) -> None:
+        dashboard.wait(lambda view: self._is_closing or is_view_complete(view), FIRST_VIEW_TIMEOUT)
+        if self._is_closing:
             return
-        taken_count = 0
         with open_backup_session(self._config, self._state_dir) as take_backup:
             for _ in range(MAX_BACKUP_ATTEMPTS):
-                if taken_count >= self._wanted_count:
+                if self._is_closing:
                     break
                 with suppress(EtcdTuiError):  # the journal and the findings show it
                     take_backup()
-                    taken_count += 1
-                dashboard.refresh()
+                    break
+        dashboard.refresh()
 
 
 class _DemoOperations(Operations):
-    """Operations that stop the demo's backups first, so that those never overlap with a procedure."""
+    """Operations that wait for the demo's backup, so that it never overlaps with a procedure."""
 
-    def __init__(self, cluster: Cluster, state_dir: Path, stop_backups: Callable[[], None]) -> None:
+    def __init__(self, cluster: Cluster, state_dir: Path, wait_for_backup: Callable[[], None]) -> None:
         super().__init__(cluster, state_dir, DEMO_INTERVALS)
-        self._stop_backups = stop_backups
+        self._wait_for_backup = wait_for_backup
         self._is_first_plan = True
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
         if self._is_first_plan:
-            self._stop_backups()
+            self._wait_for_backup()
             # Without a refresh, the view may still show the job of the last backup.
             self._cluster.refresh_backup_listings(LOCATION_POLL_TIMEOUT)
             self._is_first_plan = False

@@ -22,7 +22,7 @@ from etcdtui.ui.textual_private import QuietApp, count_toast_rows
 
 if TYPE_CHECKING:
     from etcdtui.procedures.engine.events import UserAnswer
-    from etcdtui.procedures.engine.procedure import Procedure
+    from etcdtui.procedures.engine.procedure import Procedure, Step
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.ui.commands import AppCommand
     from etcdtui.ui.ports import ClusterPort, InterruptedRun, ProcedurePort
@@ -85,6 +85,15 @@ class BaseApp(QuietApp):
     def update_state(self) -> None:
         """Show the current state, and open any prompts that are due."""
         raise NotImplementedError
+
+    def find_lab_action(self, procedure: Procedure, step: Step) -> Callable[[], None] | None:
+        """Return a function that has the lab do this manual step. A real cluster has none."""
+        return None
+
+    def describe_planning_wait(self) -> str:
+        if self.live_state is not None and self.live_state.health.is_electing:
+            return "waiting for the election"
+        return "reading the cluster"
 
     @property
     def is_user_busy(self) -> bool:

@@ -8,9 +8,9 @@ from typing import Any, ClassVar
 from textual.binding import Binding, BindingType
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.ui.app import EtcdTui
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.dialogs.menu import MenuScreen
+from etcdtui.ui.lab_app import LabTui, LabWorkFinder
 from etcdtui.ui.ports import ClusterPort, FindingsCollector, MenuEntry, ProcedurePort
 
 FAULT_MENU_BINDING = Binding(
@@ -18,7 +18,7 @@ FAULT_MENU_BINDING = Binding(
 )
 
 
-class DemoTui(EtcdTui):
+class DemoTui(LabTui):
     """The app with a fault menu.
 
     ``list_entries`` is called whenever the menu opens. ``apply_entry`` takes an entry's name and returns what
@@ -36,16 +36,24 @@ class DemoTui(EtcdTui):
         list_entries: Callable[[], Sequence[MenuEntry]],
         apply_entry: Callable[[str], str],
         menu_notes: Sequence[str] = (),
+        *,
+        find_work: LabWorkFinder = lambda procedure, step: None,
+        is_backing_up: Callable[[], bool] = lambda: False,
     ) -> None:
-        super().__init__(cluster, procedures, findings)
+        super().__init__(cluster, procedures, findings, find_work)
         self._list_entries, self._apply_entry = list_entries, apply_entry
         self._is_listing = False
         self._menu_notes = menu_notes
-        self._entry_in_progress = ""
+        self._is_backing_up = is_backing_up
+
+    def describe_planning_wait(self) -> str:
+        if self._is_backing_up():
+            return "waiting for the demo's own backup"
+        return super().describe_planning_wait()
 
     def action_faults(self) -> None:
-        if self._entry_in_progress:
-            self.notify(f"Wait: “{self._entry_in_progress}” is still in progress.", markup=False)
+        if self._work_in_progress:
+            self.notify(f"Wait: “{self._work_in_progress}” is still in progress.", markup=False)
         elif not self._is_listing:
             self._is_listing = True
             run_in_background(
@@ -63,25 +71,4 @@ class DemoTui(EtcdTui):
 
     def _start_entry(self, name: str | None) -> None:
         if name is not None:
-            self._entry_in_progress = name
-            self.notify(f"{name}…", timeout=120, markup=False)
-            run_in_background(
-                self,
-                lambda: self._apply_entry(name),
-                self._report_success,
-                self._report_failure,
-                name="fault",
-            )
-
-    def _report_success(self, message: str) -> None:
-        self._finish_entry()
-        self.notify(message, timeout=6, markup=False)
-
-    def _report_failure(self, error: EtcdTuiError) -> None:
-        self._finish_entry()
-        self.show_error(error)
-
-    def _finish_entry(self) -> None:
-        self._entry_in_progress = ""
-        self.clear_notifications()
-        self.cluster.refresh()
+            self._start_work(name, lambda: self._apply_entry(name))

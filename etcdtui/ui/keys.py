@@ -191,8 +191,10 @@ CLOSE_LOG_SUMMARY = _make_binding("escape,q,s", "app.back", "Back", "Go back", s
 PROCEED = Binding(
     "enter", "proceed", "Start", show=True, key_display="⏎", tooltip="Start, or confirm the step"
 )
+DO_IN_LAB = Binding("e", "do_in_lab", "Do it in the lab", show=True, tooltip="In a lab, do the manual step")
 PROCEDURE = [
     PROCEED,
+    DO_IN_LAB,
     Binding("r", "resume", "Resume", show=True, tooltip="Continue an interrupted run"),
     Binding("r", "choose('retry')", "Retry", show=True, tooltip="Run the step again"),
     Binding("w", "choose('keep waiting')", "Wait", show=True, tooltip="Keep waiting for the step"),

@@ -23,6 +23,7 @@ class BasePage(BaseScreen):
     """A screen with a title bar, the subclass's content, the status line and the key footer."""
 
     BINDINGS: ClassVar[list[BindingType]] = [keys.BACK]
+    LISTS_MEMBERS: ClassVar[bool] = False  # if so, the status line only counts them
 
     def __init__(self) -> None:
         super().__init__()
@@ -44,7 +45,11 @@ class BasePage(BaseScreen):
     def show_status(self) -> None:
         state = self.app.live_state  # None in the stand-alone log view, which has no cluster
         self.status_bar.set_builder(
-            lambda width: [render_status_line(state, self.render_run_status, width)] if state else []
+            lambda width: (
+                [render_status_line(state, self.render_run_status, width, only_counts=self.LISTS_MEMBERS)]
+                if state
+                else []
+            )
         )
 
     def render_run_status(self, width: int) -> list[Line]:

@@ -17,13 +17,15 @@ GAP: Span = ("  ", Role.PLAIN)
 MIN_RUN_WIDTH = 20  # cells
 
 
-def render_status_line(state: ScreenState, render_run: LineBuilder, width: int) -> Line:
+def render_status_line(
+    state: ScreenState, render_run: LineBuilder, width: int, *, only_counts: bool = False
+) -> Line:
     """Render the verdict and the run, with as much about the members as fits between them."""
     verdict = _render_verdict(state)
     run_width = max(MIN_RUN_WIDTH, width - measure_width((*verdict, GAP)))
     run_lines = render_run(run_width) or _render_foreign_runs(state)
     run = (GAP, *run_lines[0]) if run_lines else ()
-    for members in _list_member_summaries(state):
+    for members in _list_member_summaries(state, only_counts):
         if measure_width(line := (*verdict, *members, *run)) <= width:
             return line
     return truncate_lines(wrap_line((*verdict, *run), width), 1, width)[0]
@@ -51,7 +53,7 @@ def _render_foreign_runs(state: ScreenState) -> list[Line]:
     ]
 
 
-def _list_member_summaries(state: ScreenState) -> list[Line]:
+def _list_member_summaries(state: ScreenState, only_counts: bool) -> list[Line]:
     """Return the longest first: every member, only those with a fault, and a count."""
     health = state.health
     everyone: Line = ()
@@ -69,4 +71,5 @@ def _list_member_summaries(state: ScreenState) -> list[Line]:
         everyone, faulty = everyone + missing, faulty + missing
     is_counted = health.level is not HealthLevel.UNKNOWN and health.source != "operator"
     count = (GAP, (format_member_count(health), Role.PLAIN)) if is_counted else ()
-    return [] if state.is_connecting else [line for line in (everyone, faulty, count) if line]
+    summaries = (count,) if only_counts else (everyone, faulty, count)
+    return [] if state.is_connecting else [line for line in summaries if line]

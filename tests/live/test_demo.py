@@ -59,7 +59,7 @@ def test_demo_takes_a_backup_and_its_menu_injects_and_heals_faults(tmp_path: Pat
         with Demo(lab, config, tmp_path) as demo, closing(Cluster(config, tmp_path)) as cluster:
             cluster.start()
             demo.create_operations(cluster)
-            demo.stop_backups()
+            demo.wait_for_backup()
             assert list((lab.directory / "outside").rglob("snapshot_*"))
             assert not any(run.is_unfinished for run in Journal(tmp_path / "journal").list_runs(config.name))
             poll_until(lambda: not list_unhealthy())

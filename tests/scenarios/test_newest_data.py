@@ -53,7 +53,8 @@ def test_quorum_restore_asks_again_if_a_database_has_become_unreadable(simulate,
     etcdtui.run(etcdtui.plan_quorum_restore(host=NODE_1), user)
     assert get_last_gate(user, "restore").phrase == f"go on without {NODE_2}"
     assert (
-        f"Lost: what only {NODE_2} may have (planned: what only {NODE_3} may have)" in user.messages["etcd"]
+        f"Lost: newer writes that {NODE_2} may have "
+        f"(planned: newer writes that {NODE_3} may have)" in user.messages["etcd"]
     )
 
 
@@ -64,7 +65,7 @@ def test_quorum_restore_asks_only_once_about_a_database_that_the_plan_could_not_
     etcdtui.wait(60)
     bad_disks.add(NODE_2)
     etcdtui.run(etcdtui.plan_quorum_restore(host=NODE_1), leave_after("etcd"))
-    assert f"what only {NODE_2} and {NODE_3} may have" in get_last_gate(etcdtui.user, "begin").prompt
+    assert f"newer writes that {NODE_2} and {NODE_3} may have" in get_last_gate(etcdtui.user, "begin").prompt
     assert etcdtui.user.questions[-1].step == "begin" and cluster.list_changes("quorum-restore.sh")
 
 

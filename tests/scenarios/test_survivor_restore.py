@@ -92,7 +92,7 @@ def test_only_survivor_without_a_backup_keeps_every_write_above_its_old_revision
     off, begin = (question.gate for question in etcdtui.user.questions[:2])
     assert off.phrase == "masternode2 and masternode3 are off"
     assert begin.phrase == "prod goes on from masternode1"
-    assert "what only masternode2 and masternode3 may have" in begin.prompt
+    assert "newer writes that masternode2 and masternode3 may have" in begin.prompt
     assert "continues with the data of masternode1" in finished.message
     assert "has not changed" in etcdtui.user.messages["prove stopped"]
 
@@ -174,7 +174,7 @@ def test_survivor_whose_manifest_is_gone_is_restored_and_its_wal_is_named(simula
     cluster.hosts[NODE_1].files.remove(MANIFESTS["etcd"])
     etcdtui.wait(120)
     plan = etcdtui.plan_quorum_restore()
-    assert "only in the survivor's WAL" in plan.get_step("begin").gate.prompt
+    assert "still in the survivor's WAL" in plan.get_step("begin").gate.prompt
     with expect_restore(cluster, LATER_KEYS):
         etcdtui.run(plan, leave_after("api"))
 

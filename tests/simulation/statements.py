@@ -10,14 +10,16 @@ from tests.sim.naming import list_node_names
 from tests.simulation.properties import Property, Violation
 
 _LOSS = re.compile(r"(?<!quorum )(?<!quorum is )\b(lose|lost|loss|lacks)\b(?! quorum)", re.IGNORECASE)
-_NOTHING = re.compile(r"\blost: (nothing|any last writes that only|any writes only in)\b", re.IGNORECASE)
+_NOTHING = re.compile(
+    r"\blost: (nothing|any last writes that only|any writes (?:only|still) in)\b", re.IGNORECASE
+)
 _COUNT = re.compile(r"(at least )?(\d[\d,]*) revisions?\b")
 _SINCE = re.compile(r"everything written since (?:the restore at )?(\d{4}-\d\d-\d\d \d\d:\d\d(?::\d\d)?)")
 _LAST_WRITES = re.compile(r"last writes, up to revision (\d[\d,]*\d), are lost")
 _LATER_BACKUP = re.compile(r"the later writes that the backup ")
 _NOT_COUNTED = re.compile(r"cannot be counted|the last writes, which were only in the WAL")
 _UNREAD = re.compile(
-    r"what only [^;]*? may have"
+    r"(?:what only|newer writes that) [^;]*? may have"
     r"|(?:data|database|writes) (?:on|of) (?:[^.;:]|[.:]\S)*(?:cannot be read|unreadable|may be)"
     r"|later writes that \S+ has|another etcd cluster on [^.;:]*",
     re.IGNORECASE,

@@ -12,6 +12,7 @@ from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import Step
+from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.ui.procedure.facts import render_facts
 from etcdtui.ui.rendering.styled_text import to_plain_text
@@ -598,7 +599,12 @@ ALL_CHOICES = (UserChoice.WAIT, UserChoice.RETRY, UserChoice.SKIP, UserChoice.ST
 
 
 PROGRESS = Progress("take", 9.0, None, OPERATOR_REPORT)
-RESULT = Finished(Ending.DONE, OPERATOR_REPORT, "1 node is missing", (OPERATOR_REPORT, "Take a backup."))
+RESULT = Finished(
+    Ending.DONE,
+    OPERATOR_REPORT,
+    "1 node is missing",
+    (RemainingTask(OPERATOR_REPORT), RemainingTask("Take a backup.")),
+)
 
 
 @pytest.mark.parametrize(
@@ -616,7 +622,7 @@ RESULT = Finished(Ending.DONE, OPERATOR_REPORT, "1 node is missing", (OPERATOR_R
             )
             for state in (StepState.WAITING, StepState.FAILED)
         ),
-        ([RESULT], [f"{OPERATOR_REPORT} Next 1 {OPERATOR_REPORT} 2 Take a backup."]),
+        ([RESULT], [f"{OPERATOR_REPORT} Now 1 {OPERATOR_REPORT} 2 Take a backup."]),
     ],
     ids=["local work", "goal", "overdue", "failed", "next steps"],
 )

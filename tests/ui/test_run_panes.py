@@ -11,6 +11,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.procedures.engine.events import Finished, Output, Progress, StepChanged, UserAnswer
 from etcdtui.procedures.engine.phases import group_into_phases
 from etcdtui.procedures.engine.procedure import Gate, Goal, HostCommand, Procedure, Step
+from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.journal.reader import JournalEntry, JournalError, RunRecord
 from etcdtui.procedures.restore.plan import build
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
@@ -306,7 +307,9 @@ async def finish_restore(driver: AppDriver, plan: Procedure) -> None:
     message = (
         "prod is restored to 2026-09-21 13:13. 1 of 1 members healthy, but there are 3 control plane nodes."
     )
-    await driver.emit([Finished(Ending.DONE, message, plan.incomplete, NEXT_STEPS)])
+    await driver.emit(
+        [Finished(Ending.DONE, message, plan.incomplete, tuple(map(RemainingTask, NEXT_STEPS)))]
+    )
 
 
 @pytest.mark.parametrize("size", [(80, 24), (160, 50)])

@@ -180,10 +180,16 @@ def format_status(
     yield from _format_member_table(health)
     # A single step is shown with its finding.
     steps = assessment.next_steps if len(assessment.next_steps) > 1 else ()
+    shown_steps = [step.message for step in steps]
     for finding in group_findings_by_cause(assessment.findings if findings is None else findings):
-        if finding.code is not FindingCode.HEALTHY:  # its checks are listed below
-            is_listed = finding.step and any(step.message.endswith(finding.step.message) for step in steps)
-            yield from _format_finding(replace(finding, is_step_shown=False) if is_listed else finding)
+        if finding.code is FindingCode.HEALTHY:  # its checks are listed below
+            continue
+        step = finding.step.message if finding.step and finding.is_step_shown else ""
+        is_new_step = bool(step) and not any(shown.endswith(step) for shown in shown_steps)
+        if is_new_step and finding.step in assessment.next_steps:
+            shown_steps.append(step)
+        evidence = tuple(row for row in finding.evidence if row.value != health.summary)
+        yield from _format_finding(replace(finding, evidence=evidence, is_step_shown=is_new_step))
     if is_confirmed_healthy:
         for check in health.invariants:
             symbol = ("✓", Tone.GOOD) if check.state is InvariantState.HOLDS else ("?", Tone.WARN)

@@ -23,6 +23,7 @@ from typing import Protocol, TextIO
 
 from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.guidance.current_hints import format_cli_command
+from etcdtui.guidance.step_text import commands_to_json
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import Procedure
@@ -193,6 +194,10 @@ class Console:
                     fields["left"] = event.incomplete
                 if event.next_steps:
                     fields["next"] = " ".join(event.next_steps)
+                    fields["tasks"] = [
+                        {"sentence": task.message, "later": task.is_later, **commands_to_json(task.message)}
+                        for task in event.tasks
+                    ]
                 if event.item_groups:
                     fields["objects"] = item_groups_to_json(event.item_groups)
             case _:

@@ -12,7 +12,7 @@ from typing import TextIO
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.item_groups import ItemGroup
-from etcdtui.procedures.engine.procedure import Procedure, Step
+from etcdtui.procedures.engine.procedure import ManualTask, Procedure, Step
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import Ending, StepState
 from etcdtui.terminal_output import (
@@ -82,8 +82,9 @@ class RunPrinter:
                 if event.incomplete:
                     status = "partly", Tone.WARN
                 self._print_line(status, self._omit_repeated_failure(event.message))
-                for next_step in event.next_steps:
-                    self._print_line(("next", Tone.ACTION), next_step)
+                for task in event.tasks:
+                    status = ("later", Tone.MUTED) if task.is_later else ("next", Tone.ACTION)
+                    self._print_line(_NO_STATUS if task.is_subtask else status, task.message)
 
     def _show_item_group(self, group: ItemGroup) -> None:
         tone = Tone.BAD if group.outcome == StepState.FAILED.value else Tone.MUTED
@@ -129,6 +130,8 @@ class RunPrinter:
 
     def _show_gate(self, step: Step, event: StepChanged) -> None:
         """Print what a waiting step asks the user to confirm or do: its facts and its commands."""
+        if isinstance(step.action, ManualTask):
+            self._print_line(_NO_STATUS, step.explanation)
         commands = [(manual_command.host, manual_command.command) for manual_command in step.manual_commands]
         if event.gate is not None:
             for label, text in event.gate.facts:

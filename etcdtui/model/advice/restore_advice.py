@@ -45,10 +45,8 @@ from etcdtui.model.sources.unknown import UnknownReason
 from etcdtui.text import join_with_and
 
 LEVELS_WITH_QUORUM: Final = (HealthLevel.HEALTHY, HealthLevel.DEGRADED)
-SURVIVOR_CAVEAT: Final = (
-    "A survivor may lack the last writes of the others. After a deletion or a corruption, a backup from "
-    "before it is the better choice."
-)
+SURVIVOR_CAVEAT: Final = "After a deletion or a corruption, a backup from before it is the better choice."
+ETCD_FACT_LABEL: Final = "etcd"
 
 
 class RestoreNeed(StrEnum):
@@ -99,10 +97,15 @@ class SurvivorOffer:
     survivor: Survivor
     lost: str
     others: tuple[SurvivorOffer, ...] = ()  # for when its database turns out to be damaged
+    usual_loss: str = ""  # a sentence about how much ``lost`` usually is
+
+    @property
+    def loss_message(self) -> str:
+        return f"You lose {self.lost}. {self.usual_loss}".rstrip()
 
     @property
     def alternative(self) -> Alternative:
-        reason = f"You lose {self.lost}. {SURVIVOR_CAVEAT}"
+        reason = f"{self.loss_message} {SURVIVOR_CAVEAT}"
         return Alternative(f"Continue from {self.survivor.label}", reason, AlternativeKind.QUORUM)
 
 
@@ -417,7 +420,7 @@ def _list_status_facts(view: ClusterView, health: ClusterHealth) -> tuple[tuple[
         api_state = gap.explanation
     else:
         api_state = f"not responding: {gap.problem.message}" if gap.problem else "not responding"
-    lines = [("etcd", health.summary), ("API", api_state)]
+    lines = [(ETCD_FACT_LABEL, health.summary), ("API", api_state)]
     unreachable = [host.name for host in view.hosts if host.link.problem is not None]
     if unreachable:
         lines.append(("SSH", f"{join_with_and(unreachable)} unreachable"))

@@ -16,7 +16,14 @@ from etcdtui.model.cluster.probes.restart_loop import may_be_in_restart_loop
 from etcdtui.model.cluster.probes.stray_process import may_run_outside_pod
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import Fault
-from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, list_unknown
+from etcdtui.model.sources.unknown import (
+    CONTAINERS_OF,
+    ETCD_ON,
+    Unknown,
+    UnknownReason,
+    describe_unknown,
+    list_unknown,
+)
 
 
 class SourceKind(StrEnum):
@@ -141,7 +148,7 @@ def _iter_without_hosts(view: ClusterView, gap: Unknown) -> Iterator[UnreadSourc
 
 
 def _explain_unknown_state(view: ClusterView, row: MemberHealth) -> Unknown:
-    subject = f"etcd on {row.member.label}"
+    subject = ETCD_ON + row.member.label
     if row.problem is None:
         return Unknown(subject, UnknownReason.OUTDATED if row.status else UnknownReason.PENDING)
     if row.problem.fault is not Fault.NOT_QUERIED:
@@ -168,7 +175,7 @@ def find_unread_containers(view: ClusterView, row: MemberHealth) -> Unknown | No
         return None
     has_failed = probe is not None and probe.is_complete
     reason = UnknownReason.FAILED if has_failed else UnknownReason.PENDING
-    return Unknown(f"the containers of {row.member.label}", reason)
+    return Unknown(CONTAINERS_OF + row.member.label, reason)
 
 
 def list_unprobed_stopped_members(view: ClusterView) -> tuple[UnreadSource, ...]:
@@ -178,7 +185,7 @@ def list_unprobed_stopped_members(view: ClusterView) -> tuple[UnreadSource, ...]
         probe, name = view.probes.get(row.member.id), row.member.label
         is_host_up = row.host is not None and row.host.link.problem is None
         if row.state is MemberState.DOWN and is_host_up and not (probe and probe.own_host):
-            unknown = Unknown(f"the containers of {name}", UnknownReason.FAILED)
+            unknown = Unknown(CONTAINERS_OF + name, UnknownReason.FAILED)
             sources.append(UnreadSource(SourceKind.CONTAINERS, name, unknown))
     return tuple(sources)
 

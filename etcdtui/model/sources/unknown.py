@@ -16,6 +16,8 @@ from etcdtui.text import join_with_and, sanitize
 
 T = TypeVar("T")
 D = TypeVar("D")
+# Subjects that are one of these and a name are listed together.
+CONTAINERS_OF, ETCD_ON = "the containers of ", "etcd on "
 
 
 class UnknownReason(StrEnum):
@@ -105,6 +107,14 @@ def describe_unknown(unknowns: Iterable[Unknown], *, brief: bool = False) -> str
         explanation = (replace(unknown, problem=None) if brief else unknown).explanation
         subjects_by_explanation.setdefault(explanation, {})[unknown.subject] = None
     return "; ".join(
-        f"{join_with_and(list(subjects))} ({explanation})"
+        f"{_join_subjects(subjects)} ({explanation})"
         for explanation, subjects in subjects_by_explanation.items()
     )
+
+
+def _join_subjects(subjects: Iterable[str]) -> str:
+    names_by_prefix: dict[str, list[str]] = {}
+    for subject in subjects:
+        prefix = next(filter(subject.startswith, (CONTAINERS_OF, ETCD_ON)), subject)
+        names_by_prefix.setdefault(prefix, []).append(subject.removeprefix(prefix))
+    return join_with_and([prefix + join_with_and(names) for prefix, names in names_by_prefix.items()])

@@ -42,7 +42,6 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.debug_pods import add_debug_pod_steps, get_debug_pod_node
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import (
-    NEXT_STEPS_FACT,
     Condition,
     Gate,
     Goal,
@@ -55,6 +54,7 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.engine.remaining_tasks import RemainingTask, build_task_facts
 from etcdtui.procedures.journal.writer import require_no_other_run
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
@@ -490,7 +490,7 @@ def _report_verdict(context: StepContext, report: Reporter, decision: BackupDeci
     noun = "forced backup" if decision.forced else "backup"
     message = f"The {noun} is verified and {locations_text} {missing_copy_note}".rstrip()
     is_rehearsal_due = not decision.forced and assess_rehearsals(view) is not RehearsalState.CURRENT
-    facts = {NEXT_STEPS_FACT: [_advise_rehearsal()]} if is_rehearsal_due else {}
+    facts = build_task_facts(RemainingTask(_advise_rehearsal(), is_later=True)) if is_rehearsal_due else {}
     return CheckResult(True, f"{message} {safety.message}", facts)
 
 

@@ -308,7 +308,7 @@ class _GoalWaiter:
         self._wait_started = self._session.runtime.monotonic()
         if self._is_manual:
             self._state, self._choices = StepState.WAITING, build_choices(step)
-            message = f"{step.title}. etcdtui is waiting for you to do that."
+            message = f"{step.title}. The run continues by itself once you have done that."
             self._session.show_prompt(step, self._state, message, self._choices)
         else:
             self._state, self._choices = StepState.VERIFYING, ()

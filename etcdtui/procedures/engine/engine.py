@@ -34,7 +34,6 @@ from etcdtui.procedures.engine.locking.locks import RunLocks
 from etcdtui.procedures.engine.procedure import (
     ALREADY_DONE_FACT,
     BACKUP_IS_NEXT_FACT,
-    NEXT_STEPS_FACT,
     ApiWrites,
     ClusterAccess,
     Gate,
@@ -45,6 +44,7 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     describe_remaining_work,
 )
+from etcdtui.procedures.engine.remaining_tasks import read_tasks
 from etcdtui.procedures.engine.session import CancelRequested, Intervals, LeftRunning, RunSession, Stopwatch
 from etcdtui.procedures.engine.step_guard import StepGuard
 from etcdtui.procedures.engine.step_outcome import (
@@ -255,7 +255,6 @@ class _StepSequence:
         incomplete = describe_remaining_work(
             self._session.history, [step.key for step in procedure.steps], procedure.incomplete
         )
-        next_steps = tuple(map(str, facts.get(NEXT_STEPS_FACT) or ()))
         skipped = [
             f"“{step.title}”"
             for step in procedure.steps
@@ -268,7 +267,7 @@ class _StepSequence:
             Ending.DONE,
             message,
             incomplete,
-            next_steps,
+            read_tasks(facts),
             item_groups=read_item_groups(facts),
             is_backup_next=bool(facts.get(BACKUP_IS_NEXT_FACT)),
         )

@@ -11,6 +11,7 @@ from etcdtui.procedures.states import Ending, StepState, UserChoice
 if TYPE_CHECKING:
     from etcdtui.procedures.engine.item_groups import ItemGroup
     from etcdtui.procedures.engine.procedure import Gate
+    from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 
 
 @dataclass(frozen=True, slots=True)
@@ -77,17 +78,20 @@ class Progress:
 class Finished:
     """The end of a run, with its final message.
 
-    ``incomplete`` says what is still missing even though the run is done. ``next_steps`` are instructions for
-    the user, in order.
+    ``incomplete`` says what is still missing even though the run is done. ``tasks`` are in order.
     """
 
     ending: Ending
     message: str
     incomplete: str = ""
-    next_steps: tuple[str, ...] = ()
+    tasks: tuple[RemainingTask, ...] = ()
     code: Refusal | None = None  # set for a refusal
     item_groups: tuple[ItemGroup, ...] = ()
     is_backup_next: bool = False
+
+    @property
+    def next_steps(self) -> tuple[str, ...]:
+        return tuple(task.message for task in self.tasks)
 
     @property
     def status_text(self) -> str:

@@ -503,6 +503,7 @@ class Condition:
     # For a slow check: the steps that may use a recent result, while it is repeated in the background.
     watched_steps: frozenset[str] = frozenset()
     is_doubted: Callable[[ClusterView], bool] = lambda view: False  # then they wait for a new result
+    progress: str = ""  # says what a slow check is waiting for
 
 
 @dataclass(frozen=True, slots=True)
@@ -641,7 +642,7 @@ class Procedure:
 
 
 NEXT_STEPS_FACT: Final = "next"
-"""A fact of a procedure's last step: the ``next_steps`` to show when the run ends."""
+"""A fact of a procedure's last step: the texts of the remaining tasks. See ``build_task_facts``."""
 BACKUP_IS_NEXT_FACT: Final = "backup_is_next"
 """A fact of the same step: the first of those is to take a backup."""
 

@@ -159,9 +159,8 @@ class StepGuard:
             return [_Verdict("lock", lock_result)]
         verdicts: list[_Verdict] = []
         for condition in conditions:
-            result = checker.run_check(
-                step, self._choose_check(step, condition), waiting_for or CHECKING_MESSAGE
-            )
+            progress = waiting_for or condition.progress or f"{CHECKING_MESSAGE}: {condition.name}"
+            result = checker.run_check(step, self._choose_check(step, condition), progress)
             verdicts.append(_Verdict(f"condition “{condition.name}”", result, condition))
             if not result.allowed:
                 return verdicts

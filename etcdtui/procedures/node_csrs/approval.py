@@ -22,7 +22,6 @@ from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.procedure import (
     INCOMPLETE_FACT,
-    NEXT_STEPS_FACT,
     Check,
     Gate,
     KubernetesApi,
@@ -31,6 +30,7 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.engine.remaining_tasks import build_task_facts
 from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_count, format_duration, join_with_and, sanitize
@@ -250,7 +250,7 @@ class CsrApprover:
             "Each node will request its serving certificate in a minute or two. "
             f"Approve that too: {format_key(WriteKey.CERTIFICATE_REQUESTS)}"
         )
-        facts = {NEXT_STEPS_FACT: [next_step]} if must_run_again else {}
+        facts = build_task_facts(next_step) if must_run_again else {}
         if self.admitting_steps:
             facts[ADMITTED_FACT] = sorted(state.admitted_nodes)
         return CheckResult(True, message, facts)

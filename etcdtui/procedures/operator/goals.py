@@ -5,8 +5,11 @@ from __future__ import annotations
 from collections.abc import Collection, Mapping
 from typing import Any
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import Forbidden, NotFound
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.next_step import NextStep, NextStepKind
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.operators.open_items import find_restore_pods, is_revision_pending, list_open_items
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Fault
@@ -20,11 +23,11 @@ from etcdtui.openshift.operators import (
 )
 from etcdtui.procedures.engine.procedure import (
     INCOMPLETE_FACT,
-    NEXT_STEPS_FACT,
     KubernetesApi,
     StepContext,
     pass_with_warnings,
 )
+from etcdtui.procedures.engine.remaining_tasks import RemainingTask, build_task_facts
 from etcdtui.procedures.operator.wait import read_optional_object
 from etcdtui.text import join_with_and, sanitize
 
@@ -122,18 +125,25 @@ def _describe_unready_pods(view: ClusterView, rollout: OperatorRollout) -> str:
     return ""
 
 
-def build_open_item_facts(view: ClusterView, *next_steps: str) -> dict[str, Any]:
+def build_open_item_facts(view: ClusterView, *tasks: RemainingTask | str) -> dict[str, Any]:
     """Build the facts for a procedure's last step: what has not settled, and what to do next.
 
-    The steps for the open items come before ``next_steps``.
+    The steps for the open items come before ``tasks``.
     """
     items = list_open_items(view)
-    item_steps = dict.fromkeys(item.step.message for item in items)  # without duplicates
-    steps = [*item_steps, *_advise_on_unread_operator(view), *next_steps]
-    facts: dict[str, Any] = {NEXT_STEPS_FACT: steps} if steps else {}
+    item_tasks = dict.fromkeys(_make_item_task(view, item.step) for item in items)  # without duplicates
+    facts = build_task_facts(*item_tasks, *_advise_on_unread_operator(view), *tasks)
     if items:
         facts[INCOMPLETE_FACT] = join_with_and([item.state for item in items])
     return facts
+
+
+def _make_item_task(view: ClusterView, step: NextStep) -> RemainingTask:
+    if step.kind is not NextStepKind.GUARD:
+        return RemainingTask(step.message)
+    # The guard waits for the missing members, whose last replacement turns it on.
+    is_later = bool(assess_cluster(view).health.expected_members)
+    return RemainingTask(step.message, is_later, covered_by=(NextStepKind.GUARD, NextStepKind.REPLACE))
 
 
 def _advise_on_unread_operator(view: ClusterView) -> list[str]:
@@ -142,6 +152,9 @@ def _advise_on_unread_operator(view: ClusterView) -> list[str]:
     if not isinstance(operator, Unknown) or not view.api_configured:
         return []
     return [
-        f"Could not check {describe_unknown([operator])}. Before you reboot a node, check that no rollout is "
-        f"running and the quorum guard is on: {view.hints.format_cli_command('status')}"
+        Advice(
+            f"Could not check {describe_unknown([operator])}.",
+            "Before you reboot a node, check that no rollout is running and the quorum guard is on:",
+            view.hints.format_cli_command("status"),
+        )
     ]

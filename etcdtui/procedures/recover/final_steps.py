@@ -16,12 +16,12 @@ from etcdtui.procedures.engine.deferred import deferred_work, precheck
 from etcdtui.procedures.engine.item_groups import ITEM_GROUPS_FACT
 from etcdtui.procedures.engine.procedure import (
     INCOMPLETE_FACT,
-    NEXT_STEPS_FACT,
     LocalWork,
     Reporter,
     Step,
     StepContext,
 )
+from etcdtui.procedures.engine.remaining_tasks import build_task_facts
 from etcdtui.procedures.engine.retry import retry_while_unreachable
 from etcdtui.procedures.recover import result_text, text
 from etcdtui.procedures.recover.assigned_values import find_changed_values, format_external_address
@@ -228,7 +228,7 @@ def _report_recovery(context: StepContext, decision: RecoverDecision) -> CheckRe
     shortfalls = count_shortfalls(outcomes) | {"without managers or owners": len(problems)}
     facts = {
         INCOMPLETE_FACT: result_text.format_counts(shortfalls),
-        NEXT_STEPS_FACT: next_steps,
+        **build_task_facts(*next_steps),
         ITEM_GROUPS_FACT: [asdict(group) for group in result_text.group_outcomes(outcomes)],
     }
     return CheckResult(True, result_text.summarise_outcomes(outcomes), facts)

@@ -7,7 +7,8 @@ from etcdtui.model.assessment.assessment import Assessment, assess_cluster
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, Trait, has_trait
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.monitoring.diagnoses import diagnose_members
-from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT, NEXT_STEPS_FACT, Check, StepContext
+from etcdtui.procedures.engine.procedure import INCOMPLETE_FACT, Check, StepContext
+from etcdtui.procedures.engine.remaining_tasks import build_task_facts
 from etcdtui.procedures.repair.member_decision import RepairDecision
 
 # A problem counts if two probes this far apart find it. A member that has just started briefly has no leader.
@@ -34,7 +35,7 @@ class UnlessOtherProblem:
         previous_cause, self._last_cause = self._last_cause, problem.cause if problem else None
         if problem is None or problem.cause is not previous_cause:
             return result
-        facts = {INCOMPLETE_FACT: "another problem remains", NEXT_STEPS_FACT: [problem.step.message]}
+        facts = {INCOMPLETE_FACT: "another problem remains", **build_task_facts(problem.step.message)}
         return CheckResult(True, f"The repair ran, but there is another problem. {problem.summary}.", facts)
 
 

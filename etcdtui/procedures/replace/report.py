@@ -5,12 +5,15 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator, Sequence
 
+from etcdtui.advice_text import Advice, attach_command
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, get_hint_style
 from etcdtui.guidance.hints import ReadKey
+from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.findings.codes import FindingCode
+from etcdtui.model.membership.members import Member
 from etcdtui.procedures.engine.procedure import (
     BACKUP_IS_NEXT_FACT,
     NEXT_STEPS_FACT,
@@ -19,6 +22,7 @@ from etcdtui.procedures.engine.procedure import (
     Step,
     StepContext,
 )
+from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.move_aside import describe_mounted_data
 from etcdtui.procedures.operator.goals import build_open_item_facts
 from etcdtui.procedures.replace.decision import ReplaceDecision
@@ -51,12 +55,11 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
                 ),
             )
         new_members = [row.member for row in list_new_members(decisions[0], context.view())]
-        new_labels = [f"{member.label} ({member.hex_id})" for member in new_members]
-        verb = "was" if len(old_labels) == 1 else "were"
+        backup = get_hint_style().format_instruction(WriteKey.BACKUP, "take a new one", read_only=False)
         result = CheckResult(
             True,
-            f"{join_with_and(old_labels)} {verb} replaced by "
-            f"{join_with_and(new_labels) or 'no member yet'}. {_describe_cluster_health(context)}",
+            f"{_describe_replacement(decisions, old_labels, new_members)} "
+            f"{_describe_cluster_health(context)}",
             build_open_item_facts(
                 context.view(),
                 *_list_shared_host_warnings(context),
@@ -71,8 +74,11 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
                     for member in new_members
                     if context.view().find_member_host(member) is None
                 ),
-                "Older backups have the old member list. "
-                + get_hint_style().format_instruction(WriteKey.BACKUP, "take a new one", read_only=False),
+                RemainingTask(
+                    Advice("Older backups have the old member list.", backup),
+                    is_later=bool(assess_cluster(context.view()).health.expected_members),
+                    covered_by=(NextStepKind.BACKUP, NextStepKind.REPLACE),
+                ),
             ),
         )
         is_backup_next = len(result.facts[NEXT_STEPS_FACT]) == 1
@@ -87,6 +93,17 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
         skippable=False,
         changes=(),
     )
+
+
+def _describe_replacement(
+    decisions: Sequence[ReplaceDecision], old_labels: Sequence[str], new_members: Sequence[Member]
+) -> str:
+    names = sorted(member.label for member in new_members)
+    if names == sorted(decision.name for decision in decisions):
+        return f"{join_with_and(names)} {'is a member' if len(names) == 1 else 'are members'} again."
+    new_labels = [f"{member.label} ({member.hex_id})" for member in new_members]
+    verb = "was" if len(old_labels) == 1 else "were"
+    return f"{join_with_and(old_labels)} {verb} replaced by {join_with_and(new_labels) or 'no member yet'}."
 
 
 def _format_report_lines(decisions: Sequence[ReplaceDecision], context: StepContext) -> Iterator[str]:
@@ -114,19 +131,18 @@ def _format_report_lines(decisions: Sequence[ReplaceDecision], context: StepCont
     yield from (f"- {warning}" for warning in _list_shared_host_warnings(context))
 
 
-def _advise_on_kept_secrets(decisions: Sequence[ReplaceDecision]) -> Iterator[str]:
+def _advise_on_kept_secrets(decisions: Sequence[ReplaceDecision]) -> Iterator[RemainingTask]:
     for decision in decisions:
         if names := decision.platform.kept_secrets:
-            yield (
-                f"The secrets of {decision.name} were kept. Once all members are healthy, delete them: "
-                + shlex.join(build_secret_deletion_command(names))
-            )
+            message = f"The secrets of {decision.name} were kept. Once all members are healthy, delete them"
+            command = shlex.join(build_secret_deletion_command(names))
+            yield RemainingTask(attach_command(message, command), is_later=True)
 
 
 def _list_shared_host_warnings(context: StepContext) -> list[str]:
     """After a replacement, such Machines look as if it had left them over."""
     findings = assess_cluster(context.view()).findings_with_cures
-    return [f"{item.summary} {item.next_step}" for item in findings if item.code is FindingCode.HOST_SHARED]
+    return [Advice(item.summary, item.next_step) for item in findings if item.code is FindingCode.HOST_SHARED]
 
 
 def _describe_cluster_health(context: StepContext) -> str:

@@ -13,6 +13,7 @@ from etcdtui.procedures.restore.host_obstacles import find_common_obstacle
 from etcdtui.procedures.restore.surveying.survey import Survey
 from etcdtui.procedures.restore.survivor_choice import (
     assess_survivor_loss,
+    describe_usual_loss,
     list_continuable_data,
     require_no_later_restore,
 )
@@ -51,7 +52,9 @@ def _has_later_restore(survey: Survey, survivor: Survivor) -> bool:
 
 def _make_offer(survey: Survey, survivor: Survivor) -> SurvivorOffer:
     try:
-        return SurvivorOffer(survivor, choose_survivor_route(survey, survivor.host).lost)
+        route = choose_survivor_route(survey, survivor.host)
     except NotAllowed:  # the plan will name the repair of its host
         lost, _ = assess_survivor_loss(survey, survivor)
         return SurvivorOffer(survivor, lost)
+    usual_loss = describe_usual_loss(survey, survivor, drops_log=not route.uses_quorum_script)
+    return SurvivorOffer(survivor, route.lost, usual_loss=usual_loss)

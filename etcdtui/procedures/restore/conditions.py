@@ -62,6 +62,7 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
     if decision.powered_off_others:
         first_question = step_keys.name_off_confirmation(decision.powered_off_others[0].host)
         from_question = select_steps(steps, first=first_question, last=step_keys.SCRIPT)
+        names = join_with_and([node.host for node in decision.powered_off_others])
         reversible = from_question - {step_keys.SCRIPT}
         yield Condition(
             "hosts off",
@@ -69,6 +70,7 @@ def iter_restore_conditions(decision: RestoreTargets, steps: Sequence[Step]) -> 
             from_question,
             watched_steps=reversible,
             is_doubted=partial(has_sign_of_life, decision),
+            progress=f"Checking that nothing answers on {names}. The connections have to time out.",
         )
     yield Condition("hosts as left", check_hosts_as_left(decision), stopping)
     yield Condition("data in place", _check_data_in_place(decision), frozenset({step_keys.CONFIRMATION}))

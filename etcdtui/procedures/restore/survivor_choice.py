@@ -175,7 +175,7 @@ def assess_survivor_loss(
     if survivor.is_moved:  # it may be from an earlier restore, and the newer data may be gone without a trace
         losses.append(_describe_writes_after(survivor))
     if unread := join_with_and([database.name for database in loss.unread]):
-        losses.append(f"what only {unread} may have")
+        losses.append(f"newer writes that {unread} may have")
         risks.append(
             AcceptableRisk(
                 UNREADABLE_DATA_RISK,
@@ -191,8 +191,23 @@ def assess_survivor_loss(
     if foreign := join_with_and([database.name for database in loss.foreign]):
         losses.append(f"the data of another etcd cluster on {foreign}")
     if drops_log:
-        losses.append("any writes only in the survivor's WAL")
+        losses.append("any writes still in the survivor's WAL")
     return ", and ".join(losses) or f"nothing: {survivor.name} has the newest data", tuple(risks)
+
+
+def describe_usual_loss(survey: Survey, survivor: Survivor, drops_log: bool) -> str:
+    """Say how much a loss that cannot be counted usually is. Return "" if none or a larger one is known."""
+    loss = survey.data.measure_loss(survivor)
+    if loss.revisions or loss.later_backup or loss.foreign or loss.unknown_backups or survivor.is_moved:
+        return ""
+    amount = "that is usually the last few seconds of writes, even acknowledged ones."
+    if not (loss.unread or loss.gone):
+        return f"No member has a newer database, so {amount}" if drops_log else ""
+    # The others may have gone on without it, and only the user knows when the cluster stopped.
+    if survivor.last_write_time is None:
+        return f"If it was up to date when quorum was lost, {amount}"
+    written_at = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(survivor.last_write_time))
+    return f"Its data ends at {written_at}. If quorum was lost then, {amount}"
 
 
 def _describe_writes_after(database: Survivor) -> str:

@@ -75,7 +75,7 @@ class ProcedureController:
     def render_status_lines(self, width: int) -> list[Line]:
         """Render the status line of a run that is being planned, is running, or has finished unseen."""
         if self._planning:
-            return [(("● ", Role.ADVICE), ("Planning…", Role.STRONG))]
+            return [(("● ", Role.ADVICE), (f"Planning: {self.app.describe_planning_wait()}…", Role.STRONG))]
         if self.run is None or not (self.run.is_running or self._result_unseen):
             return []
         return self.run.render_status_lines(width)

@@ -45,7 +45,10 @@ def render_phase_details(run: DisplayedRun, phase: PlanPhase) -> list[Paragraph]
         ]
     if finished is not None and current in phase.steps and finished.next_steps:
         paragraphs += [
-            *(_make_labelled_row("next", sanitize(text, 1000)) for text in finished.next_steps),
+            *(
+                _make_labelled_row("later" if task.is_later else "now", sanitize(task.message, 1000))
+                for task in finished.tasks
+            ),
             Paragraph(()),
         ]
     if finished is not None and current in phase.steps:

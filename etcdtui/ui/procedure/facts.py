@@ -6,6 +6,8 @@ from collections.abc import Sequence
 
 from rich.cells import cell_len
 
+from etcdtui.advice_text import list_commands
+from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import (
     Gate,
@@ -14,10 +16,12 @@ from etcdtui.procedures.engine.procedure import (
     Procedure,
     Step,
 )
+from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.plan_lines import format_fallback_note
 from etcdtui.procedures.states import GateKind, StepState, UserChoice
 from etcdtui.procedures.typed_command import format_typed_command, is_abridged
 from etcdtui.text import format_shell_command, join_with_and, sanitize
+from etcdtui.ui import keys
 from etcdtui.ui.procedure.banner import REASON_PROMPTS, is_waiting_for_manual_step
 from etcdtui.ui.procedure.commands import (
     MAX_COMMAND_LINES,
@@ -59,14 +63,18 @@ def render_facts(
     *,
     reason_for: UserChoice | None = None,
     error_message: str = "",
+    next_kind: NextStepKind | None = None,
+    has_lab_action: bool = False,
 ) -> list[Line]:
     """Render the facts in at most ``height`` lines, including a blank line above.
 
     A blank line is also added below, unless an input field follows. ``reason_for`` is the choice whose reason
-    is being typed.
+    is being typed, and ``next_kind`` is what Enter opens on a result.
     """
     has_input = reason_for is not None or GateKind.PHRASE in {run.gate.kind, run.upcoming_gate.kind}
-    lines = _render_facts_for_state(run, width, reason_for)
+    lines = _render_facts_for_state(run, width, reason_for, next_kind)
+    if has_lab_action:
+        lines = [((f"{keys.DO_IN_LAB.key} ", Role.KEY), (keys.DO_IN_LAB.description, Role.STRONG)), *lines]
     if error_message:
         lines = [*wrap_line(((error_message, Role.BAD),), width), *lines]
     margin = [()] if lines and not has_input else []
@@ -91,11 +99,14 @@ def shorten_to_height(lines: list[Line], height: int, details_key: str = "d") ->
     return [*lines[: max(0, height - 1)], ((f"  … press {details_key} for the rest", Role.MUTED),)]
 
 
-def _render_facts_for_state(run: DisplayedRun, width: int, reason_for: UserChoice | None) -> list[Line]:
+def _render_facts_for_state(
+    run: DisplayedRun, width: int, reason_for: UserChoice | None, next_kind: NextStepKind | None
+) -> list[Line]:
     """Render what suits the run's state: next steps, the plan's summary, a question, or progress."""
     step = run.current_step
     if run.finished is not None:
-        next_steps = _render_next_steps(run, run.finished.next_steps, width)
+        tasks = [task for task in run.finished.tasks if next_kind not in task.covered_by]
+        next_steps = _render_tasks(run, tasks, width)
         groups = _render_item_groups(run.finished.item_groups, width)
         return [*next_steps, *([()] if next_steps and groups else []), *groups]
     if not run.has_started:
@@ -119,11 +130,24 @@ def _render_facts_for_state(run: DisplayedRun, width: int, reason_for: UserChoic
     return _render_progress(run, step, width)
 
 
-def _render_next_steps(run: DisplayedRun, steps: Sequence[str], width: int) -> list[Line]:
-    lines: list[Line] = [(("Next", Role.STRONG),)] if steps else []
-    for number, text in enumerate(steps, 1):
-        step = ((f" {number}  ", Role.KEY), (run.format_prose(text), Role.PLAIN))
-        lines += wrap_line(step, width, 4)
+def _render_tasks(run: DisplayedRun, tasks: Sequence[RemainingTask], width: int) -> list[Line]:
+    """Render the tasks for now with numbers, and below them, dimmed, those for later."""
+    now: list[Line] = []
+    later: list[Line] = []
+    number = 0
+    for task in tasks:
+        text = run.format_prose(task.message)
+        if task.is_later:
+            later += wrap_line(((" ·  ", Role.MUTED), (text, Role.MUTED)), width, 4)
+        elif task.is_subtask:
+            now += wrap_line((("    · ", Role.MUTED), (text, Role.PLAIN)), width, 6)
+        else:
+            number += 1
+            now += wrap_line(((f" {number}  ", Role.KEY), (text, Role.PLAIN)), width, 4)
+    lines: list[Line] = []
+    for heading, section in (("Now", now), ("Later", later)):
+        if section:
+            lines += [((heading, Role.STRONG),), *section]
     return lines
 
 
@@ -231,9 +255,10 @@ def render_plan_command(run: DisplayedRun, width: int) -> list[Line]:
 
 
 def _render_choices(run: DisplayedRun, step: Step, width: int) -> list[Line]:
-    """Render the commands to run by hand, if any, then the possible answers with their keys."""
+    """Render the instructions and commands of a manual step, then the possible answers with their keys."""
     lines: list[Line] = []
     if is_waiting_for_manual_step(run):
+        lines += wrap_line(((sanitize(step.explanation, 2000), Role.PLAIN),), width)
         lines += [
             line for command in list_user_commands(step) for line in render_user_command(command, width)
         ]
@@ -289,8 +314,14 @@ def _render_wait_status(record: DisplayedStep, width: int) -> list[Line]:
 
 
 def get_commands_to_copy(run: DisplayedRun, steps: tuple[Step, ...]) -> str:
-    """Return the text for the clipboard: the alternative command, the manual commands, or the exact ones."""
+    """Return the text for the clipboard: the commands for the user to run, or else the exact ones."""
     if not run.has_started and run.procedure.alternative_command is not None:
         return run.procedure.alternative_command.command
+    if (
+        run.finished is not None
+        and run.current_step in steps
+        and (commands := list_commands(*run.finished.next_steps))
+    ):
+        return "\n".join(commands)
     manual_commands = [manual.command for step in steps for manual in list_user_commands(step)]
     return "\n".join(manual_commands or [format_exact_command(step) for step in steps if step.argv])

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
+from etcdtui.advice_text import Advice, list_commands
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.advice.node_maintenance import format_reboot_answer
 from etcdtui.model.findings.codes import FindingCode
@@ -38,6 +39,7 @@ class NextPlan:
     command: AppCommand
     argument: str
     label: str
+    kind: NextStepKind
 
 
 def _find_next_step(run: DisplayedRun, state: ScreenState | None) -> NextStep | None:
@@ -58,9 +60,9 @@ def find_next_plan(run: DisplayedRun, state: ScreenState | None) -> NextPlan | N
     name, label = _COMMANDS_AND_LABELS[step.kind]
     command = next(command for command in COMMANDS if command.name == name)
     if not command.example_argument:
-        return NextPlan(command, "", label)
+        return NextPlan(command, "", label, step.kind)
     argument = step.node if step.member_id is None else f"{step.member_id:x}"
-    return NextPlan(command, argument, f"{label} {sanitize(step.node, 100)}".rstrip())
+    return NextPlan(command, argument, f"{label} {sanitize(step.node, 100)}".rstrip(), step.kind)
 
 
 def render_next_step(run: DisplayedRun, state: ScreenState | None, width: int) -> list[Line]:
@@ -73,8 +75,10 @@ def render_next_step(run: DisplayedRun, state: ScreenState | None, width: int) -
         note = "  shows the plan first" if plan.command.changes_cluster else ""
         line = (("⏎ ", Role.KEY), (plan.label, Role.STRONG), (note, Role.MUTED))
     elif step is not None and run.finished is not None and step.message not in run.finished.next_steps:
-        subject = f"{step.node}: " if step.node not in step.message else ""
-        line = (("→ ", Role.KEY), (run.format_prose(subject + step.message), Role.PLAIN))
+        subject = f"{step.node}:" if step.node not in step.message else ""
+        line = (("→ ", Role.KEY), (run.format_prose(Advice(subject, step.message)), Role.PLAIN))
+        if list_commands(step.message):
+            return wrap_line(line, width, 2)
     else:
         return []
     return truncate_lines(wrap_line(line, width, 2), MAX_STEP_LINES, width)

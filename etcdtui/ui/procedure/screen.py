@@ -23,6 +23,7 @@ from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
 from etcdtui.ui.page import BOTTOM_ROWS, BasePage
 from etcdtui.ui.procedure.banner import (
     choose_banner_kind,
+    is_waiting_for_manual_step,
     render_run_banner,
     render_run_position,
     render_run_title,
@@ -206,11 +207,27 @@ class ProcedureScreen(BasePage):
         """Return the number of rows that the banner and the facts may take."""
         return self._count_shared_rows() - count_reserved_rows(self.run, self.app.size.width)
 
+    def _fit_facts(self, width: int, height: int) -> list[Line]:
+        plan = find_next_plan(self.run, self.app.live_state)
+        return render_facts(
+            self.run,
+            width,
+            height,
+            reason_for=self._reason_for,
+            error_message=self._error_message,
+            next_kind=plan.kind if plan else None,
+            has_lab_action=self._find_lab_action() is not None,
+        )
+
+    def _find_lab_action(self) -> Callable[[], None] | None:
+        run, step = self.run, self.run.current_step
+        if step is None or self._reason_for or not (is_waiting_for_manual_step(run) and run.list_choices()):
+            return None
+        return self.app.find_lab_action(run.procedure, step)
+
     def _render_position(self, width: int) -> list[Line]:
         """Render the stages and the progress, unless a long question or message needs their row."""
-        fact_lines = render_facts(
-            self.run, width, MAX_BAR_ROWS, reason_for=self._reason_for, error_message=self._error_message
-        )
+        fact_lines = self._fit_facts(width, MAX_BAR_ROWS)
         needed_rows = len(render_run_banner(self.run, width)) + len(fact_lines)
         has_spare_row = needed_rows < self._count_free_rows() + len(self.position.lines)
         return render_run_position(self.run, width) if has_spare_row else []
@@ -218,9 +235,7 @@ class ProcedureScreen(BasePage):
     def _render_banner(self, width: int) -> list[Line]:
         """Render the banner, shortened if it would hide the facts, which include the keys and the command."""
         free_rows = self._count_free_rows()
-        fact_lines = render_facts(
-            self.run, width, free_rows, reason_for=self._reason_for, error_message=self._error_message
-        )
+        fact_lines = self._fit_facts(width, free_rows)
         if self.run.finished is not None and not fact_lines[-1]:
             fact_lines.pop()  # the blank line below a result is dropped if the row is needed
         return shorten_to_height(
@@ -231,9 +246,7 @@ class ProcedureScreen(BasePage):
         """Render the facts. The blank line above them is dropped if they or the plan's steps need its row."""
         run, banner_rows = self.run, len(self._render_banner(width))
         height = self._count_free_rows() - banner_rows
-        lines = render_facts(
-            run, width, height + 1, reason_for=self._reason_for, error_message=self._error_message
-        )
+        lines = self._fit_facts(width, height + 1)
         if not run.has_started:
             height = min(height, self._count_shared_rows() - banner_rows - len(run.phases))
         return lines[1:] if len(lines) > height else lines
@@ -260,6 +273,7 @@ class ProcedureScreen(BasePage):
             run.gate,
             find_next_plan(run, self.app.live_state),
             self._find_fully_shown_step(),
+            self._find_lab_action() is None,
         )
         if bindings_state != self._bindings_state:
             self._bindings_state = bindings_state
@@ -333,6 +347,8 @@ class ProcedureScreen(BasePage):
         if action in ("resume", "abandon", "undo", "decide_later"):
             interruption = None if run.has_started else run.interruption
             return interruption is not None and (action != "undo" or interruption.can_undo)
+        if action == "do_in_lab":
+            return self._find_lab_action() is not None
         if action == "verify_fully":
             return not run.has_started and run.plan_full_verification is not None
         if action == "stop_run":
@@ -457,6 +473,11 @@ class ProcedureScreen(BasePage):
     def action_verify_fully(self) -> None:
         if self.run.plan_full_verification is not None:
             self.run.plan_full_verification()
+
+    def action_do_in_lab(self) -> None:
+        if start_action := self._find_lab_action():
+            start_action()
+            self.show_run()
 
     def action_decide_later(self) -> None:
         self.action_leave()

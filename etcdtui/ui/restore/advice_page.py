@@ -41,6 +41,7 @@ class RestoreAdviceScreen(RestorePage):
     """Starts the survey when opened, and again on r. Results that arrive after it was closed are dropped."""
 
     STAGE, QUESTION = RestoreStage.ADVICE, "Do you need it?"
+    LISTS_MEMBERS = True
     AUTO_FOCUS = "#text"
     BINDINGS: ClassVar[list[BindingType]] = [*keys.RESTORE, keys.COPY]
 
@@ -68,7 +69,10 @@ class RestoreAdviceScreen(RestorePage):
         if self.survey_result is not None and not self._show_details:
             paragraphs = tuple(
                 render_advice(
-                    self.survey_result.offer, has_member_data=True, max_backups=PREFERRED_BACKUP_ROWS
+                    self.survey_result.offer,
+                    has_member_data=True,
+                    max_backups=PREFERRED_BACKUP_ROWS,
+                    has_member_table=self.has_member_table,
                 )
             )
         gutter = self.body.gutter
@@ -250,7 +254,9 @@ class RestoreAdviceScreen(RestorePage):
     def _render_advice(self, offer: RestoreOptions) -> list[Paragraph]:
         if self._show_details:
             return render_advice(offer, has_member_data=True, max_backups=len(offer.backups))
-        return fit_advice(offer, max(1, self.body.size.width), self.body.size.height)
+        return fit_advice(
+            offer, max(1, self.body.size.width), self.body.size.height, has_member_table=self.has_member_table
+        )
 
     def _show_proposed_backup(self) -> None:
         offer = self.survey_result.offer if self.survey_result is not None else None

@@ -53,6 +53,7 @@ class RestorePage(BasePage):
         self.message_bar = Bar(classes="message", max_lines=7)
         self.stage_bar = Bar(classes="title", max_lines=1)
         self.members = MemberStatusBar()
+        self.has_member_table = False
         self.events_pane = EvidencePane("events")
 
     def compose_content(self) -> ComposeResult:
@@ -78,7 +79,8 @@ class RestorePage(BasePage):
 
     def _show_members(self) -> None:
         """Show the members' live state, because a host that comes back can make the restore unnecessary."""
-        self.members.show_members(self.app.state, self.app.size.height - MIN_PAGE_ROWS)
+        rows = self.members.show_members(self.app.state, self.app.size.height - MIN_PAGE_ROWS)
+        self.has_member_table = rows > 0
 
     @property
     def survey_age(self) -> float | None:

@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.restore_advice import (
+    ETCD_FACT_LABEL,
     SURVIVOR_CAVEAT,
     Alternative,
     AlternativeKind,
@@ -125,10 +126,13 @@ def _render_host_progress(name: str, progress: SurveyProgress | None) -> Paragra
     return Paragraph(((symbol, role), (label, Role.STRONG), (message, Role.PLAIN)), TITLE_WIDTH)
 
 
-def render_advice(offer: RestoreOptions, *, has_member_data: bool, max_backups: int) -> list[Paragraph]:
+def render_advice(
+    offer: RestoreOptions, *, has_member_data: bool, max_backups: int, has_member_table: bool = False
+) -> list[Paragraph]:
     """Render whether a restore is needed, the alternatives, the facts, and the loss for each backup.
 
-    ``has_member_data`` adds the state of every member's data.
+    ``has_member_data`` adds the state of every member's data. A table of the members on the same page takes
+    the place of the sentence about them.
     """
     advice = offer.advice
     paragraphs = _render_unfinished_restore(offer.unfinished_message) if offer.unfinished_message else []
@@ -144,6 +148,7 @@ def render_advice(offer: RestoreOptions, *, has_member_data: bool, max_backups: 
     paragraphs += [
         Paragraph(((f"{label:<6}", Role.MUTED), (sanitize(fact, 1000), Role.PLAIN)), 6)
         for label, fact in advice.facts
+        if not (has_member_table and label == ETCD_FACT_LABEL)
     ]
     survivor, backups = (
         _render_survivor_offer(advice, offer.survey.view.now),
@@ -165,12 +170,18 @@ def render_member_data(offer: RestoreOptions) -> list[Paragraph]:
     ]
 
 
-def fit_advice(offer: RestoreOptions, width: int, height: int) -> list[Paragraph]:
+def fit_advice(
+    offer: RestoreOptions, width: int, height: int, *, has_member_table: bool = False
+) -> list[Paragraph]:
     """Render the advice, with the members' data and further backups as far as they fit."""
-    paragraphs = render_advice(offer, has_member_data=True, max_backups=MAX_FIRST_PAGE_BACKUPS)
+    paragraphs = render_advice(
+        offer, has_member_data=True, max_backups=MAX_FIRST_PAGE_BACKUPS, has_member_table=has_member_table
+    )
     spare_rows = height - sum(len(wrap_line(part.line, width, part.indent)) for part in paragraphs)
     max_backups = MAX_FIRST_PAGE_BACKUPS + max(0, spare_rows)
-    return render_advice(offer, has_member_data=spare_rows >= 0, max_backups=max_backups)
+    return render_advice(
+        offer, has_member_data=spare_rows >= 0, max_backups=max_backups, has_member_table=has_member_table
+    )
 
 
 def _render_unfinished_restore(message: str) -> list[Paragraph]:
@@ -219,7 +230,7 @@ def _render_survivor_offer(advice: RestoreAdvice, now: float) -> list[Paragraph]
         Paragraph(()),
         _render_choice_heading(key, title),
         Paragraph(_render_data_summary(name, survivor.revision, age, is_newest=advice.prefers_survivor), 2),
-        Paragraph(plain_line(f"  You lose {sanitize(offer.lost, 600)}."), 2),
+        Paragraph(plain_line(f"  {sanitize(offer.loss_message, 1000)}"), 2),
         Paragraph(muted_line(f"  {SURVIVOR_CAVEAT}{other_hint}"), 2),
     ]
 

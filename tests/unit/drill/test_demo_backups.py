@@ -40,9 +40,9 @@ def test_demo_opens_before_its_first_backup_and_on_exit_waits_for_only_that_one(
 def test_user_who_acts_at_once_still_gets_a_backup_even_if_the_first_attempt_fails(tmp_path, take_backup):
     take_backup.side_effect = [OVERLOADED, None]
     with Demo(Lab(), CONFIG, tmp_path) as demo:
-        demo.stop_backups()
+        demo.wait_for_backup()
         demo.create_operations(mock.Mock())
-        demo.stop_backups()
+        demo.wait_for_backup()
         assert take_backup.call_count == 2
 
 

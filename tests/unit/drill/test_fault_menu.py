@@ -46,7 +46,7 @@ def test_menu_without_a_healthy_member_offers_healing_and_no_fault_of_a_node():
 def test_fault_affects_the_named_node_even_if_the_lab_has_changed_since(tmp_path):
     lab = Mock()
     demo = Demo(lab, ClusterConfig("lab"), tmp_path)
-    demo.stop_backups = Mock()
+    demo.wait_for_backup = Mock()
     lab.run_action.return_value = json.dumps({"nodes": make_nodes(HEALTHY, HEALTHY, STOPPED)})
     assert "Stop etcd on masternode2" in [entry.name for entry in demo.list_faults()]
     lab.run_action.return_value = json.dumps({"nodes": make_nodes(HEALTHY, HEALTHY, HEALTHY)})
@@ -59,5 +59,5 @@ def test_deleting_a_namespace_names_the_command_that_recovers_it(tmp_path):
     lab.run_action.side_effect = [json.dumps({"nodes": make_nodes(HEALTHY)}), "Deleted."]
     demo = Demo(lab, Mock(), tmp_path)
     assert MenuEntry("Delete a namespace", ":recover shop-production") in demo.list_faults()
-    with patch.object(demo, "stop_backups"):
+    with patch.object(demo, "wait_for_backup"):
         assert demo.apply_fault("Delete a namespace").endswith(" :recover shop-production")

@@ -16,6 +16,7 @@ from etcdtui.procedures.backup.host_selection import RESERVE_BYTES
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.journal import report_files
 from etcdtui.procedures.replace.steps import backup_steps
 from etcdtui.procedures.restore import step_keys
@@ -134,7 +135,8 @@ def _write_report(context: StepContext, report: Reporter, decision: RestoreDecis
     directory = locate_local_backup(decision, context)
     if decision.makes_backup and directory.exists():
         advice.append(f"Once you have a new backup, delete the downloaded old data: {directory}")
-    return CheckResult(True, message, report_remaining_tasks(decision, context, *advice))
+    tasks = (RemainingTask(text, is_later=True) for text in advice)
+    return CheckResult(True, message, report_remaining_tasks(decision, context, *tasks))
 
 
 def _format_time_with_zone(timestamp: float) -> str:

@@ -12,6 +12,7 @@ from functools import partial
 from itertools import chain
 from typing import Any
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, format_key_hint
 from etcdtui.guidance.refusals import Refusal
@@ -273,7 +274,7 @@ def make_wait_for_old_cluster_step(
         if not script_ran:
             return CheckResult(True, message, build_open_item_facts(context.view()))
         restart_tasks = (
-            f"Restart {name}: {instructions}"
+            Advice(f"Restart {name}:", instructions)
             for name, instructions in list_clients_to_restart(restore, context).items()
         )
         stale_warning = "Clients may still hold the state of the restored cluster: restart them."

@@ -16,6 +16,7 @@ from etcdtui.procedures.engine.procedure import HostJob, StepContext
 from etcdtui.procedures.restore import quorum_plan
 from etcdtui.procedures.restore.advice import advise_on_survey
 from etcdtui.procedures.restore.steps import quorum_script
+from etcdtui.procedures.restore.survivor_choice import describe_usual_loss
 from etcdtui.procedures.states import GateKind
 from tests.support.clusters.views import (
     make_down_endpoint,
@@ -157,7 +158,7 @@ def test_survivor_without_the_script_has_its_database_restored(running: set[int]
     plan = make_quorum_plan(
         make_quorum_survey(900, 950, 900, running=frozenset(running), without_script=frozenset({2}))
     )
-    lost = "any writes only in the survivor's WAL"
+    lost = "any writes still in the survivor's WAL"
     assert (plan.kind, plan.decision.recovery.host, plan.decision.lost) == ("restore", "masternode2", lost)
     keys = list_step_keys(plan)
     ordered = [
@@ -265,3 +266,15 @@ def test_verification_fails_if_the_restored_etcd_has_a_lower_revision_or_other_m
     assert not step.goal.check(context).allowed and "not the same data" in step.goal.check(context).reason
     runner.on("member", "list", out=format_member_list("masternode9"))
     assert "should be the only member" in step.goal.check(context).reason
+
+
+def test_loss_is_called_small_without_a_condition_only_if_no_database_can_be_newer() -> None:
+    survey = make_quorum_survey(900, 950, 900)
+    behind, newest, _ = survey.survivors
+    known = describe_usual_loss(survey, newest, drops_log=True)
+    assert known.startswith("No member has a newer database") and "even acknowledged" in known
+    assert describe_usual_loss(survey, newest, drops_log=False) == ""
+    assert describe_usual_loss(survey, behind, drops_log=True) == ""
+    unread = Survivor("masternode3", "masternode3", error="It does not answer.")
+    survey = make_quorum_survey(surviving=(behind, newest, unread))
+    assert "If quorum was lost then" in describe_usual_loss(survey, newest, drops_log=True)

@@ -5,9 +5,11 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Any
 
+from etcdtui.advice_text import Advice, attach_command, punctuate
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.current_hints import format_key, get_hint_style
+from etcdtui.guidance.current_hints import get_hint_style
+from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
@@ -24,7 +26,6 @@ from etcdtui.model.sources.unknown import Unknown, describe_unknown, get_seen
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import (
     INCOMPLETE_FACT,
-    NEXT_STEPS_FACT,
     Check,
     Goal,
     LocalWork,
@@ -33,6 +34,7 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
     Work,
 )
+from etcdtui.procedures.engine.remaining_tasks import RemainingTask, build_task_facts
 from etcdtui.procedures.member.compare_hashes import compare_hashes
 from etcdtui.procedures.move_aside import describe_mounted_data
 from etcdtui.procedures.operator.goals import (
@@ -58,6 +60,7 @@ from etcdtui.text import format_count, join_with_and, sanitize
 
 CLUSTER_HEALTH_TIMEOUT = 900.0  # seconds
 TEST_KEY_PREFIX = "/etcdtui/restored/"
+RESTART_KUBELET_COMMAND = "sudo systemctl restart kubelet"
 STOP_CONTROL_PLANE_COMMAND = (
     "for c in kube-apiserver kube-controller-manager kube-scheduler; do sudo crictl stop $(sudo crictl ps -q "
     "--label io.kubernetes.pod.namespace=openshift-$c --label io.kubernetes.container.name=$c); done"
@@ -256,8 +259,8 @@ def list_clients_to_restart(decision: RestoreTargets, context: StepContext) -> d
     """Return the clients of etcd and the API that this run has not restarted, each with instructions."""
     clients: dict[str, str] = {}
     if decision.etcd_only:  # these pods kept running
-        clients["control plane pods"] = (
-            f"on each control plane node, one at a time: {STOP_CONTROL_PLANE_COMMAND}"
+        clients["control plane pods"] = attach_command(
+            "on each control plane node, one at a time", STOP_CONTROL_PLANE_COMMAND
         )
     clients |= {
         "operators": "delete their pods in each openshift-*-operator namespace, one at a time",
@@ -269,9 +272,9 @@ def list_clients_to_restart(decision: RestoreTargets, context: StepContext) -> d
     if all(
         context.get_fact(step_keys.name_kubelet_restart(node.host), "restarted") is True for node in nodes
     ):
-        clients["worker kubelets"] = "systemctl restart kubelet on every worker node"
+        clients["worker kubelets"] = attach_command("on every worker node", RESTART_KUBELET_COMMAND)
     else:
-        clients["kubelets"] = "systemctl restart kubelet on every node"
+        clients["kubelets"] = attach_command("on every node", RESTART_KUBELET_COMMAND)
     return clients | {"your controllers": "anything of your own that watches the API"}
 
 
@@ -295,36 +298,43 @@ def describe_missing_nodes(decision: RestoreTargets) -> str:
     return f"{format_count(count, 'control plane node')} {verb} missing"
 
 
-def report_remaining_tasks(decision: RestoreTargets, context: StepContext, *advice: str) -> dict[str, Any]:
+def report_remaining_tasks(
+    decision: RestoreTargets, context: StepContext, *advice: RemainingTask
+) -> dict[str, Any]:
     """Return the last step's facts, with the remaining tasks."""
     view = context.view()
-    old_data_locations = _list_old_data_locations(decision)
-    later_tasks = (
+    old_data = join_with_and(_list_old_data_locations(decision))
+    other_tasks = (
         *list_address_tasks(decision, context),
         *_advise_client_restarts(decision, context),
         *advice,
-        f"After a few days of healthy operation, delete the old data: {join_with_and(old_data_locations)}",
+        RemainingTask(f"After a few healthy days, delete the old data: {old_data}", is_later=True),
     )
     if rebuild_steps := _list_rebuild_steps(decision, view):
-        return {NEXT_STEPS_FACT: [*rebuild_steps, *later_tasks]}
+        return build_task_facts(*rebuild_steps, *other_tasks)
     voter_count = assess_cluster(view).health.quorum.voters
     # Before 4.11 the operator records no size, but those releases have no clusters of two.
     is_pair = voter_count == 2 and view.platform.has_etcd_operator is True
     required_count = view.required_voters or (USUAL_NODE_COUNT if is_pair else 0)
     if 0 < voter_count < required_count:  # a node had no member before the restore, either
-        step = f"Replace the node that has no member ({format_key(WriteKey.REPLACE)})."
+        message = get_hint_style().format_instruction(
+            WriteKey.REPLACE, "replace the node that has no member", read_only=False
+        )
+        step = RemainingTask(message, covered_by=(NextStepKind.REPLACE,))
         missing = f"only {voter_count} of {required_count} members vote"
-        return {INCOMPLETE_FACT: missing} | build_open_item_facts(view, step, *later_tasks)
-    return build_open_item_facts(view, *later_tasks)
+        return {INCOMPLETE_FACT: missing} | build_open_item_facts(view, step, *other_tasks)
+    return build_open_item_facts(view, *other_tasks)
 
 
-def _advise_client_restarts(decision: RestoreTargets, context: StepContext) -> list[str]:
+def _advise_client_restarts(decision: RestoreTargets, context: StepContext) -> list[RemainingTask]:
     """Return the task of restarting clients, if their watches may be stale."""
     if not assess_stale_watches(decision, context).clients_may_be_stale:
         return []
-    clients = list_clients_to_restart(decision, context)
-    clients_text = "; ".join(f"{name} ({instructions})" for name, instructions in clients.items())
-    return [f"Restart clients with stale watches: {clients_text}."]
+    subtasks = (
+        RemainingTask(Advice(f"{name.capitalize()}:", punctuate(instructions)), is_subtask=True)
+        for name, instructions in list_clients_to_restart(decision, context).items()
+    )
+    return [RemainingTask("Restart clients with stale watches:"), *subtasks]
 
 
 def _list_old_data_locations(decision: RestoreTargets) -> list[str]:
@@ -336,7 +346,7 @@ def _list_old_data_locations(decision: RestoreTargets) -> list[str]:
     return [on_recovery_host, *on_other_hosts]
 
 
-def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str]:
+def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[RemainingTask]:
     """List what the user must do to get from a restore with hosts off to a settled cluster.
 
     The list is empty if no host was off, or if all are back by now.
@@ -354,26 +364,34 @@ def _list_rebuild_steps(decision: RestoreTargets, view: ClusterView) -> list[str
     ]
     if all_back or not missing_hosts:
         return []
-    steps = [describe_restore_pod(node, kind).step.message for node, kind in find_restore_pods(view).items()]
+    warnings = [
+        describe_restore_pod(node, kind).step.message for node, kind in find_restore_pods(view).items()
+    ]
     hosts = join_with_and([node.host for node in missing_hosts])
-    steps.append(f"Keep {hosts} off: the old data must not start again.")
-    steps += [
+    warnings.append(f"Keep {hosts} off: the old data must not start again.")
+    replacements = [
         view.hints.advise_node_command(WriteKey.REPLACE, node.node, "replace it", read_only=False)
         for node in missing_hosts
     ]
-    return [*steps, get_hint_style().format_instruction(WriteKey.BACKUP, "take a backup", read_only=False)]
+    backup = get_hint_style().format_instruction(
+        WriteKey.BACKUP, "take a backup once all members are back", read_only=False
+    )
+    return [
+        *map(RemainingTask, warnings),
+        *(RemainingTask(message, covered_by=(NextStepKind.REPLACE,)) for message in replacements),
+        RemainingTask(backup, is_later=True, covered_by=(NextStepKind.REPLACE,)),
+    ]
 
 
 def list_remaining_tasks(decision: RestoreTargets, context: StepContext) -> list[str]:
     """List the tasks that remain for the user."""
     view = context.view()
     watch_risk = assess_stale_watches(decision, context)
-    tasks = _list_rebuild_steps(decision, view) or [item.step.message for item in list_open_items(view)]
+    rebuild_steps = [task.message for task in _list_rebuild_steps(decision, view)]
+    tasks = rebuild_steps or [item.step.message for item in list_open_items(view)]
     tasks += list_address_tasks(decision, context)
-    tasks += [
-        f"{watch_risk.summary}: {watch_risk.explanation}. {task}"
-        for task in _advise_client_restarts(decision, context)
-    ]
+    if restarts := [task.message for task in _advise_client_restarts(decision, context)]:
+        tasks += [Advice(f"{watch_risk.summary}: {watch_risk.explanation}.", restarts[0]), *restarts[1:]]
     old_data_text = ", ".join(_list_old_data_locations(decision))
     tasks.append(
         f"The old data is kept: {old_data_text}. Delete it once the cluster has been healthy for a few days."

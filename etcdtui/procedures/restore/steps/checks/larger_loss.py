@@ -145,5 +145,5 @@ def describe_accepted_loss(decision: RestoreTargets, context: StepContext) -> st
     if count > _count_planned_revisions(decision):
         losses.append(f"at least {format_revision_count(count)} of other members")
     if unread := join_with_and(_list_accepted_hosts(context)):
-        losses.append(f"what only {unread} may have")
+        losses.append(f"newer writes that {unread} may have")
     return f"{', and '.join(losses)} (planned: {decision.lost})" if losses else decision.lost

@@ -16,6 +16,7 @@ from etcdtui.model.advice.risks import AcceptableRisk
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS, OperatorFacts, PodFacts
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.engine.procedure import NEXT_STEPS_FACT, LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.remaining_tasks import read_tasks
 from etcdtui.procedures.restore.decision import RestoreDecision
 from etcdtui.procedures.restore.steps import report
 from etcdtui.procedures.restore.steps.checks import check_etcd, check_keys, final_checks, stale_watches
@@ -261,7 +262,7 @@ def test_clients_must_be_restarted_after_a_restore_without_a_revision_bump() -> 
         assert "not raised" in message and message.startswith("etcd was first seen again at revision ")
         assert "Kubelets" in dict(gate.facts)
     tasks = " ".join(final_checks.list_remaining_tasks(decision, cast(StepContext, context)))
-    assert "operators (delete" in tasks
+    assert "Operators: delete" in tasks
 
 
 def test_quorum_restore_reports_its_result_and_warns_about_reused_revisions() -> None:
@@ -351,10 +352,11 @@ def test_no_backup_is_offered_while_a_host_is_off() -> None:
     context.current_view = make_healthy_view(
         endpoints=(make_endpoint(1), make_down_endpoint(2), make_endpoint(3)), api=Reading()
     )
-    steps = final_checks.report_remaining_tasks(decision, context)["next"]
-    assert steps[:3] == [
+    tasks = read_tasks(final_checks.report_remaining_tasks(decision, context))
+    steps = [task.message for task in (*tasks[:2], next(task for task in tasks if task.is_later))]
+    assert steps == [
         "Keep masternode2 off: the old data must not start again.",
         "Run :replace masternode2 to replace it.",
-        "Press b to take a backup.",
+        "Press b to take a backup once all members are back.",
     ]
-    assert final_checks.list_remaining_tasks(decision, context)[:3] == steps[:3]
+    assert final_checks.list_remaining_tasks(decision, context)[:3] == steps
