@@ -22,7 +22,8 @@ from etcdtui.model.cluster.unread_sources import UnreadSource, list_unread_sourc
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_cause
-from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, lay_out_evidence
+from etcdtui.model.obstacles.shared_run import find_shared_run
+from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, lay_out_evidence, make_rows
 from etcdtui.model.sources.origin import Origin
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import describe_unknown, get_seen
@@ -180,6 +181,10 @@ def format_status(
     yield from _format_member_table(health)
     # A single step is shown with its finding.
     steps = assessment.next_steps if len(assessment.next_steps) > 1 else ()
+    shared_run = find_shared_run(view)  # its next step says where it is
+    repeated_rows = (
+        make_rows("Step", shared_run.lock.progress.step) if shared_run and not shared_run.should_close else ()
+    )
     shown_steps = [step.message for step in steps]
     for finding in group_findings_by_cause(assessment.findings if findings is None else findings):
         if finding.code is FindingCode.HEALTHY:  # its checks are listed below
@@ -188,7 +193,9 @@ def format_status(
         is_new_step = bool(step) and not any(shown.endswith(step) for shown in shown_steps)
         if is_new_step and finding.step in assessment.next_steps:
             shown_steps.append(step)
-        evidence = tuple(row for row in finding.evidence if row.value != health.summary)
+        evidence = tuple(
+            row for row in finding.evidence if row.value != health.summary and row not in repeated_rows
+        )
         yield from _format_finding(replace(finding, evidence=evidence, is_step_shown=is_new_step))
     if is_confirmed_healthy:
         for check in health.invariants:

@@ -45,7 +45,7 @@ from etcdtui.model.sources.unknown import UnknownReason
 from etcdtui.text import join_with_and
 
 LEVELS_WITH_QUORUM: Final = (HealthLevel.HEALTHY, HealthLevel.DEGRADED)
-SURVIVOR_CAVEAT: Final = "After a deletion or a corruption, a backup from before it is the better choice."
+SURVIVOR_CAVEAT: Final = "After a deletion or a corruption, prefer a backup from before it."
 ETCD_FACT_LABEL: Final = "etcd"
 
 

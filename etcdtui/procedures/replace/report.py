@@ -98,10 +98,12 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
 def _describe_replacement(
     decisions: Sequence[ReplaceDecision], old_labels: Sequence[str], new_members: Sequence[Member]
 ) -> str:
-    names = sorted(member.label for member in new_members)
-    if names == sorted(decision.name for decision in decisions):
-        return f"{join_with_and(names)} {'is a member' if len(names) == 1 else 'are members'} again."
     new_labels = [f"{member.label} ({member.hex_id})" for member in new_members]
+    if {member.label for member in new_members} == {decision.name for decision in decisions}:
+        state = "is a member" if len(new_members) == 1 else "are members"
+        old_ids = join_with_and([decision.target.hex_id for decision in decisions if decision.has_member])
+        removed = f", in place of {old_ids}" if old_ids else ""
+        return f"{join_with_and(new_labels)} {state} again{removed}."
     verb = "was" if len(old_labels) == 1 else "were"
     return f"{join_with_and(old_labels)} {verb} replaced by {join_with_and(new_labels) or 'no member yet'}."
 

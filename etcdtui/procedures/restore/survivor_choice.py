@@ -198,16 +198,12 @@ def assess_survivor_loss(
 def describe_usual_loss(survey: Survey, survivor: Survivor, drops_log: bool) -> str:
     """Say how much a loss that cannot be counted usually is. Return "" if none or a larger one is known."""
     loss = survey.data.measure_loss(survivor)
-    if loss.revisions or loss.later_backup or loss.foreign or loss.unknown_backups or survivor.is_moved:
+    if loss.revisions or loss.later_backup or loss.foreign or survivor.is_moved:
         return ""
-    amount = "that is usually the last few seconds of writes, even acknowledged ones."
-    if not (loss.unread or loss.gone):
-        return f"No member has a newer database, so {amount}" if drops_log else ""
-    # The others may have gone on without it, and only the user knows when the cluster stopped.
-    if survivor.last_write_time is None:
-        return f"If it was up to date when quorum was lost, {amount}"
-    written_at = time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(survivor.last_write_time))
-    return f"Its data ends at {written_at}. If quorum was lost then, {amount}"
+    amount = "that is usually the last few seconds of acknowledged writes."
+    if loss.unread or loss.gone:  # they may have gone on without it
+        return f"If the survivor was up to date, {amount}"
+    return f"No member has a newer database, so {amount}" if drops_log else ""
 
 
 def _describe_writes_after(database: Survivor) -> str:

@@ -272,9 +272,9 @@ def test_loss_is_called_small_without_a_condition_only_if_no_database_can_be_new
     survey = make_quorum_survey(900, 950, 900)
     behind, newest, _ = survey.survivors
     known = describe_usual_loss(survey, newest, drops_log=True)
-    assert known.startswith("No member has a newer database") and "even acknowledged" in known
+    assert known.startswith("No member has a newer database") and "acknowledged writes" in known
     assert describe_usual_loss(survey, newest, drops_log=False) == ""
     assert describe_usual_loss(survey, behind, drops_log=True) == ""
     unread = Survivor("masternode3", "masternode3", error="It does not answer.")
     survey = make_quorum_survey(surviving=(behind, newest, unread))
-    assert "If quorum was lost then" in describe_usual_loss(survey, newest, drops_log=True)
+    assert "If the survivor was up to date" in describe_usual_loss(survey, newest, drops_log=True)

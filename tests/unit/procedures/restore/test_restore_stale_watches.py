@@ -74,7 +74,7 @@ def test_report_states_once_whether_clients_must_be_restarted() -> None:
         lines = list(report._format_report_lines(decision, context.view(), cast(StepContext, context)))
         (line,) = [candidate for candidate in lines if "etcd was first seen again at" in candidate]
         assert ("so clients relist" in line) is (events == [EXPIRED_EVENT])
-        assert ("operators (delete" in line) is (events == [])
+        assert ("Restart clients" in line) is (events == [])
 
 
 def test_writes_between_planning_and_stopping_are_counted_as_lost() -> None:
@@ -126,7 +126,7 @@ def test_clients_must_be_restarted_if_the_watch_gets_no_410_despite_a_revision_b
         f"was raised above that, but a watch from revision {format_number(10_400)} {expected} {EVERYWHERE}, "
         "so clients do not" in message
     )
-    assert "operators (delete" in describe_remaining_tasks(decision, context)
+    assert "Operators: delete" in describe_remaining_tasks(decision, context)
 
 
 def test_clients_must_be_restarted_without_a_revision_bump_whatever_the_watch_returns() -> None:

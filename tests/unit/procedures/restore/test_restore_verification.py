@@ -127,7 +127,7 @@ def test_remaining_manual_tasks_are_listed() -> None:
     decision = replace(make_decision_for_first_node(), highest_revision=10_000)
     context = cast(StepContext, FakeContext(make_healthy_view()))
     tasks = " ".join(final_checks.list_remaining_tasks(decision, context))
-    assert "operators (delete their pods" in tasks and "routers" in tasks
+    assert "Operators: delete their pods" in tasks and "Routers" in tasks
     assert decision.safety_copy in tasks and all(
         decision.get_moved_data_path(m) in tasks for m in decision.others
     )

@@ -275,7 +275,7 @@ def test_quorum_restore_reports_its_result_and_warns_about_reused_revisions() ->
         f"{decision.cluster} continues with the data of {decision.recovery.host}. 3/3"
     )
     assert decision.safety_copy in result.facts[NEXT_STEPS_FACT][-1]
-    assert step.make_gate is None and "Restart clients" in result.facts[NEXT_STEPS_FACT][-2]
+    assert step.make_gate is None and "Restart clients" in result.facts[NEXT_STEPS_FACT][0]
     gate, _ = evaluate_watchers_step(decision, context)
     reason = dict(gate.facts)["Why"]
     assert "new writes may reuse old revisions" in reason and "not raised" not in reason
@@ -318,8 +318,8 @@ def test_report_lists_the_old_data_and_is_readable_only_by_its_owner(
     step = report.make_backup_and_report_steps("restore-1", decision)[-1]
     result, _ = run_local_work(step, FakeContextWithRevisions())
     (path,) = tmp_path.rglob("restore-prod-*.md")
-    clients, owners, old_data = result.facts[NEXT_STEPS_FACT]
-    assert "routers (delete their pods" in clients
+    *clients, owners, old_data = result.facts[NEXT_STEPS_FACT]
+    assert "Routers: delete their pods in openshift-ingress." in clients
     assert result.allowed and str(path) in owners and "check what was written" in owners
     assert decision.safety_copy in old_data
     assert path.stat().st_mode & 0o077 == 0 and path.parent.stat().st_mode & 0o077 == 0
