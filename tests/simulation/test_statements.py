@@ -22,6 +22,7 @@ NOON = datetime(2026, 9, 21, 12).timestamp()
         ("Lost: at least 1 revision of other members.", Loss(1, True)),
         ("Lost: everything written since the restore at 2026-09-21 12:00.", Loss(None, False, NOON)),
         ("Lost: what only masternode2 may have.", None),
+        ("Lost: newer writes that masternode2 may have.", None),
         ("Quorum lost: etcd is rejecting writes.", None),
     ],
 )
@@ -35,5 +36,5 @@ def test_loss_in_unknown_words_fails_the_run():
 
 
 def test_only_hosts_whose_data_is_in_doubt_count_as_unread():
-    text = "Lost: 3 revisions of masternode2 and what only masternode3 may have."
+    text = "Lost: 3 revisions of masternode2 and newer writes that masternode3 may have."
     assert list_unread_hosts(text) == {"masternode3"}

@@ -8,6 +8,7 @@ from etcdtui.errors import NeedsFetch
 from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 from etcdtui.procedures.engine.events import Finished, StepChanged
 from etcdtui.procedures.engine.item_groups import ItemGroup
+from etcdtui.procedures.engine.remaining_tasks import RemainingTask
 from etcdtui.procedures.recover.plan import RecoverRequest
 from etcdtui.procedures.states import Ending, StepState
 from tests.support.ui import fakes
@@ -20,7 +21,7 @@ RESULT = Finished(
     Ending.DONE,
     "15 objects: 1 created, 13 skipped, 1 failed.",
     "1 failed, 1 held back",
-    ("Restore its data from a backup of your storage.",),
+    (RemainingTask("Restore its data from a backup of your storage."),),
     item_groups=(
         ItemGroup("failed", "volume-missing", ("PersistentVolumeClaim data",), "the volume is gone"),
         ItemGroup("skipped", "data-missing", ("StatefulSet [red]pg\x1b[2J",), "held back"),
