@@ -8,6 +8,7 @@ from pathlib import Path
 
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.failure_evidence import collect_view_evidence
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.operators.open_items import list_open_items
@@ -22,7 +23,6 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.engine.session import Intervals
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.operator.wait import STEADY_RENEWALS
-from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.replace.steps.operator_steps import GUARD_ON_KEY
 from etcdtui.procedures.service import Operations

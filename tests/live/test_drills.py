@@ -20,6 +20,7 @@ from etcdtui.drill.definitions import Mistake
 from etcdtui.drill.observer import ObservedCluster
 from etcdtui.drill.pace import DEMO_INTERVALS
 from etcdtui.drill.run import DrillSession
+from etcdtui.model.cluster.failure_evidence import collect_view_evidence
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.view import ClusterView
@@ -28,7 +29,6 @@ from etcdtui.procedures.engine.engine import Engine
 from etcdtui.procedures.engine.events import Event, Finished, StepChanged, UserAnswer
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.quorum_plan import QuorumRequest
 from etcdtui.procedures.service import Operations

@@ -138,7 +138,7 @@ PLANNING_REFUSALS = [
     (GONE, distortion(age_member_list), 0xA3, Refusal.STALE_DATA, "the members is 9 s old"),
     (GONE, distortion(lambda view: replace(view, read_only=True)), 0xA3, Refusal.READ_ONLY, "read-only"),
     (GONE, distortion(answer_for_other_cluster), 0xA3, Refusal.MEMBER_ALIVE, "belongs to cluster dd, not c1"),
-    (GONE, lose_api, 0xA3, Refusal.NO_API, "Replacing masternode3 requires the API"),
+    (GONE, lose_api, 0xA3, Refusal.NO_API, "replacing it requires the API"),
     (GONE, manage_as("DualReplica"), 0xA3, Refusal.MANAGED_ELSEWHERE, "pacemaker runs etcd"),
     (GONE, manage_as("External"), 0xA3, Refusal.MANAGED_ELSEWHERE, "control plane is hosted"),
     (CRASHING, lose_access_to_host, 0xA3, Refusal.NO_HOST, "cannot be reached by SSH: .*masternode3"),

@@ -7,12 +7,13 @@ The size that an unfinished replacement aims at is a minimum, too.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME, USUAL_NODE_COUNT, ClusterNode, join_nodes
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.unknown import Unknown, list_unknown
 
 NEW_OBJECT_SECONDS = 24 * 3600.0
@@ -54,6 +55,11 @@ def decide_size(view: ClusterView) -> ControlPlaneSize:
     is_filling = any(_is_new(view, node) and (node.is_usable or _has_been_node(node)) for node in candidates)
     is_intact = not former and all(node.row and node.row.is_voting and node.is_usable for node in voters)
     return ControlPlaneSize(minimum, count + (count % 2 == 0 and is_filling and is_intact))
+
+
+def count_node_members(members: Iterable[Member]) -> int:
+    """Count the voters that fill a place in the control plane."""
+    return len({member.name for member in members if not member.learner} - {"", BOOTSTRAP_MEMBER_NAME})
 
 
 def find_newer_voter(view: ClusterView, node: ClusterNode) -> ClusterNode | None:

@@ -6,7 +6,7 @@ member while another has never started.
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Collection, Iterator
 
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
@@ -21,7 +21,8 @@ from etcdtui.model.obstacles.obstacle import CONNECTION_ADVICE, Obstacle, Obstac
 from etcdtui.model.obstacles.quorum_rules import NO_QUORUM_REASON
 from etcdtui.model.obstacles.situation import Situation, join_labels, list_ids
 from etcdtui.model.obstacles.votes import describe_states, is_failed_voter
-from etcdtui.text import format_duration
+from etcdtui.model.sources.unknown import Unknown
+from etcdtui.text import format_duration, join_with_and
 
 MAX_VIEW_AGE_SECONDS = 5.0  # an older view is too stale for a change of the member list
 # etcd does not count a reconnected member for this long (HealthInterval). There is one sample per second.
@@ -29,6 +30,57 @@ RECONNECT_SETTLE_SECONDS = 5
 # In each minor release, older versions of etcd refuse to add a member while any peer is disconnected.
 MIN_3_5_VERSION_FOR_DEGRADED_ADD = (3, 5, 30)
 MIN_3_6_VERSION_FOR_DEGRADED_ADD = (3, 6, 11)
+
+
+def require_write_mode(situation: Situation) -> Iterator[Obstacle]:
+    if situation.view.read_only:
+        reason = f"{situation.view.name} is open in read-only mode"
+        yield Obstacle(Refusal.READ_ONLY, reason, "Open it without --read-only.")
+
+
+def require_earlier_marks_removed(situation: Situation) -> Iterator[Obstacle]:
+    row, health = situation.target, situation.health
+    if row is None or health.level is HealthLevel.NO_QUORUM:  # waiting would not help
+        return
+    if earlier := _list_marked_before(health.members, row.member.id, situation.removal.marked):
+        yield Obstacle(Refusal.BUSY, _describe_removal_order(situation.view, row, earlier))
+
+
+def _list_marked_before(
+    rows: tuple[MemberHealth, ...], target: int, marked: Collection[int]
+) -> tuple[MemberHealth, ...]:
+    """Return the members that were marked before ``target``, in order."""
+    earlier_rows = []
+    for marked_id in marked:
+        if marked_id == target:
+            break
+        earlier_rows += [row for row in rows if row.member.id == marked_id]
+    return tuple(earlier_rows)
+
+
+def _describe_removal_order(view: ClusterView, row: MemberHealth, earlier: tuple[MemberHealth, ...]) -> str:
+    """Describe when a marked member will be removed, relative to the ``earlier`` ones."""
+    name = row.member.label
+    first_row = earlier[0]
+    first = first_row.member.label
+    if is_surplus_member(view, first_row.member):
+        return f"one at a time. {name} follows once {first} is removed"
+    if is_failed_voter(row) and is_failed_voter(first_row):
+        blocker = find_addition_blocker(view)
+        if blocker:
+            failed_names = join_with_and(
+                [earlier_row.member.label for earlier_row in earlier if is_failed_voter(earlier_row)]
+            )
+            return (
+                f"{name} is removed right after {failed_names} in the same procedure, "
+                f"because {blocker} adds no member while a failed one is listed"
+            )
+        if view.api_configured and isinstance(view.last_platform.has_etcd_operator, Unknown):
+            return (
+                f"one at a time. {name} follows {first}. Whether both are removed first depends on the API, "
+                "which has not responded yet"
+            )
+    return f"one at a time. {name} follows once {first} is replaced"
 
 
 def require_fresh_quorum(situation: Situation) -> Iterator[Obstacle]:
@@ -127,7 +179,7 @@ def require_etcd_to_accept_member(situation: Situation) -> Iterator[Obstacle]:
     ]
     connected_count = quorum.healthy - len(reconnected)
     required_count = (quorum.voters + 1) // 2 + 1  # a majority of the voters plus the new member
-    if (disconnected or reconnected) and (old_etcd := describe_etcd_that_needs_all_peers(health)):
+    if (disconnected or reconnected) and (old_etcd := _describe_etcd_that_needs_all_peers(health)):
         reason = (
             f"{old_etcd} adds no member until {join_labels([*disconnected, *reconnected])} has "
             f"been connected for {RECONNECT_SETTLE_SECONDS} s"
@@ -144,7 +196,19 @@ def require_etcd_to_accept_member(situation: Situation) -> Iterator[Obstacle]:
     yield Obstacle(Refusal.QUORUM_AT_RISK, reason, member_ids=list_ids(disconnected), kind=kind)
 
 
-def describe_etcd_that_needs_all_peers(health: ClusterHealth) -> str:
+def find_addition_blocker(view: ClusterView, *, operator: bool | None = None) -> str:
+    """Return what refuses to add members while a failed one is listed: the etcd operator, an old etcd, or "".
+
+    ``operator`` says whether the cluster has an etcd operator. By default this is taken from the view.
+    """
+    if operator is None:
+        operator = view.last_platform.has_etcd_operator is True
+    if operator:
+        return "the etcd operator"
+    return _describe_etcd_that_needs_all_peers(assess_cluster_health(view))
+
+
+def _describe_etcd_that_needs_all_peers(health: ClusterHealth) -> str:
     """Return "etcd" with its version if it adds no member while a peer is disconnected, or else ""."""
     versions = (row.status.version for row in health.members if row.status)
     known = [(number, version) for version in versions if (number := parse_version(version))]

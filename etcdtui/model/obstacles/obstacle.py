@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from enum import Enum, auto
 
@@ -31,6 +31,9 @@ class Action(Enum):
     RENEW_EXPIRING_CERTIFICATE = auto()
     STOP_MEMBER = auto()
     RESTART_RESTORED = auto()  # to get rid of the pod of a quorum restore
+    REMOVE_FROM_LIST = auto()  # the one step of a removal, replacement or exchange that changes the quorum
+    CLEAN_UP_HOST = auto()  # of a failed member: stop its etcd, or delete its objects
+    RETIRE = auto()  # in addition to a node's removal, give up its place
     REMOVE = auto()  # without a successor
     REPLACE = auto()
     ADD_NODE = auto()  # for a node that has no member
@@ -43,6 +46,15 @@ class Action(Enum):
     ADD_VOTER = auto()
     RESTORE = auto()  # on the recovery host
     REJOIN = auto()  # on the other hosts of a restore
+
+
+@dataclass(frozen=True, slots=True)
+class RemovalFacts:
+    """What the rules for a removal need besides the view."""
+
+    marked: Collection[int] = ()  # all members that are to be removed, in order
+    diagnosis: DiagnosisReport | None = None  # of the target, from a probe that was made for this removal
+    first_fault: DiagnosisReport | None = None  # the one of its problems that has to be solved first
 
 
 class ObstacleKind(Enum):

@@ -10,7 +10,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.model.obstacles.obstacle import Obstacle
+from etcdtui.model.obstacles.obstacle import Obstacle, RemovalFacts
 from etcdtui.text import join_with_and, sanitize
 
 
@@ -22,6 +22,7 @@ class Situation:
     node: ClusterNode
     excused: Collection[int]  # members that are not expected to be healthy
     now: float
+    removal: RemovalFacts
 
     @property
     def health(self) -> ClusterHealth:

@@ -42,6 +42,7 @@ from etcdtui.model.obstacles.member_rules import (
     warn_of_unrestartable_peers,
 )
 from etcdtui.model.obstacles.membership_rules import (
+    require_earlier_marks_removed,
     require_etcd_to_accept_member,
     require_fresh_quorum,
     require_learner_promoted_first,
@@ -49,8 +50,9 @@ from etcdtui.model.obstacles.membership_rules import (
     require_quorum_with_new_voter,
     require_settled_connections,
     require_surplus_removed_first,
+    require_write_mode,
 )
-from etcdtui.model.obstacles.obstacle import Action, Obstacle, ObstacleKind
+from etcdtui.model.obstacles.obstacle import Action, Obstacle, ObstacleKind, RemovalFacts
 from etcdtui.model.obstacles.platform_rules import (
     require_api_read,
     require_no_external_manager,
@@ -66,6 +68,14 @@ from etcdtui.model.obstacles.quorum_rules import (
     require_quorum,
     require_quorum_without_hung_target,
     require_spare_vote,
+)
+from etcdtui.model.obstacles.removal_rules import (
+    require_diagnosis,
+    require_failed_target,
+    require_host_reachable_or_down,
+    require_own_host_reachable_or_down,
+    warn_of_needed_unstarted_member,
+    warn_of_smaller_repair,
 )
 from etcdtui.model.obstacles.restart_rules import (
     Restart,
@@ -90,6 +100,13 @@ from etcdtui.model.obstacles.space_rules import (
     warn_of_alarms_for_operator,
     warn_of_nospace_for_debug_pods,
 )
+from etcdtui.model.obstacles.successor_rules import (
+    require_complete_control_plane,
+    require_etcd_operator,
+    require_minimum_without_target,
+    require_no_other_exchange,
+    require_ready_target,
+)
 
 WHOLE_CLUSTER = ClusterNode("")  # for an action on every member
 
@@ -97,20 +114,34 @@ WHOLE_CLUSTER = ClusterNode("")  # for an action on every member
 _UPDATE_OR_DELETION = Restart.UPDATE | Restart.DELETION
 _ANY_RESTART = _UPDATE_OR_DELETION | Restart.CORDON | Restart.POOL_UPDATE | Restart.ETCD_ROLLOUT
 
-_REMOVAL = (
+_REMOVAL_FROM_LIST = (
+    require_write_mode,
+    require_earlier_marks_removed,
     require_fresh_quorum,
     require_surplus_removed_first,
     require_quorum_after_removal,
     require_learner_promoted_first,
     require_settled_connections,
 )
+_REMOVAL = (
+    require_no_external_manager,
+    *_REMOVAL_FROM_LIST,
+    require_failed_target,
+    require_own_host_reachable_or_down,
+    require_diagnosis,
+    warn_of_needed_unstarted_member,
+    warn_of_smaller_repair,
+)
 _ROLLOUT_RISKS = (accept_failing_peers, accept_restarts(_UPDATE_OR_DELETION, is_voting_peer))
 # The operator adds no member while another is unhealthy.
 _ADDITION_BY_OPERATOR = (
+    require_no_external_manager,
+    require_write_mode,
     require_known_members,
     require_quorum,
     require_voting_members,
     require_no_learner,
+    require_etcd_operator,
     warn_of_alarms_for_operator,
     warn_of_unhealthy_voters,
     *_ROLLOUT_RISKS,
@@ -199,22 +230,33 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
     Action.RENEW_EXPIRING_CERTIFICATE: (*_RENEWAL, require_dependable_peers),
     Action.STOP_MEMBER: (require_spare_vote,),
     Action.RESTART_RESTORED: (require_no_other_restart,),
+    Action.REMOVE_FROM_LIST: _REMOVAL_FROM_LIST,
+    Action.CLEAN_UP_HOST: (require_host_reachable_or_down,),
+    Action.RETIRE: (require_minimum_without_target,),
     # Removing a member that has failed costs no vote, and can only lower the number that is needed.
     Action.REMOVE: (*_REMOVAL, warn_of_nospace_for_debug_pods),
     Action.REPLACE: (*_REMOVAL, warn_of_alarms_for_operator, warn_of_unrestartable_peers, *_ROLLOUT_RISKS),
     Action.ADD_NODE: _ADDITION_BY_OPERATOR,
-    Action.EXCHANGE: (*_EXCHANGE, accept_rollout_before_exchange),
+    Action.EXCHANGE: (
+        *_EXCHANGE,
+        require_no_other_exchange,
+        require_complete_control_plane,
+        require_ready_target,
+        accept_rollout_before_exchange,
+    ),
     Action.CONTINUE_EXCHANGE: _EXCHANGE,
     Action.COMMIT_TO_EXCHANGE: (accept_rollout_before_exchange,),
     Action.ROLL_OUT: (require_known_members, require_voting_peers, *_ROLLOUT_RISKS),
     Action.AWAIT_OPERATOR: (require_healthy_peers,),
     Action.ADD_LEARNER: (
+        require_write_mode,
         require_fresh_quorum,
         require_quorum,
         require_no_learner,
         require_etcd_to_accept_member,
     ),
     Action.ADD_VOTER: (
+        require_write_mode,
         require_fresh_quorum,
         require_quorum,
         require_quorum_with_new_voter,
@@ -245,13 +287,15 @@ def list_obstacles(
     *,
     excused: Collection[int] = (),
     now: float | None = None,
+    removal: RemovalFacts | None = None,
 ) -> list[Obstacle]:
     """Return what stands in the way of the action on this node.
 
     The ``excused`` members are not expected to be healthy, but still count toward quorum. Pass ``now`` in
     epoch seconds if the view may be outdated.
     """
-    situation = Situation(view, node, excused, view.now if now is None else max(now, view.now))
+    now = view.now if now is None else max(now, view.now)
+    situation = Situation(view, node, excused, now, removal or RemovalFacts())
     return [obstacle for rule in RULES_BY_ACTION[action] for obstacle in rule(situation)]
 
 

@@ -6,7 +6,7 @@ lists it any more.
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 
 from etcdtui.errors import EtcdTuiError
@@ -18,6 +18,15 @@ from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import assess_member_removal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Location, LocationKind
+from etcdtui.model.cluster.control_plane_size import count_node_members
+from etcdtui.model.cluster.failure_evidence import (
+    OPERATOR_LAG_REASON,
+    FailureEvidence,
+    collect_probe_evidence,
+    collect_view_evidence,
+    is_only_lagging,
+    summarize_evidence,
+)
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.storage.backup_inventory import (
@@ -53,28 +62,19 @@ from etcdtui.procedures.obstacle_checks import (
     refuse_for,
 )
 from etcdtui.procedures.replace.decision import ReplaceDecision
-from etcdtui.procedures.replace.failure_evidence import (
-    collect_probe_evidence,
-    collect_view_evidence,
-    summarize_evidence,
-    weigh_evidence,
-)
-from etcdtui.procedures.replace.inventory import count_node_members
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_duration, join_with_and, sanitize
 
 QUERY_TIMEOUT = 15.0  # seconds for one request to a host
+MIN_SOURCES = 2  # that must report a member as down
 _LISTED_FACT = "listed"
 
 
 @precheck(Refusal.QUORUM_AT_RISK)
 def check_removal_allowed(context: StepContext, decision: ReplaceDecision) -> CheckResult:
     """Check the quorum, the freshness of the data and etcd's own rules against the current view."""
-    verdict = assess_member_removal(
-        context.view(), decision.target.id, decision.marked_ids, now=context.now()
-    )
-    return CheckResult(verdict.allowed, f"{verdict.reason} {verdict.hint}".strip(), code=verdict.code)
+    return assess_member_removal(context.view(), decision.target.id, decision.marked_ids, now=context.now())
 
 
 @precheck(Refusal.STATE_CHANGED)
@@ -97,6 +97,38 @@ def check_member_down(context: StepContext, decision: ReplaceDecision) -> CheckR
         message = f"Waiting for {describe_unknown(late)}, which may show that {decision.name} is alive."
         return refuse_as_unknown(message)
     return result
+
+
+def weigh_evidence(name: str, observations: Sequence[FailureEvidence]) -> CheckResult:
+    """Allow the removal if two sources say that the member is down and none contradicts them."""
+    supporting = [observation for observation in observations if observation.is_down]
+    contradicting = [observation for observation in observations if not observation.is_down]
+    supporting_text = "; ".join(observation.description for observation in supporting)
+    if is_only_lagging(observations):
+        return CheckResult(
+            False, f"Cannot remove {name} yet: {OPERATOR_LAG_REASON}.", code=Refusal.OPERATOR_LAGGING
+        )
+    if contradicting:
+        contradicting_text = "; ".join(observation.description for observation in contradicting)
+        if not supporting:
+            return CheckResult(
+                False,
+                f"{name} answers after all: {contradicting_text}. It must not be removed. Stop this run.",
+            )
+        return CheckResult(
+            False,
+            f"The sources disagree about {name}: {supporting_text}; but {contradicting_text}. "
+            "Removing a healthy member would cost a voter. Find out which source is wrong first.",
+        )
+    sources = list(dict.fromkeys(observation.source for observation in supporting))
+    if len(sources) < MIN_SOURCES:
+        shortfall = f"Only one source says so: {supporting_text}" if supporting else "No source says so"
+        return refuse_as_unknown(
+            f"It is not certain that {name} is down. {shortfall}. If this is only a network fault, "
+            "removing it would cost a healthy voter. Check it from a second host or through the API.",
+            Refusal.MEMBER_ALIVE,
+        )
+    return CheckResult(True, f"{name} is down according to {len(sources)} sources: {supporting_text}.")
 
 
 @precheck(Refusal.STATE_CHANGED)

@@ -8,6 +8,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.failure_evidence import collect_view_evidence
 from etcdtui.model.membership.members import Member
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind, find_blocker
 from etcdtui.model.sources.unknown import Unknown, UnknownReason, list_unknown
@@ -37,7 +38,6 @@ from etcdtui.procedures.operator.goals import check_control_plane_settled
 from etcdtui.procedures.operator.wait import OperatorWait
 from etcdtui.procedures.replace import checks, machine_checks
 from etcdtui.procedures.replace.decision import MachineReplacement, ReplaceDecision
-from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
 from etcdtui.procedures.replace.host_names import describe_kept_hosts, describe_old_host
 from etcdtui.procedures.replace.steps import machine_steps
 from etcdtui.procedures.replace.steps.operator_steps import NEW_MEMBER_PHASE, list_if_supported

@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import math
-from collections.abc import Collection, Iterable, Sequence
+from collections.abc import Collection, Sequence
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS
-from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME
+from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS, count_node_members
 from etcdtui.model.cluster.platform import NodeFacts
 from etcdtui.model.membership.members import Member
 from etcdtui.openshift.machine_api import Machine, MachinePhase, is_bare_metal
@@ -168,11 +167,6 @@ def _list_lost_successors(
     )
     empty = [h.machine for h in lost if h.machine and h.machine.phase is MachinePhase.FAILED and not h.node]
     return [machine for machine in machines if machine.created_at > newest or machine in empty]
-
-
-def count_node_members(members: Iterable[Member]) -> int:
-    """Count the voters that fill a place in the control plane."""
-    return len({member.name for member in members if not member.learner} - {"", BOOTSTRAP_MEMBER_NAME})
 
 
 def _list_member_nodes(plane: ControlPlane, members: Sequence[Member]) -> frozenset[str]:

@@ -1,4 +1,4 @@
-"""The decision on a member that is marked for removal.
+"""What a mark and a plan show of a replacement's obstacles.
 
 The dashboard imports this module at start-up, so it imports little.
 """

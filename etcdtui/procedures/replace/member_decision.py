@@ -156,13 +156,13 @@ def _choose_case(
     if request.exchange:
         return ReplacementCase.EXCHANGE
     if not judgement.is_removal_only:
-        return determine_case(view, member)
+        return determine_case(view, node)
     if (
         member.started
         and (node.machine or node.api_node)
         and view.last_platform.has_etcd_operator is not False
     ):
-        return determine_case(view, member)  # its objects have to go, too
+        return determine_case(view, node)  # its objects have to go, too
     if is_surplus_member(view, member):
         return ReplacementCase.SURPLUS
     return ReplacementCase.SUPERSEDED if member.started else ReplacementCase.UNSTARTED

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
-from etcdtui.model.advice.member_removal import assess_member_removal
-from etcdtui.model.cluster.control_plane_size import decide_size, find_newer_voter
+from etcdtui.model.advice.member_removal import assess_member_removal, describe_member_counts
+from etcdtui.model.cluster.control_plane_size import count_node_members, decide_size, find_newer_voter
+from etcdtui.model.cluster.failure_evidence import collect_view_evidence
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import MemberList
@@ -15,8 +16,6 @@ from etcdtui.procedures.accept_steps import summarise_risks
 from etcdtui.procedures.engine.procedure import LabelledLines
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement, ReplacementCase
-from etcdtui.procedures.replace.failure_evidence import collect_view_evidence
-from etcdtui.procedures.replace.inventory import count_node_members
 from etcdtui.procedures.replace.providers import get_provider
 from etcdtui.procedures.replace.steps.backup_steps import BACKUP_OFFER_SUMMARY, describe_reused_backup
 from etcdtui.text import format_count, join_with_and, sanitize
@@ -142,7 +141,7 @@ def list_reasons(
     return (
         f"{decision.name}, ID {target.hex_id}, {join_with_and(target.peer_urls)}: {decision.case.value}.",
         *(f"Evidence: {observation.description}." for observation in observations if observation.is_down),
-        verdict.member_counts if has_risks else verdict.reason,
+        describe_member_counts(view_at_removal, target.id) if has_risks else verdict.reason,
         _describe_method(decision),
     )
 

@@ -10,14 +10,18 @@ from typing import Any
 from etcdtui.errors import EtcdTuiError, Forbidden, InvalidObject, NotAllowed, NotFound
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS, decide_size
-from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
-from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api, shows_etcd_operator
+from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS, count_node_members, decide_size
+from etcdtui.model.cluster.failure_evidence import is_own_host_responding
+from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode
+from etcdtui.model.cluster.operators.operator_presence import (
+    API_WAIT_ADVICE,
+)
 from etcdtui.model.cluster.platform import NodeFacts
-from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
-from etcdtui.model.sources.unknown import Unknown, UnknownReason, describe_unknown, get_seen
+from etcdtui.model.obstacles.obstacle import Action, find_blocker
+from etcdtui.model.obstacles.table import list_obstacles
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift import machine_api, quorum_guard
 from etcdtui.openshift.api_objects import (
     CLUSTER_VERSION_PATH,
@@ -50,78 +54,24 @@ from etcdtui.procedures.replace.exchange import refuse_unless_hook_holds
 from etcdtui.procedures.replace.inventory import (
     ControlPlane,
     NodeInventory,
-    count_node_members,
     take_inventory,
 )
 from etcdtui.procedures.replace.machine_provider import decide_machine
 from etcdtui.procedures.replace.steps.operator_steps import fetch_uid, list_if_supported
 from etcdtui.text import sanitize
 
-_API_WAIT_HINT = "Wait until the API answers. As long as quorum holds, waiting does no harm."
 
-
-def determine_case(view: ClusterView, target: Member) -> ReplacementCase:
-    """Return the case of the official documentation that applies. Raises NotAllowed if none does."""
-    if not view.api_configured and shows_etcd_operator(view):
-        raise NotAllowed(
-            f"Replacing {target.label} requires the API, because OpenShift's etcd operator adds the members.",
-            advise_on_missing_api(view),
-            code=Refusal.NO_API,
-        )
-    row = assess_cluster(view).health.find_member(target.id)
-    host = row.host if row else None
-    nodes = view.platform.nodes
-    node = next((candidate for candidate in get_seen(nodes, ()) if candidate.name == target.name), None)
-    hostname = host.facts.value.hostname if host is not None and host.facts.value is not None else ""
-    foreign_hostname = (
-        find_unexpected_hostname(assess_cluster(view).health, row, hostname) if row is not None else ""
-    )
-    own_host_answers = (
-        host is not None
-        and not foreign_hostname
-        and host.link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None
-    )
-    if isinstance(nodes, Unknown) and view.api_configured and (nodes.is_late or not own_host_answers):
-        raise _make_unread_nodes_error(target, nodes)
-    if own_host_answers:
-        if node is not None and not node.ready:
-            return ReplacementCase.NOT_READY
-        return ReplacementCase.CRASHING
-    if node is None and host is not None and host.link.problem is None and not foreign_hostname:
-        raise NotAllowed(
-            f"The host of {target.label} has neither answered nor failed, so it may be running.",
-            "Try again in a few seconds.",
-            code=Refusal.STALE_DATA,
-        )
-    if node is None:
-        return ReplacementCase.MACHINE_GONE
-    if not node.ready:
+def determine_case(view: ClusterView, node: ClusterNode) -> ReplacementCase:
+    """Return the official documentation's case for the node's member. Raises NotAllowed if none applies."""
+    assert node.row is not None
+    member = node.row.member
+    if blocker := find_blocker(list_obstacles(view, Action.CLEAN_UP_HOST, node)):
+        raise NotAllowed(f"Cannot remove {member.label}: {blocker.reason}.", blocker.hint, code=blocker.code)
+    if any(other.name == member.name and not other.ready for other in get_seen(view.platform.nodes, ())):
         return ReplacementCase.NOT_READY
-    if foreign_hostname:
-        raise NotAllowed(
-            f"The node {target.name} is Ready, so its etcd must be stopped first. But the host that answers "
-            f"SSH at its address calls itself {sanitize(foreign_hostname, 100)}, "
-            "so it may be another machine.",
-            f"Find out which of them is {target.name}, then start again.",
-            code=Refusal.NO_HOST,
-        )
-    reason = f": {host.link.problem.message}" if host and host.link.problem else "."
-    raise NotAllowed(
-        f"The node {target.name} is Ready, so its etcd must be stopped first, but it cannot be "
-        f"reached by SSH{reason}",
-        f"Make {target.name} reachable by SSH, then start again.",
-        code=Refusal.NO_HOST,
-    )
-
-
-def _make_unread_nodes_error(target: Member, nodes: Unknown) -> NotAllowed:
-    message = (
-        f"Replacing {target.label} requires the API, which shows whether its machine is gone. "
-        f"Not read: {describe_unknown([nodes])}."
-    )
-    if nodes.reason is UnknownReason.FORBIDDEN:
-        return NotAllowed(message, "Log in as a user with that permission.", code=Refusal.NO_ACCESS)
-    return NotAllowed(message, _API_WAIT_HINT, code=Refusal.NO_API)
+    if is_own_host_responding(view, node.row):
+        return ReplacementCase.CRASHING
+    return ReplacementCase.MACHINE_GONE
 
 
 def survey_platform(
@@ -166,7 +116,7 @@ def survey_platform(
         raise NotAllowed(
             f"Replacing {name} requires the API, which holds the quorum guard, the secrets and the "
             f"machine. {exc.message}",
-            exc.hint or _API_WAIT_HINT,
+            exc.hint or API_WAIT_ADVICE,
             code=Refusal.NO_API,
         ) from exc
 

@@ -5,6 +5,8 @@ from __future__ import annotations
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown
 
+API_WAIT_ADVICE = "Wait until the API answers. As long as quorum holds, waiting does no harm."
+
 
 def advise_on_missing_api(view: ClusterView) -> str:
     """Say how to get an API for a cluster that has none configured."""

@@ -130,7 +130,7 @@ def test_only_the_first_of_several_selected_members_can_be_removed(states, marks
         verdict = assess_member_removal(view, member_id, marked)
         first = next(r for r in assess_cluster_health(view).members if r.member.id == marked[0])
         if lost:
-            assert "the cluster has no quorum" in verdict.reason and "R" in verdict.hint
+            assert "the cluster has no quorum" in verdict.reason and "Regain quorum first" in verdict.reason
         elif {member_id, marked[0]} <= failed:  # etcd 3.5.14, or an unknown version
             assert f"is removed right after {first.member.label}" in verdict.reason
             assert "is replaced" not in verdict.reason

@@ -42,8 +42,7 @@ OTHER_PURPOSES = {
         "build_decision",
     },
     "describe": {
-        "assess_member_removal",
-        "check_member_addition",
+        "_list_members_and_votes",
         "describe_quorum_after_removal",
         "describe_other_unhealthy_members",
         "_describe_members",
@@ -58,6 +57,7 @@ NEEDING_PEERS = (
     Action.RESTART_HUNG,
     Action.RENEW_INVALID_CERTIFICATE,
     Action.RENEW_EXPIRING_CERTIFICATE,
+    Action.REMOVE_FROM_LIST,
     Action.REMOVE,
     Action.REPLACE,
     Action.EXCHANGE,
@@ -93,9 +93,21 @@ def ask(view, action):
     return list_obstacles(view, action, find_member_node(view, 0xA2))
 
 
-def test_healthy_cluster_with_all_sources_has_no_obstacle():
+def test_healthy_cluster_with_all_sources_has_obstacles_only_to_losing_a_member():
     view = make_maintenance_ready_view()
-    assert {action: ask(view, action) for action in Action} == {action: [] for action in Action}
+    assert {action: obstacles[0].code for action in Action if (obstacles := ask(view, action))} == {
+        Action.REMOVE: "nothing-to-do",
+        Action.REPLACE: "nothing-to-do",
+        Action.RETIRE: "quorum-at-risk",
+    }
+
+
+@pytest.mark.parametrize(
+    "action", [Action.REMOVE_FROM_LIST, Action.REMOVE, Action.REPLACE, Action.ADD_NODE, Action.EXCHANGE]
+)
+def test_change_of_members_is_refused_in_read_only_mode(action):
+    view = replace(make_maintenance_ready_view(), read_only=True)
+    assert find_blocker(ask(view, action)).code == "read-only"
 
 
 @pytest.mark.parametrize("action", NEEDING_PEERS)

@@ -6,6 +6,11 @@ from dataclasses import replace
 
 import pytest
 
+from etcdtui.model.cluster.failure_evidence import (
+    FailureEvidence,
+    collect_probe_evidence,
+    collect_view_evidence,
+)
 from etcdtui.model.cluster.platform import NodeFacts, OperatorMemberReport, PodFacts
 from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
@@ -18,12 +23,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member, MemberList
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
-from etcdtui.procedures.replace.failure_evidence import (
-    FailureEvidence,
-    collect_probe_evidence,
-    collect_view_evidence,
-    weigh_evidence,
-)
+from etcdtui.procedures.replace.checks import weigh_evidence
 from etcdtui.procedures.replace.judgement import RemovalStatus
 from etcdtui.procedures.replace.verdict import judge_removal
 from tests.support.clusters.api_facts import (

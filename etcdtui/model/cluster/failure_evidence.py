@@ -1,4 +1,4 @@
-"""Collects evidence that a member is down from independent sources, and weighs it. No I/O.
+"""Collects evidence that a member is down from independent sources.
 
 A removal needs two sources that say so and none that contradicts.
 """
@@ -8,25 +8,22 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-from etcdtui.guidance.check_result import CheckResult
-from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import MemberHealth, MemberState, describe_member_state
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.probes.probe import ConnectionAttempt, MemberProbeResult, Port
+from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown
-from etcdtui.procedures.engine.conditions import refuse_as_unknown
 from etcdtui.text import join_with_and
 
-MIN_SOURCES = 2
 # The operator caches the members' health for a minute, and has been seen to take 100 s.
 MAX_OPERATOR_LAG_SECONDS = 180.0
-OPERATOR_LAG_MESSAGE = (
-    "the etcd operator has not noticed the failure. That usually takes up to two minutes, so try again then."
+OPERATOR_LAG_REASON = (
+    "the etcd operator has not noticed the failure. That usually takes up to two minutes, so try again then"
 )
 _ALIVE_STATES = frozenset(
     {
@@ -67,41 +64,9 @@ def is_only_lagging(observations: Sequence[FailureEvidence]) -> bool:
     return all(observation.may_lag for observation in contradicting)
 
 
-def weigh_evidence(name: str, observations: Sequence[FailureEvidence]) -> CheckResult:
-    """Allow the removal if two sources say that the member is down and none contradicts them."""
-    supporting = [observation for observation in observations if observation.is_down]
-    contradicting = [observation for observation in observations if not observation.is_down]
-    supporting_text = "; ".join(observation.description for observation in supporting)
-    if is_only_lagging(observations):
-        return CheckResult(
-            False, f"Cannot remove {name} yet: {OPERATOR_LAG_MESSAGE}", code=Refusal.OPERATOR_LAGGING
-        )
-    if contradicting:
-        contradicting_text = "; ".join(observation.description for observation in contradicting)
-        if not supporting:
-            return CheckResult(
-                False,
-                f"{name} answers after all: {contradicting_text}. It must not be removed. Stop this run.",
-            )
-        return CheckResult(
-            False,
-            f"The sources disagree about {name}: {supporting_text}; but {contradicting_text}. "
-            "Removing a healthy member would cost a voter. Find out which source is wrong first.",
-        )
-    sources = list(dict.fromkeys(observation.source for observation in supporting))
-    if len(sources) < MIN_SOURCES:
-        shortfall = f"Only one source says so: {supporting_text}" if supporting else "No source says so"
-        return refuse_as_unknown(
-            f"It is not certain that {name} is down. {shortfall}. If this is only a network fault, "
-            "removing it would cost a healthy voter. Check it from a second host or through the API.",
-            Refusal.MEMBER_ALIVE,
-        )
-    return CheckResult(True, f"{name} is down according to {len(sources)} sources: {supporting_text}.")
-
-
 def collect_view_evidence(view: ClusterView, target: Member) -> tuple[FailureEvidence, ...]:
     """Collect evidence from the current view: etcd via the query host, the member's own host, and the API."""
-    row = assess_cluster(view).health.find_member(target.id)
+    row = assess_cluster_health(view).find_member(target.id)
     if row is None:
         return ()
     return (
@@ -202,14 +167,14 @@ def _collect_operator_evidence(
 ) -> list[FailureEvidence]:
     """Return whether the etcd operator reports the member as unhealthy, as a piece of evidence."""
     report = facts.seen_etcd_operator.member_report
-    if report is None or not assess_cluster(view).health.quorum.has_majority:
+    if report is None or not assess_cluster_health(view).quorum.has_majority:
         return []  # without a quorum the operator's conditions are outdated
     if report.is_reported_failed(target):
         return [FailureEvidence("the etcd operator", True, f"the etcd operator says “{report.message}”")]
     if target.learner and target.started:
         return []  # only a voter is sure to be named when it fails
     description = f"the etcd operator says “{report.message}” and does not name it"
-    row = assess_cluster(view).health.find_member(target.id)
+    row = assess_cluster_health(view).find_member(target.id)
     is_recent = row is not None and row.since is not None and view.now - row.since < MAX_OPERATOR_LAG_SECONDS
     return [FailureEvidence("the etcd operator", False, description, may_lag=is_recent)]
 
@@ -235,6 +200,18 @@ def _collect_node_evidence(facts: PlatformFacts, name: str) -> list[FailureEvide
     if not pod.containers or pod.ready < pod.containers:
         return [FailureEvidence("the kubelet", True, f"its pod is {count} ready")]
     return [FailureEvidence("the kubelet", False, f"its pod is {count} ready on a node that is Ready")]
+
+
+def find_foreign_hostname(view: ClusterView, row: MemberHealth) -> str:
+    """Return the name of the host at the member's address if that may be another machine, or else ""."""
+    facts = row.host.facts.value if row.host else None
+    return find_unexpected_hostname(assess_cluster_health(view), row, facts.hostname if facts else "")
+
+
+def is_own_host_responding(view: ClusterView, row: MemberHealth) -> bool:
+    if row.host is None or find_foreign_hostname(view, row):
+        return False
+    return row.host.link.get_if_fresh(view.now, READING_MAX_AGE_SECONDS) is not None
 
 
 def describe_evidence(observations: Sequence[FailureEvidence]) -> str:
