@@ -225,6 +225,22 @@ def test_confirmation_that_is_typed_days_later_is_asked_again(simulate):
 
 
 @ci
+def test_advice_on_a_restore_that_awaits_its_undo_beside_quorum_also_offers_to_give_it_up(simulate):
+    cluster, etcdtui = simulate(take_backup, **OPTIONS)
+    plan = etcdtui.plan_restore(host=NODE_1)
+    etcdtui.run(plan, User().leave_at(f"stop etcd {NODE_2}", StepState.DONE))
+    etcdtui.plan(UndoRequest(plan.id, abandon=True))
+    step = list_steps(etcdtui)[0]
+    assert len(cluster.voting_hosts) >= 2
+    assert (step.kind, step.command) == (NextStepKind.RESUME, ":resume") and "for good" in step.message
+    (run,) = etcdtui.operations.list_interrupted_runs()
+    assert run.can_undo
+    etcdtui.operations.abandon(run, "The present data stays.")
+    assert not cluster.lock_holders
+    assert not {NextStepKind.UNDO, NextStepKind.RESUME} & {step.kind for step in list_steps(etcdtui)}
+
+
+@ci
 def test_restore_that_was_abandoned_for_its_undo_can_only_be_undone_by_a_colleague(simulate):
     cluster, first = simulate(take_backup, **OPTIONS)
     plan = first.plan_restore()

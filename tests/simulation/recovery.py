@@ -244,6 +244,10 @@ def _treat_cluster(world):
     return False
 
 
+def _is_undo_offered(world):
+    return any(run.should_undo for run in world.etcdtui.operations.list_interrupted_runs())
+
+
 def _give_up_undo(world):
     """As its refusal says, abandon a restore that has kept its lock for the undo."""
     operations = world.etcdtui.operations
@@ -338,7 +342,7 @@ def take_step(world, step):
     world.read(repr(step))
     if step.kind in _REQUESTS:
         return try_request(world, _REQUESTS[step.kind](step))
-    if step.kind is NextStepKind.UNDO:
+    if step.kind is NextStepKind.UNDO or (step.kind is NextStepKind.RESUME and _is_undo_offered(world)):
         return _try_undo(world)
     if step.kind is NextStepKind.WAIT:
         world.cluster.advance(min(step.wait_seconds or 0.0, QUIET_SECONDS))

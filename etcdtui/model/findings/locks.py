@@ -10,6 +10,7 @@ from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth
+from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.lock import (
     LOCK_INACTIVE_SECONDS,
     LOCK_OVERDUE_SECONDS,
@@ -114,8 +115,14 @@ def make_run_step(run: SharedRun) -> NextStep:
     resume = view.hints.format_write_key(WriteKey.RESUME, view.read_only)
     advice, key = _advise_on_lock(lock, view.read_only, view.hints), WriteKey.RESUME
     caution = "It has changed nothing." if run.has_changed_nothing and not run.caution else run.caution
+    has_quorum = assess_cluster_health(view).quorum.has_majority
     if run.should_close:
         state, advice = "is still open, but every member is healthy", f"Close it ({resume})."
+    elif lock.is_abandoned and lock.recovery_key is WriteKey.UNDO_RESTORE and has_quorum:
+        # Only the hosts' files show whether an undo is still safe, so name the dialog that has both ways out.
+        state, key = f"was abandoned{position}, and etcd has quorum", WriteKey.ABANDON
+        dialog = view.hints.format_write_key(key, view.read_only)
+        advice = f"Undo it, or abandon it for good if that is refused ({dialog})."
     elif lock.is_abandoned and lock.recovery_key is not None:
         state, key = f"was abandoned{position}", lock.recovery_key
     elif lock.is_abandoned:
