@@ -183,10 +183,11 @@ def list_backup_directories(options: argparse.Namespace) -> SearchDirectories:
 def make_cluster(config: ClusterConfig) -> Cluster:
     """Create the cluster without starting to monitor it.
 
-    It uses the local journal to recognise locks that were left behind by finished runs.
+    It uses the local journal to recognise the locks and nodes that earlier runs have left behind.
     """
     from etcdtui.config.user import get_state_directory
     from etcdtui.monitoring import Cluster
+    from etcdtui.procedures.replace.exchange_reader import AbandonedExchangeReader
 
     state = get_state_directory()
     derived_progress: dict[object, RunProgress] = {}
@@ -204,7 +205,8 @@ def make_cluster(config: ClusterConfig) -> Cluster:
                 journal.claim(run)
         return leftover_locks.explain_lock(journal, add_recorded_changes(cluster, lock, derived_progress))
 
-    cluster = Cluster(config, state, explain_lock=explain_lock)
+    exchanges = AbandonedExchangeReader(state / "journal", config)
+    cluster = Cluster(config, state, explain_lock=explain_lock, read_abandoned_exchanges=exchanges.read)
     return cluster
 
 

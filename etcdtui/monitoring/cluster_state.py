@@ -9,7 +9,7 @@ import logging
 import threading
 import time
 from collections import deque
-from collections.abc import Callable, Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from typing import TYPE_CHECKING
 
@@ -17,6 +17,7 @@ from etcdtui.guidance.current_hints import get_hint_style
 from etcdtui.model.backups.copy_readings import CopyReading
 from etcdtui.model.backups.locations import BackupCopy, Location, LocationView
 from etcdtui.model.cluster.api_route import ApiRoute
+from etcdtui.model.cluster.control_plane_size import AbandonedExchange, apply_abandoned_exchanges
 from etcdtui.model.cluster.invariants.api_caches import CacheSurvey
 from etcdtui.model.cluster.invariants.observations import NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
@@ -100,6 +101,8 @@ class ClusterState:
     def __init__(self, settings: ClusterSettings, clock: Callable[[], float] = time.time) -> None:
         self.clock = clock
         self.list_login_statuses: Callable[[], list[LoginStatus]] = list
+        self.read_abandoned_exchanges: Callable[[], Sequence[AbandonedExchange]] = tuple
+        self._abandoned_exchanges: Sequence[AbandonedExchange] = ()
         self._settings = settings
         self._own_name = ""
         self._lock = threading.Lock()
@@ -143,7 +146,7 @@ class ClusterState:
         logins = [login for status in statuses if (login := status.pending_login)]
         with self._lock:
             names = {host.former_name or host.name: host.name for host in self._hosts.values()}
-            self._shared_view = ClusterView(
+            view = ClusterView(
                 name=self._own_name or self._settings.name,
                 former_name=self._settings.name if self._own_name else "",
                 now=self.clock(),
@@ -175,6 +178,7 @@ class ClusterState:
                 history=self._history,
                 prometheus=self._prometheus,
             )
+            self._shared_view = apply_abandoned_exchanges(view, self._abandoned_exchanges)
             return self._shared_view
 
     def _is_api_configured(self) -> bool:
@@ -379,6 +383,7 @@ class ClusterState:
 
     def set_api_facts(self, facts: PlatformFacts) -> None:
         log.info("the API is responding", extra={"about": "api"})
+        self._abandoned_exchanges = self.read_abandoned_exchanges()  # they explain the newest of these nodes
         with self._lock:
             last = self._api.value
             is_unchanged = facts == last and last is not None and _list_faults(facts) == _list_faults(last)

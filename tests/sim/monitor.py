@@ -47,6 +47,7 @@ from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.openshift.node_lists import MIN_NODES_TO_SELECT
 from etcdtui.procedures.engine.locking.leftover_locks import explain_lock
 from etcdtui.procedures.journal.writer import Journal
+from etcdtui.procedures.replace.exchange_reader import AbandonedExchangeReader
 from etcdtui.procedures.takeover.recorded_changes import add_recorded_changes
 from etcdtui.remote.host_api_client import HostApiClient
 from tests.sim import observations
@@ -79,6 +80,9 @@ class Monitor:
             self.name, self.read_only, self._has_api, locations.max_age, config.host_api
         )
         self._state = ClusterState(settings, self.now)
+        exchanges = AbandonedExchangeReader(locations.directory.parent / "journal", config)
+        # The record of a running replacement is too slow to read at every poll, and would end that list.
+        self._state.read_abandoned_exchanges = lambda: () if self._is_replacing() else exchanges.read()
         login = Login(self._make_login_client) if self._has_api else None
         self._identity = ClusterIdentity(
             self._state, partial(self._read_stored_identity, cluster), on_misled=self._restart_discovery
@@ -101,6 +105,10 @@ class Monitor:
         else:
             self._discovery = Discovery(cluster, self._state, self.configure_host, locations.directory.parent)
             self._discovery.start(first_hosts)
+
+    def _is_replacing(self):
+        locks = (host.lock for host in self._cluster.hosts.values() if host.is_on)
+        return any(lock and lock.run.startswith("replace-") for lock in locks)
 
     def _start_from_saved_inventory(self):
         cluster = self._cluster

@@ -8,7 +8,7 @@ The size that an unfinished replacement aims at is a minimum, too.
 from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME, USUAL_NODE_COUNT, ClusterNode, join_nodes
@@ -31,6 +31,26 @@ class ControlPlaneSize:
         """Return the size for a plan about this member. Another's exchange does not take its place."""
         other = self.superseded
         return self.intended + bool(other and other.row and other.row.member.id != member_id)
+
+
+@dataclass(frozen=True, slots=True)
+class AbandonedExchange:
+    """An exchange in this machine's journal, and the size that it aimed at."""
+
+    started_at: float
+    ended_at: float
+    voters: int
+
+
+def apply_abandoned_exchanges(view: ClusterView, exchanges: Sequence[AbandonedExchange]) -> ClusterView:
+    """Keep the node that such an exchange has added from counting as growth of the control plane."""
+    newest = max(join_nodes(view), key=lambda node: node.created_at, default=None) if exchanges else None
+    if newest is None or not _is_new(view, newest):
+        return view
+    for exchange in exchanges:
+        if exchange.started_at <= newest.created_at <= exchange.ended_at:
+            return replace(view, planned_voters=exchange.voters)
+    return view
 
 
 @cache_per_view

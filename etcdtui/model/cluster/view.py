@@ -180,7 +180,7 @@ class ClusterView:
     prometheus: PrometheusData = field(default_factory=PrometheusData, hash=False, repr=False)
     log_review: LogReview | None = None  # only where the whole logs were read
     origin: Origin | None = None  # None for a live cluster
-    planned_voters: int = 0  # only for a plan that takes up an abandoned replacement
+    planned_voters: int = 0  # the size that an abandoned run in this machine's journal aimed at
     api_route: ApiRoute = field(default_factory=ApiRoute)
     former_name: str = ""  # derived from --ssh, once the cluster has its own name
 

@@ -10,27 +10,22 @@ from dataclasses import replace
 from itertools import takewhile
 
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS
+from etcdtui.model.cluster.control_plane_size import AbandonedExchange
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.registry import read_decision
 from etcdtui.procedures.replace.decision import Replacement
 
 
-def apply_abandoned_exchange(view: ClusterView, runs: Sequence[RunRecord]) -> ClusterView:
-    """Keep the node that such an exchange has added from counting as growth of the control plane."""
-    newest_created_at = max((node.created_at for node in assess_cluster(view).nodes), default=0.0)
-    if view.now - newest_created_at >= NEW_OBJECT_SECONDS:
-        return view
+def list_abandoned_exchanges(runs: Sequence[RunRecord]) -> list[AbandonedExchange]:
+    """List those that no other replacement has followed, unless that was abandoned too."""
+    exchanges = []
     for run in takewhile(lambda run: run.abandon_reason, runs):
-        decision = (
-            read_decision(run, Replacement)
-            if run.started_at <= newest_created_at <= run.entries[-1].at
-            else None
-        )
+        decision = read_decision(run, Replacement)
         if decision and decision.members[0].is_exchange:
-            return replace(view, planned_voters=decision.members[0].platform.lasting_size)
-    return view
+            size = decision.members[0].platform.lasting_size
+            exchanges.append(AbandonedExchange(run.started_at, run.entries[-1].at, size))
+    return exchanges
 
 
 def reopen_abandoned_place(

@@ -65,7 +65,7 @@ def _summarize_backup(view: ClusterView, replacement: Replacement) -> str:
 def describe_possible_successor(view: ClusterView, node: ClusterNode, decision: ReplaceDecision) -> str:
     """Only the user knows whether a voter that has just joined is an addition, or this node's successor."""
     newer, size = find_newer_voter(view, node), decision.platform.size
-    is_one_too_many = size % 2 == 0 or size == decide_size(view).minimum + 1
+    is_one_too_many = size % 2 == 0 or size - 1 in (decide_size(view).minimum, view.planned_voters)
     if newer is None or not is_one_too_many or not _could_retire(view, decision):
         return ""
     return (

@@ -16,6 +16,7 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import list_risks
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.access_method import AccessMethod
+from etcdtui.model.cluster.control_plane_size import apply_abandoned_exchanges
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.operators.open_items import find_restore_pods
 from etcdtui.model.cluster.unread_sources import select_late
@@ -36,7 +37,7 @@ from etcdtui.procedures.obstacle_checks import (
     probe_members,
 )
 from etcdtui.procedures.planning import PlanContext
-from etcdtui.procedures.replace.abandoned_runs import apply_abandoned_exchange, reopen_abandoned_place
+from etcdtui.procedures.replace.abandoned_runs import list_abandoned_exchanges, reopen_abandoned_place
 from etcdtui.procedures.replace.bare_metal.secret_steps import supply_secrets
 from etcdtui.procedures.replace.bare_metal.server import ServerChoice, ServerRequired
 from etcdtui.procedures.replace.checks import make_risk_intent
@@ -101,12 +102,15 @@ class ReplaceRequest:
                     code=Refusal.BUSY,
                 )
         request, context = self, add_probes(_wait_for_late_api(context))
+        # The view's size may be a poll behind the journal, and a retirement gives that size up.
+        context = replace(context, view=replace(context.view, planned_voters=0))
         if not self.retire:
             runs = [run for run in context.list_runs() if run.kind == KIND]
             if self.member_id is None and self.node:
                 reopened_view, node = reopen_abandoned_place(context.view, runs, self.node)
                 request, context = replace(self, node=node), replace(context, view=reopened_view)
-            context = replace(context, view=apply_abandoned_exchange(context.view, runs))
+            exchanges = list_abandoned_exchanges(runs)
+            context = replace(context, view=apply_abandoned_exchanges(context.view, exchanges))
         view = context.view
         procedure = _plan_replacement(request, context, context.make_run_id(KIND))
         return add_debug_pod_steps(procedure, view, list_reachable_hosts(view))

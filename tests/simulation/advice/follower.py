@@ -13,8 +13,9 @@ from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.openshift.csrs import AUTO_APPROVAL_SECONDS
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.restore.advice import advise_on_survey
-from etcdtui.procedures.states import Ending
+from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_3
 from tests.sim.etcd import EtcdError
 from tests.sim.faults import SETTLE_SECONDS
@@ -31,6 +32,7 @@ from tests.simulation.proposals import press_enter
 from tests.simulation.referee import Referee
 from tests.simulation.starts import RELEASES, back_up, write_keys
 from tests.simulation.trial import describe_crash
+from tests.support.procedures.replacements import make_user
 
 POLL_SECONDS, MAX_POLL_SECONDS = 45.0, 180.0
 EFFECT_SECONDS = 400.0  # for a manual step to show: the kubelet's longest back-off, and a start
@@ -63,8 +65,9 @@ def follow_advice(trials, name, seed=0):
     state, seed, timeline = STATES[name], compute_seed(name) + seed, []
     release = state.release or RELEASES[seed % 2]
     history = back_up if state.has_backup else write_keys
+    growth = {"size": state.size, "installed_size": 3} if state.size > 3 else {}
     try:
-        with trials.copy_world(history, seed, release=release, machines=state.machines) as world:
+        with trials.copy_world(history, seed, release=release, machines=state.machines, **growth) as world:
             timeline = world.timeline
             is_watching = seed % 5 < 2
             _arrange(world, state, is_watching=is_watching)
@@ -86,8 +89,10 @@ def _arrange(world, state, *, is_watching):
     started = "before" if is_watching else "after"
     world.log(f"OpenShift {cluster.release.openshift_version}; etcdtui is started {started} the fault")
     cluster.observers.clear()
-    if is_watching:
+    if is_watching or state.abandons_exchange:
         world.start_etcdtui()
+    if state.abandons_exchange:
+        _abandon_exchange(world.etcdtui)
     state.arrange(cluster)
     cluster.advance(SETTLE_SECONDS)
     world.referee = Referee(world)
@@ -95,6 +100,12 @@ def _arrange(world, state, *, is_watching):
     if not is_watching:
         world.start_etcdtui()
     world.etcdtui.wait(20)
+
+
+def _abandon_exchange(etcdtui):
+    plan = etcdtui.plan(ReplaceRequest(OLD_MEMBER_ID, exchange=True))
+    etcdtui.run(plan, make_user().leave_at("settle", StepState.DONE))
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "It is continued by hand.")
 
 
 def _describe(step):
@@ -259,6 +270,7 @@ class Follower:
             run = self._world.plan(self._make_request(step))
         except EtcdTuiError as error:
             raise Violation(Failure.REFUSED, _describe(step), str(error)) from error
+        judge.check_planned_size(self._view, run)
         finished = Attendant(self._world, run, on_delay=self._help_run).attend()
         if finished.ending is not Ending.DONE:
             raise Violation(Failure.STUCK, _describe(step), finished.message)

@@ -8,6 +8,7 @@ from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.lab.hosts.fleet import PowerState
 from etcdtui.lab.object_store import BARE_METAL_HOSTS, MACHINES
 from etcdtui.model.advice.node_maintenance import check_take_down
+from etcdtui.model.cluster.control_plane_size import decide_size
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.openshift.json_values import text_at
 from tests.sim.files import DATA
@@ -22,6 +23,7 @@ class Failure(StrEnum):
     NO_STEP = "no-step"  # although the cluster is not healthy
     CIRCLE = "circle"
     REFUSED = "refused"
+    OTHER_SIZE = "other-size"  # the advice and the plan aim at different numbers of voters
     STUCK = "stuck"  # a command was accepted, but does not finish
     NO_PROGRESS = "no-progress"  # a command finishes, and its problem is still there
     HIDDEN_REPAIR = "hidden-repair"  # fix is refused because of another fault, which has no repair
@@ -124,6 +126,13 @@ def check_replacement(cluster, step):
         is_successor = bool(cluster.machines.find_machine(host))  # a cloud cannot give it one later
     if can_vote_again(cluster, member) if member else is_successor:
         raise Violation(Failure.TOO_HARSH, f"replace for {step.problem}")
+
+
+def check_planned_size(view, run):
+    """``view`` is the one that the advice came from. A retirement is the user's own choice of a size."""
+    planned, advised = run.procedure.planned_voters, decide_size(view).intended
+    if planned and planned != advised and not run.request.retire:
+        raise Violation(Failure.OTHER_SIZE, f"{advised} voters advised, {planned} planned")
 
 
 def check_restore(cluster):

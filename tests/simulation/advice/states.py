@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from itertools import combinations, combinations_with_replacement
 
+from etcdtui.lab.hosts.fleet import PowerState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import MEMBER_FAULTS, SURROUNDING_FAULTS, keep_restarting
 from tests.simulation.advice import documented, half_done, incidents
@@ -29,6 +30,8 @@ class State:
     plans_at_once: bool = False  # the user asks for the plan, even if the advice is to wait
     has_backup: bool = True
     follows_refusals: bool = False  # the user tries commands first, and does what their refusals say
+    size: int = 3  # it was installed with three nodes
+    abandons_exchange: bool = False  # before ``arrange``, with etcdtui, once the successor votes
 
 
 def _exceed_quota(cluster, host):
@@ -108,6 +111,27 @@ def _generate_replacement_states():
                 name, arrange = f"{platform}/{procedure}/{point}", partial(documented.take_steps, steps)
                 yield f"abandoned/{name}", State(arrange, machines=platform)
                 yield f"planned/{name}", State(arrange, machines=platform, plans_at_once=True)
+
+
+def _lose_successor(cluster):
+    successor = cluster.state.voters[-1]
+    cluster.etcd.quorum.remove_member(successor.id)
+    cluster.hosts[successor.name].power_off(PowerState.DESTROYED)
+
+
+def _generate_own_exchange_states():
+    """Only etcdtui's journal tells the successor in a cluster of four from a fifth node."""
+    sequels = {
+        "untouched": lambda cluster: None,
+        "successor-removed": _lose_successor,
+        "old-member-removed": partial(
+            documented.take_steps, [documented.lose_host, documented.remove_old_member]
+        ),
+        "old-machine-deleted": documented.delete_old_machine,
+    }
+    for size in (3, 4):
+        for name, arrange in sequels.items():
+            yield f"own-exchange/{size}/{name}", State(arrange, size=size, abandons_exchange=True)
 
 
 def _generate_restore_states():
@@ -190,3 +214,4 @@ STATES = dict(
     )
 )
 STATES |= dict(_generate_refused_states(STATES))
+STATES |= dict(_generate_own_exchange_states())

@@ -10,6 +10,7 @@ from etcdtui.model.advice.node_maintenance import MaintenanceVerdict
 from etcdtui.model.assessment.assessment import Assessment
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.problems import ordering
+from etcdtui.procedures.replace.exchange_reader import AbandonedExchangeReader
 from tests.sim.cluster import NODE_2, NODE_3
 from tests.simulation.advice import judge
 from tests.simulation.advice.command_line import main
@@ -24,6 +25,7 @@ CI_STATES = (
     "two/stopped,slow",
     "planned/set/host-kept/redeployed",
     "abandoned/etcd-restore/restored",
+    "own-exchange/4/successor-removed",
     "refused/two/corrupt,kubelet",
     "refused/two/wrong-name,kubelet",
     "refused/same/disk-almost-full,port",
@@ -106,3 +108,9 @@ def test_running_host_without_ssh_is_checked_and_not_brought_back(trials):
     result = follow_advice(trials, "abandoned/quorum-restore/server-3-approved", seed=1)
     advice = next(line for line in result.timeline if "advice:" in line)
     assert "masternode4: Check the kubelet" in advice and "Bring back" not in advice
+
+
+@pytest.mark.tier("all")
+def test_advice_without_the_journal_disagrees_with_the_plan_after_an_abandoned_exchange(trials, monkeypatch):
+    monkeypatch.setattr(AbandonedExchangeReader, "read", lambda reader: ())
+    assert follow_advice(trials, "own-exchange/4/old-member-removed").signature.startswith(Failure.OTHER_SIZE)

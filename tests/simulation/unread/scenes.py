@@ -65,7 +65,8 @@ def _arrange_and_settle(arrange, world):
 
 def _generate_advice_scenes():
     for name, state in STATES.items():
-        if not (state.plans_at_once or state.follows_refusals):  # those repeat other states
+        # Those repeat other states, or need etcdtui to arrange them.
+        if not (state.plans_at_once or state.follows_refusals or state.abandons_exchange):
             options = {"release": state.release, "machines": state.machines, "has_backup": state.has_backup}
             yield name, _make_scene(partial(_arrange_and_settle, state.arrange), **options)
 
