@@ -39,6 +39,7 @@ _READ_ONLY_SCRIPTS = (
     "probe/audit",
     "probe/load",
     "probe/slow_log",
+    "records/read",
     "repair/disk_usage",
     "repair/host_state",
     "replace/etcd_state",

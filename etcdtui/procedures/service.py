@@ -19,6 +19,7 @@ from etcdtui.procedures.restore.service import RestoreOperations
 if TYPE_CHECKING:
     from etcdtui.model.cluster.storage.key_hashes import HashComparison
     from etcdtui.procedures.engine.events import Event, StepChanged
+    from etcdtui.procedures.engine.finished_runs import FinishedRun
     from etcdtui.procedures.engine.handle import RunHandle
     from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.engine.session import Intervals
@@ -27,6 +28,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.replace.guard_reminder import GuardReminder
+    from etcdtui.procedures.reports.history.entry import HistoryEntry
     from etcdtui.procedures.reports.incident import Incident
 
 CLOSE_TIMEOUT = 5.0  # seconds to delete debug pods on exit; the next start deletes the rest
@@ -43,6 +45,7 @@ class Operations(RestoreOperations):
         self._state = state_directory
         self._planned_cluster_ids: dict[str, str] = {}  # by the ID of a run that may be resumed
         self._handles: list[RunHandle] = []
+        self._finished_runs: dict[str, FinishedRun] = {}  # kept, because their hosts may fall silent
 
     def plan(self, request: PlanRequest, view: ClusterView | None = None) -> Procedure:
         """Make a plan for ``view`` (default: the current one). Raises NotAllowed."""
@@ -98,6 +101,15 @@ class Operations(RestoreOperations):
     def list_runs(self) -> Sequence[RunRecord]:
         """List all runs on this cluster, newest first. Raises JournalError."""
         return self._journal.list_runs(self._cluster.name)
+
+    def list_run_entries(self, *, asks_hosts: bool) -> tuple[HistoryEntry, ...]:
+        """List the recent runs for the history, with those of other machines. Raises JournalError."""
+        from etcdtui.procedures.engine.finished_runs import read_finished_runs
+        from etcdtui.procedures.reports.history.run_entries import list_run_entries
+
+        if asks_hosts:
+            self._finished_runs |= {run.id: run for run in read_finished_runs(self._cluster)}
+        return list_run_entries(self.list_runs(), self._finished_runs.values(), self._cluster.view().started)
 
     def save_incident(self, incident: Incident) -> Path:
         """Save an incident report as Markdown in the state directory, and return its path.

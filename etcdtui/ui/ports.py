@@ -29,6 +29,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.journal.reader import RunRecord
     from etcdtui.procedures.planning import PlanRequest
     from etcdtui.procedures.replace.guard_reminder import GuardReminder
+    from etcdtui.procedures.reports.history.entry import HistoryEntry
     from etcdtui.procedures.reports.incident import Incident
     from etcdtui.procedures.restore.options import RestoreOptions
     from etcdtui.procedures.restore.surveying.survey_data import SurveyProgressCallback
@@ -222,6 +223,9 @@ class ProcedurePort(Protocol[InterruptedT]):
 
     def list_runs(self) -> Sequence[RunRecord]:
         """Return the past runs on this cluster, newest first. Raises JournalError."""
+
+    def list_run_entries(self, *, asks_hosts: bool) -> tuple[HistoryEntry, ...]:
+        """Return the recent runs for the history, with those of other machines. Raises JournalError."""
 
     def save_incident(self, incident: Incident, /) -> Path:
         """Save an incident report that only its owner can read, and return the path. Raises EtcdTuiError."""

@@ -23,6 +23,7 @@ from etcdtui.ui.rendering.styled_text import Line, Role
 
 if TYPE_CHECKING:
     from etcdtui.model.problems.problem import NodeProblem
+    from etcdtui.procedures.reports.history.entry import HistoryEntry
     from etcdtui.procedures.reports.timeline import FindingEvent
 
 
@@ -46,7 +47,7 @@ class ScreenState:
     ``paused_seconds`` is None unless the screen is paused. ``marks`` are the members marked for replacement,
     with their current verdicts. ``is_connecting`` means that the first responses have not arrived, so there
     is no verdict and there are no findings yet. ``finding_events`` says when findings came and went.
-    ``past`` is what the logs and the journal record, once they have been read.
+    ``past`` and ``runs`` are what the logs and the records of runs say, once they have been read.
     """
 
     view: ClusterView
@@ -58,6 +59,7 @@ class ScreenState:
     is_connecting: bool = False
     finding_events: tuple[FindingEvent, ...] = ()
     past: LogReview | None = None
+    runs: tuple[HistoryEntry, ...] = ()
 
     @property
     def short_names(self) -> dict[str, str]:

@@ -11,6 +11,7 @@ from etcdtui.etcd.logs.entry_text import describe_entry
 from etcdtui.etcd.logs.graph_points import find_elections
 from etcdtui.etcd.logs.quotes import quote_log_text
 from etcdtui.etcd.logs.timeline import build_log_timeline
+from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.cluster.measurements.log_review import EpisodeKind, LoggedEvent, LoggedHarm, LogReview
 from etcdtui.model.logs import warning_codes
 from etcdtui.model.logs.digest import describe_explained_share
@@ -18,9 +19,10 @@ from etcdtui.model.logs.entries import LogEntry
 from etcdtui.model.logs.episodes import LogEpisode, group_periods
 from etcdtui.model.logs.formatting import format_took
 from etcdtui.model.logs.routine import MAX_PEER_SILENCE_SECONDS, Routine, RoutineEvent, RoutineKind
+from etcdtui.model.logs.summary import WarningCounter
 from etcdtui.text import format_count, format_duration, join_with_and
 
-FOLD_SECONDS = 600.0  # Events of one kind with a shorter pause between them may share a line.
+FOLD_SECONDS = 600.0  # Elections with a shorter pause between them may share a line.
 MAX_UNFOLDED_ELECTIONS = 3
 _PEER_ID_PATTERN = re.compile(r'"(?:remote-peer|remote-member|peer)-id": ?"([0-9a-f]{1,16})"')
 
@@ -30,14 +32,17 @@ def review_log(entries: Sequence[LogEntry], names_by_id: Mapping[str, str], gaps
     timeline = build_log_timeline(entries, names_by_id)
     routine = timeline.routine
     warnings = [entry for entry in entries if entry.kind.is_problem]
-    unexplained = [entry for entry in warnings if routine.find_explanation(entry) is None]
+    explained: list[LogEntry] = []
+    unexplained: list[LogEntry] = []
+    for entry in warnings:
+        (unexplained if routine.find_explanation(entry) is None else explained).append(entry)
     events = (
-        *_list_routine_work(routine),
+        *map(_convert_routine_work, routine.events),
         *_list_lost_peers(unexplained, names_by_id),
         *_list_elections(entries, routine, names_by_id),
         *_list_episodes(timeline.episodes, names_by_id),
     )
-    verdict = describe_explained_share(len(warnings) - len(unexplained), len(unexplained))
+    verdict = describe_explained_share(len(explained), len(unexplained))
     if not verdict and warnings:
         verdict = f"{format_count(len(warnings), 'warning')}, not from routine work."
     return LogReview(
@@ -47,28 +52,27 @@ def review_log(entries: Sequence[LogEntry], names_by_id: Mapping[str, str], gaps
         tuple(sorted(events, key=attrgetter("start"))),
         verdict or ("No warnings were seen." if entries else "No lines were read."),
         tuple(gaps),
+        warnings=(
+            *_count_warnings(unexplained, is_routine=False),
+            *_count_warnings(explained, is_routine=True),
+        ),
     )
 
 
-def _list_routine_work(routine: Routine) -> Iterator[LoggedEvent]:
-    for kind in RoutineKind:
-        events = (event for event in routine.events if event.kind is kind)
-        for group in group_periods(events, attrgetter("start", "end"), FOLD_SECONDS):
-            yield LoggedEvent(group[0].start, group[-1].end, _describe_routine_work(group), is_routine=True)
+def _count_warnings(warnings: Iterable[LogEntry], *, is_routine: bool) -> Iterator[LoggedEvent]:
+    counter = WarningCounter()
+    counter.add(warnings)
+    for row in sorted(counter.list_rows(), key=lambda row: -row.count):
+        worst = f", up to {format_took(row.worst.took)}" if row.worst.took else ""
+        text = f"{row.host}: {quote_log_text(row.category.title)} ×{row.count:,}{worst}"
+        yield LoggedEvent(row.first_at, row.last_at, text, is_routine=is_routine)
 
 
-def _describe_routine_work(group: Sequence[RoutineEvent]) -> str:
-    first, hosts = group[0], sorted({event.host for event in group})
-    names = join_with_and(hosts)
-    if len(group) == 1:
-        return f"{names}: {first.describe()}"
-    count = f", {len(group)} times in all" if len(group) > len(hosts) else ""
-    if first.kind is RoutineKind.HANDOVER:
-        return f"{names} handed over the leadership{count}"
-    if first.kind is RoutineKind.DEFRAGMENTATION:
-        return f"{names} defragmented{count} (up to {format_took(max(event.seconds for event in group))})"
-    verb = "started" if all(event.start == event.entry.at for event in group) else "restarted"
-    return f"{names} {verb}{count} (within {format_duration(max(1.0, group[-1].end - first.start))})"
+def _convert_routine_work(event: RoutineEvent) -> LoggedEvent:
+    is_start = event.kind is RoutineKind.RESTART and event.start == event.entry.at
+    kind = Disruption.START if is_start else Disruption(event.kind)
+    text = f"{event.host}: {event.describe()}"
+    return LoggedEvent(event.start, event.end, text, is_routine=True, kind=kind, members=(event.host,))
 
 
 def _list_lost_peers(warnings: Iterable[LogEntry], names_by_id: Mapping[str, str]) -> Iterator[LoggedEvent]:
@@ -82,7 +86,13 @@ def _list_lost_peers(warnings: Iterable[LogEntry], names_by_id: Mapping[str, str
         lines.sort(key=attrgetter("at"))
         for group in group_periods(lines, attrgetter("at", "at"), MAX_PEER_SILENCE_SECONDS):
             witnesses = join_with_and(sorted({entry.host for entry in group}))
-            yield LoggedEvent(group[0].at, group[-1].at, f"{peer} became unreachable from {witnesses}")
+            yield LoggedEvent(
+                group[0].at,
+                group[-1].at,
+                f"{peer} became unreachable from {witnesses}",
+                kind=Disruption.MEMBER_AWAY,
+                members=(peer,),
+            )
 
 
 def _list_elections(
@@ -97,7 +107,8 @@ def _list_elections(
             text = f"{winner} elected leader"
             if len(group) > 1:
                 text = f"{len(group):,} elections in {format_duration(end - start)}, the last won by {winner}"
-            yield LoggedEvent(start, end, text, is_election=True)
+            kind = Disruption.ELECTION if len(group) == 1 else Disruption.OTHER
+            yield LoggedEvent(start, end, text, is_election=True, kind=kind)
 
 
 def _list_episodes(episodes: Iterable[LogEpisode], names_by_id: Mapping[str, str]) -> Iterator[LoggedEvent]:
@@ -111,7 +122,10 @@ def _list_episodes(episodes: Iterable[LogEpisode], names_by_id: Mapping[str, str
             text += f": {quote_log_text(line.logged_message)}"
             if error := line.fields.get("error"):
                 text += f" ({quote_log_text(str(error))})"
-        yield LoggedEvent(episode.start, episode.end, text, is_severe=episode.is_severe)
+        kind = Disruption.NO_SERVICE if episode.kind is EpisodeKind.NO_LEADER else Disruption.OTHER
+        yield LoggedEvent(
+            episode.start, episode.end, text, is_severe=episode.is_severe, kind=kind, members=(episode.host,)
+        )
 
 
 def _name_member(hex_id: str, names_by_id: Mapping[str, str]) -> str:

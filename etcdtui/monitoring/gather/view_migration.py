@@ -12,7 +12,7 @@ from typing import Any
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.backups.locations import BackupCopy
 from etcdtui.model.cluster.lock import Lock, RunProgress
-from etcdtui.model.cluster.measurements.log_review import LogReview
+from etcdtui.model.cluster.measurements.log_review import LoggedEvent, LogReview
 from etcdtui.model.cluster.platform import OperatorFacts
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection
@@ -102,6 +102,9 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(HostInspection, "disk_contents", None),
         Added(PlatformFacts, "searched_nodes", None),
         Added(EndpointView, "is_latency_paused", False),
+        Added(LoggedEvent, "kind", "other"),
+        Added(LoggedEvent, "members", []),
+        Added(LogReview, "warnings", []),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

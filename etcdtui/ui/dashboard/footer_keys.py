@@ -155,7 +155,10 @@ def _list_row_keys(state: ScreenState | None, selection: Selection, recommended_
             if binding.show
         ]
     if selection.pane == EVENTS:
-        return [KeyHint("enter", "⏎", "Logs", "Open the logs at this moment"), _make_hint("y", "Copy", 6)]
+        return [
+            KeyHint("enter", "⏎", "Open", "Show what this event holds, or the logs at its time"),
+            _make_hint("y", "Copy", 6),
+        ]
     if selection.pane == LATENCY:
         return [
             KeyHint("enter", "⏎", "Details", "Show all latencies of the selected member"),

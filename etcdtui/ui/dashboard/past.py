@@ -1,37 +1,49 @@
-"""Reads what happened before the dashboard was opened, from etcd's logs and the journal."""
+"""Reads what happened from etcd's logs and the records of runs."""
 
 from __future__ import annotations
 
+import math
 from dataclasses import replace
+from typing import TYPE_CHECKING
 
 from etcdtui.errors import EtcdTuiError
-from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS, LoggedEvent, LogReview
+from etcdtui.model.cluster.measurements.log_review import LogReview
+from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.wait_limits import SOURCES_TIMEOUT
 from etcdtui.monitoring.readiness import is_view_complete
 from etcdtui.ui.background import run_in_background
 from etcdtui.ui.base import BaseApp
 
+if TYPE_CHECKING:
+    from etcdtui.procedures.reports.history.entry import HistoryEntry
+
 MIN_READ_INTERVAL = 30.0  # seconds
+OPEN_RUN_INTERVAL = 10.0  # seconds between reads of the journal while a run is active
 
 
 class PastReader:
-    """Reads once, and again only on request, because the hosts may be overloaded already."""
+    """Reads the logs once, and again only on request, because the hosts may be overloaded already."""
 
     def __init__(self) -> None:
         self._review: LogReview | None = None
         self._is_due = True
         self._finished_at: float | None = None  # None until the current read ends
+        self._runs = _RunReader()
 
-    def poll(self, app: BaseApp, view: ClusterView) -> LogReview | None:
-        """Return what has been read, and start a read if one is due. Call it after the first verdict."""
+    def poll(self, app: BaseApp, view: ClusterView) -> tuple[LogReview | None, tuple[HistoryEntry, ...]]:
+        """Return the logs and the runs, and start the reads that are due. Call it after the first verdict."""
         if view.log_review is not None:
-            return view.log_review
+            return view.log_review, ()
         # The way to each host must be known first.
-        if self._is_due and (is_view_complete(view) or view.now - view.started > SOURCES_TIMEOUT):
-            self._is_due, self._finished_at = False, None
-            app.call_after_refresh(self._start, app)
-        return self._review
+        if is_view_complete(view) or view.now - view.started > SOURCES_TIMEOUT:
+            if self._is_due:
+                self._is_due, self._finished_at, self._runs.are_hosts_due = False, None, True
+                app.call_after_refresh(self._start, app)
+            if view.origin is None:
+                self._runs.poll(app, view)
+        review = self._review
+        return review and replace(review, gaps=review.gaps + self._runs.gaps), self._runs.entries
 
     def request_read(self, app: BaseApp) -> None:
         if self._finished_at is not None and app.clock() - self._finished_at >= MIN_READ_INTERVAL:
@@ -45,29 +57,50 @@ class PastReader:
         def report(error: EtcdTuiError) -> None:
             finish(LogReview(0.0, gaps=(str(error),)))
 
-        run_in_background(app, lambda: _read_past(app), finish, report, name="events")
+        run_in_background(app, lambda: _read_logs(app), finish, report, name="events")
 
 
-def _read_past(app: BaseApp) -> LogReview:
-    from etcdtui.monitoring.logs.overview import read_log_review
-    from etcdtui.procedures.states import Ending
+class _RunReader:
+    """Reads the journal while runs are active, and the hosts' records when a lock has gone."""
 
-    view = app.cluster.view()
-    review = replace(read_log_review(app.cluster.make_log_reader()), read_at=view.now)
-    try:
-        runs = app.procedures.list_runs()
-    except EtcdTuiError as error:
-        return replace(review, gaps=(*review.gaps, f"Earlier runs are not listed. {error}"))
-    run_events = (
-        LoggedEvent(
-            run.started_at,
-            run.started_at,
-            f"{run.title}: {run.ending or 'not finished'}",
-            is_routine=run.ending is not Ending.FAILED,
+    def __init__(self) -> None:
+        self.entries: tuple[HistoryEntry, ...] = ()
+        self.gaps: tuple[str, ...] = ()
+        self.are_hosts_due = True
+        self._locked_runs: set[str] = set()
+        self._activity: object = None  # when the last read began
+        self._finished_at: float | None = 0.0  # None during a read
+
+    def poll(self, app: BaseApp, view: ClusterView) -> None:
+        locked_runs = {lock.main.run for lock in list_known_locks(view)}
+        self.are_hosts_due |= bool(self._locked_runs - locked_runs)
+        self._locked_runs = locked_runs
+        if self._finished_at is None:
+            return
+        activity = (locked_runs, tuple(app.controller.start_events), app.controller.is_running)
+        is_active = app.controller.is_running or any(math.isinf(entry.end) for entry in self.entries)
+        is_outdated = is_active and app.clock() - self._finished_at >= OPEN_RUN_INTERVAL
+        if self.are_hosts_due or is_outdated or activity != self._activity:
+            app.call_after_refresh(self._start, app, asks_hosts=self.are_hosts_due)
+            self.are_hosts_due, self._activity, self._finished_at = False, activity, None
+
+    def _start(self, app: BaseApp, *, asks_hosts: bool) -> None:
+        def finish(entries: tuple[HistoryEntry, ...], gaps: tuple[str, ...] = ()) -> None:
+            self._finished_at = app.clock()
+            if (entries, gaps) != (self.entries, self.gaps):
+                self.entries, self.gaps = entries, gaps
+                app.update_state()
+
+        def report(error: EtcdTuiError) -> None:
+            finish((), (f"Runs are not listed. {error}",))
+
+        run_in_background(
+            app, lambda: app.procedures.list_run_entries(asks_hosts=asks_hosts), finish, report, name="runs"
         )
-        for run in runs
-        # Later runs and finished backups have their own events.
-        if view.now - RECENT_SECONDS <= run.started_at < view.started
-        and not (run.kind == "backup" and run.ending is Ending.DONE)
-    )
-    return replace(review, events=(*review.events, *run_events))
+
+
+def _read_logs(app: BaseApp) -> LogReview:
+    from etcdtui.monitoring.logs.overview import read_log_review
+
+    now = app.cluster.view().now
+    return replace(read_log_review(app.cluster.make_log_reader()), read_at=now)

@@ -20,6 +20,7 @@ from etcdtui.model.cluster.measurements.history import READ_STEP_SECONDS
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.storage.backup_inventory import find_all_pending_uploads
 from etcdtui.model.findings.finding import Finding, list_failed_members
+from etcdtui.procedures.reports.history.entry import Outcome
 from etcdtui.text import format_count
 from etcdtui.ui import keys
 from etcdtui.ui.base import BaseScreen
@@ -423,11 +424,17 @@ class DashboardScreen(BaseScreen, CachedWidget):
 
     def _describe_last_fault(self, pane_width: int) -> str:
         event = next(
-            (event for event in self.events_pane.events if event.ends_fault or event.is_past_fault), None
+            (
+                event
+                for event in self.events_pane.events
+                if event.is_fault and event.outcome is not Outcome.ONGOING
+            ),
+            None,
         )
         if self._state is None or event is None:
             return ""
-        text = to_plain_text(render_event(event, self._state.view.now).line)
+        # The end of the line may be cut off, and it must not look like a present fault.
+        text = f"Earlier: {to_plain_text(render_event(event, self._state.view.now).line)}"
         return fit_to_width(text, pane_width - SUBTITLE_MARGIN_COLUMNS).rstrip()
 
     def _list_overflow_keys(self) -> list[KeyHint]:
@@ -454,7 +461,9 @@ class DashboardScreen(BaseScreen, CachedWidget):
             empty_panes=_list_empty_panes(self._state) + (() if self.events_pane.items else (EVENTS,)),
             event_lines=self.events_pane.measure_height(stack_width - TEXT_MARGIN_COLUMNS),
             has_past_fault=any(
-                event.is_past_fault and self._state.view.now - event.at < FRESH_FAULT_SECONDS
+                event.is_fault
+                and event.outcome is Outcome.RECORDED
+                and self._state.view.now - event.start < FRESH_FAULT_SECONDS
                 for event in self.events_pane.events
             ),
             has_failed_member=bool(list_failed_members(self._state.health)),

@@ -40,6 +40,8 @@ from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.planning import PlanRequest
 from etcdtui.procedures.replace.guard_reminder import GuardReminder
 from etcdtui.procedures.reports import incident
+from etcdtui.procedures.reports.history.entry import HistoryEntry
+from etcdtui.procedures.reports.history.run_entries import list_run_entries
 from etcdtui.procedures.reports.incident import Incident
 from etcdtui.procedures.restore import plan, quorum_plan
 from etcdtui.procedures.restore.options import RestoreOptions, build_restore_options
@@ -648,6 +650,9 @@ class FakeProcedures:
         if isinstance(self.journal, EtcdTuiError):
             raise self.journal
         return self.journal
+
+    def list_run_entries(self, *, asks_hosts: bool) -> tuple[HistoryEntry, ...]:
+        return list_run_entries(self.list_runs(), (), NOW)
 
     def save_incident(self, incident_data: Incident) -> Path:
         if self.report_directory is None:

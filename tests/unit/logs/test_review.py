@@ -5,6 +5,7 @@ from __future__ import annotations
 from etcdtui.etcd.logs.parser import LogParser
 from etcdtui.etcd.logs.review import review_log
 from etcdtui.monitoring.logs.overview import read_log_review
+from etcdtui.procedures.reports.history.build import build_log_history
 from tests.support.logs.fake_reader import FakeLogReader
 from tests.support.logs.sample_lines import MEMBER_IDS, make_election, make_line
 
@@ -15,7 +16,7 @@ A, B, C = MEMBER_IDS[:3]
 def list_events(**lines: list[str]) -> list[tuple[float, str]]:
     entries = [entry for host in lines for entry in LogParser(host, START).parse(lines[host])]
     review = review_log(entries, {A: "a", B: "b", C: "c"}, ())
-    return [(event.start - START, event.text) for event in review.events]
+    return [(event.start - START, event.text) for event in reversed(build_log_history(review))]
 
 
 def make_leader_loss(own_id: str) -> list[str]:

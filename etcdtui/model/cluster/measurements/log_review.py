@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.model.cluster.disruption import Disruption
+
 RECENT_SECONDS = 6 * 3600.0  # how far back the events of a live cluster go
 
 
@@ -45,6 +47,8 @@ class LoggedEvent:
     is_routine: bool = False
     is_election: bool = False
     is_severe: bool = False
+    kind: Disruption = Disruption.OTHER
+    members: tuple[str, ...] = ()  # to whom it happened
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,3 +62,4 @@ class LogReview:
     verdict: str = ""  # a sentence about the warnings
     gaps: tuple[str, ...] = ()  # a sentence for each part that was not read
     read_at: float | None = None  # on a live cluster, whose logs go on
+    warnings: tuple[LoggedEvent, ...] = ()  # one for each category and member, the most frequent first

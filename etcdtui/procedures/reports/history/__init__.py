@@ -1,0 +1,1 @@
+"""What happened to a cluster, as one entry for each fault or piece of work. Start with ``build``."""

@@ -1,0 +1,149 @@
+"""Builds the history from the findings, the runs, the logs and the view."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Collection, Iterator, Sequence
+from dataclasses import replace
+
+from etcdtui.model.cluster.disruption import Disruption
+from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS, LoggedEvent, LogReview
+from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.unread_sources import list_known_locks
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.findings.finding import Severity
+from etcdtui.model.sources.unknown import get_seen
+from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
+from etcdtui.procedures.reports.history.expectations import (
+    EFFECTS_BY_RUN_KIND,
+    REBOOT_EFFECTS,
+    make_rollout,
+    mark_routine_work,
+)
+from etcdtui.procedures.reports.history.finding_entries import list_finding_entries
+from etcdtui.procedures.reports.history.grouping import SAME_EVENT_SECONDS, group_entries
+from etcdtui.procedures.reports.timeline import FindingEvent
+
+MAX_BACKUPS = 3
+MAX_LOGGED_EVENTS = 200  # of faults, and as many of routine work
+
+
+def build_cluster_history(
+    view: ClusterView,
+    changes: Sequence[FindingEvent] = (),
+    logs: LogReview | None = None,
+    runs: Sequence[HistoryEntry] = (),
+    visible_keys: Collection[str] = (),
+) -> tuple[HistoryEntry, ...]:
+    """Return one entry for each thing that happened, newest first."""
+    since = min((view.started or view.now) - RECENT_SECONDS, (logs and logs.start) or view.now)
+    recorded = [entry for entry in _list_platform_entries(view) if since <= entry.start <= view.now]
+    recorded += _list_logged_entries(view, logs.events if logs else ())
+    # Saved files do not say when a finding appeared.
+    watched = () if view.origin else list_finding_entries(changes, view.started, visible_keys)
+    work = [entry for entry in recorded if not entry.is_fault]
+    unrecorded = (entry for entry in watched if not any(_is_same_work(entry, other) for other in work))
+    return group_entries((*runs, *_list_open_runs(view, runs), *unrecorded, *recorded, *_list_backups(view)))
+
+
+def build_log_history(logs: LogReview) -> tuple[HistoryEntry, ...]:
+    """Return what the logs alone record, newest first."""
+    return group_entries(tuple(map(convert_logged_event, logs.events)))
+
+
+def convert_logged_event(event: LoggedEvent) -> HistoryEntry:
+    entry = HistoryEntry(event.start, event.end, event.text, kind=event.kind, nodes=event.members)
+    if event.is_routine:
+        return mark_routine_work(entry)
+    return replace(entry, severity=Severity.CRITICAL if event.is_severe else Severity.WARNING, key=event.text)
+
+
+def _is_same_work(watched: HistoryEntry, recorded: HistoryEntry) -> bool:
+    """A record has the more exact times."""
+    if (
+        watched.is_fault
+        or watched.kind is Disruption.OTHER
+        or (watched.kind, watched.nodes) != (recorded.kind, recorded.nodes)
+    ):
+        return False
+    is_within = recorded.start - SAME_EVENT_SECONDS <= watched.start <= recorded.end
+    return is_within and (recorded.key == watched.key or "" in (recorded.key, watched.key))
+
+
+def _list_logged_entries(view: ClusterView, events: Sequence[LoggedEvent]) -> Iterator[HistoryEntry]:
+    work = [event for event in events if event.is_routine][-MAX_LOGGED_EVENTS:]
+    faults = [event for event in events if not event.is_routine][-MAX_LOGGED_EVENTS:]
+    yield from map(convert_logged_event, (*work, *faults))
+    elections = [event for event in faults if event.is_election]
+    for seen in view.history.events if view.log_review is None else ():
+        if seen.is_election and not any(x.start <= seen.at <= x.end + SAME_EVENT_SECONDS for x in elections):
+            text = f"{seen.subject} elected leader"
+            yield HistoryEntry(seen.at, seen.at, text, kind=Disruption.LEADER_CHANGE, key=text)
+
+
+def _list_platform_entries(view: ClusterView) -> Iterator[HistoryEntry]:
+    """Yield what etcd does not log: reboots, rollouts, and who has killed it."""
+    for host in view.hosts:
+        if host.facts.value and host.facts.value.booted_at:
+            at, name = round(host.facts.value.booted_at), host.node or host.name
+            yield HistoryEntry(
+                at,
+                at,
+                f"{name} booted",
+                kind=Disruption.BOOT,
+                nodes=(name,),
+                rank=Rank.REBOOT,
+                expects=REBOOT_EFFECTS,
+            )
+    for node in get_seen(view.last_platform.nodes, ()):
+        if not node.ready:
+            yield HistoryEntry(
+                node.ready_changed_at,
+                node.ready_changed_at,
+                f"Node {node.name} became NotReady",
+                Severity.WARNING,
+                kind=Disruption.HOST_AWAY,
+                nodes=(node.name,),
+            )
+    for operator in view.platform.seen_operators:
+        if operator.name in get_seen(view.platform.progressing_operators, ()) and operator.progressing_since:
+            yield make_rollout(operator.name, operator.progressing_since, math.inf, Outcome.ONGOING)
+    for inspection in filter(None, (probe.own_host for probe in view.probes.values())):
+        for run in inspection.containers:
+            if run.finished and (run.failed_probe or run.reason == "OOMKilled"):
+                cause = f"its {run.failed_probe} probe failed" if run.failed_probe else "out of memory"
+                text = f"etcd on {inspection.name} was killed: {cause}"
+                yield HistoryEntry(run.finished, run.finished, text, Severity.CRITICAL, key=text)
+
+
+def _list_open_runs(view: ClusterView, known: Sequence[HistoryEntry]) -> Iterator[HistoryEntry]:
+    """Until a colleague's run has finished, only its lock tells of it."""
+    listed = {"", *(entry.key for entry in known)}
+    for lock in sorted(
+        (lock.main for lock in list_known_locks(view)), key=lambda lock: lock.seconds_since_refresh
+    ):
+        if lock.run in listed or view.has_run_ended(lock):
+            continue
+        listed.add(lock.run)
+        start, nodes = round(view.now - lock.age), lock.progress.changed_nodes or ()
+        entry = HistoryEntry(
+            start, start, f"{lock.title}, by {lock.owner}", nodes=nodes, key=lock.run, rank=Rank.RUN
+        )
+        if lock.is_interrupted:
+            yield replace(entry, text=f"{entry.text}: interrupted", severity=Severity.WARNING)
+            continue
+        if nodes and (lock.is_restore or lock.is_replacement):
+            expects = EFFECTS_BY_RUN_KIND["restore" if lock.is_restore else "replace"]
+            entry = replace(entry, expects=expects, active_periods=((start, math.inf),))
+        yield replace(entry, end=math.inf, outcome=Outcome.ONGOING)
+
+
+def _list_backups(view: ClusterView) -> Iterator[HistoryEntry]:
+    for backup in view.known_backups[:MAX_BACKUPS]:
+        is_usable = backup.is_complete and not is_from_other_cluster(view, backup)
+        if not is_usable or backup.taken_at is None or backup.age(view.now) is None:
+            continue
+        if backup.is_verified:
+            yield HistoryEntry(backup.taken_at, backup.taken_at, "Backup taken and verified", Severity.GOOD)
+        else:
+            yield HistoryEntry(backup.taken_at, backup.taken_at, "Backup taken, not verified", None)

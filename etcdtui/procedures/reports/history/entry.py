@@ -1,0 +1,80 @@
+"""One line of the history."""
+
+from __future__ import annotations
+
+import math
+from dataclasses import dataclass
+from enum import Enum, IntEnum, auto
+
+from etcdtui.model.cluster.disruption import Disruption
+from etcdtui.model.findings.finding import URGENT_SEVERITIES, Severity
+from etcdtui.text import format_duration
+
+
+class Outcome(Enum):
+    RECORDED = auto()  # a record tells of it, but not whether it is over
+    ONGOING = auto()
+    ENDED = auto()  # seen to be over
+    UNKNOWN = auto()  # no longer reported, which may only mean that its source fell silent
+
+
+class Rank(IntEnum):
+    """An entry can hold only those of a later rank."""
+
+    RUN = auto()
+    OUTAGE = auto()
+    ROLLOUT = auto()
+    REBOOT = auto()
+    DIAGNOSED_FAILURE = auto()
+    ROUTINE = auto()
+    FAILURE = auto()
+    DETAIL = auto()
+
+
+@dataclass(frozen=True, slots=True)
+class HistoryEntry:
+    """Times are in epoch seconds, and ``end`` is infinite while it lasts. ``text`` is not sanitized."""
+
+    start: float
+    end: float
+    text: str
+    severity: Severity | None = Severity.ADVICE  # None for a mere note
+    outcome: Outcome = Outcome.RECORDED
+    kind: Disruption = Disruption.OTHER
+    nodes: tuple[str, ...] = ()
+    key: str = ""  # shared by repeats
+    rank: Rank = Rank.DETAIL
+    expects: frozenset[Disruption] = frozenset()
+    active_periods: tuple[tuple[float, float], ...] | None = None  # if it had effects only at these times
+    is_start_known: bool = True
+    count: int = 1
+    details: tuple[HistoryEntry, ...] = ()  # its effects or repeats, newest first
+
+    @property
+    def is_fault(self) -> bool:
+        return self.severity in URGENT_SEVERITIES
+
+    def describe(self, now: float) -> str:
+        duration = self.describe_duration(now)
+        return f"{self.text} ({duration})" if duration else self.text
+
+    def describe_duration(self, now: float) -> str:
+        """Return a phrase such as "ongoing for 3 min", or "" if the text says all that is known."""
+        seconds = min(self.end, now) - self.start
+        if self.count > 1:
+            state = {Outcome.ONGOING: ", ongoing", Outcome.UNKNOWN: ", end not seen"}.get(self.outcome, "")
+            return f"{self.count:,} times within {format_upper_bound(seconds)}{state}"
+        if self.outcome is Outcome.RECORDED:
+            return ""
+        duration = format_duration(max(1.0, seconds))
+        if self.outcome is Outcome.UNKNOWN:
+            return f"no longer reported after {duration}"
+        if self.outcome is Outcome.ENDED:
+            duration = duration if self.is_start_known else f"at least {duration}"
+            return f"lasted {duration}" if self.is_fault else duration
+        return f"{duration} so far" if self.is_start_known else "ongoing, start not seen"
+
+
+def format_upper_bound(seconds: float) -> str:
+    unit = 60 if seconds > 60 else 1
+    return format_duration(max(1, math.ceil(seconds / unit) * unit))

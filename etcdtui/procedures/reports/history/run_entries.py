@@ -1,0 +1,119 @@
+"""Reads the runs for the history: this machine's from its journal, and the others from the hosts."""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import replace
+from itertools import pairwise
+
+from etcdtui.config.operator_process import OperatorProcess, get_current_process
+from etcdtui.errors import EtcdTuiError
+from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS
+from etcdtui.model.findings.finding import Severity
+from etcdtui.procedures.engine.cluster_changes import changes_cluster, list_changed_hosts
+from etcdtui.procedures.engine.finished_runs import FinishedRun
+from etcdtui.procedures.engine.history import build_history
+from etcdtui.procedures.engine.locking.shared_record import unpack_record
+from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
+from etcdtui.procedures.kinds import get_kind
+from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS, build_from_parameters, rebuild_procedure
+from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
+from etcdtui.procedures.reports.history.expectations import EFFECTS_BY_RUN_KIND
+from etcdtui.procedures.states import Ending
+from etcdtui.text import join_with_and
+
+MAX_ATTENDED_AGE_SECONDS = 7 * 86400.0  # a restore or a replacement matters for longer than other events
+
+
+def list_run_entries(
+    own: Iterable[RunRecord], finished: Iterable[FinishedRun], since: float
+) -> tuple[HistoryEntry, ...]:
+    """Return the runs that were recent at the time ``since``, and later ones. Their keys are their IDs."""
+    entries = {
+        run.id: _convert_own_run(run)
+        for run in own
+        if (_is_recent(run.kind, run.updated_at, since) or run.is_alive)
+        and not (run.kind == "backup" and run.ending is Ending.DONE)  # the backup itself is listed
+    }
+    for run in finished:
+        has_valid_times = 0 <= run.started_at <= run.finished_at < 2 * since
+        if run.id not in entries and has_valid_times and _is_recent(run.kind, run.finished_at, since):
+            entries[run.id] = _convert_finished_run(run)
+    return tuple(entries.values())
+
+
+def _is_recent(kind: str, at: float, now: float) -> bool:
+    return now - at <= (MAX_ATTENDED_AGE_SECONDS if get_kind(kind).attended else RECENT_SECONDS)
+
+
+def _convert_own_run(run: RunRecord) -> HistoryEntry:
+    # Abandoning a run or tidying up after it may come days later.
+    end = max((x.at for x in run.entries if x.kind == "finished" or x.step), default=run.started_at)
+    entry = HistoryEntry(run.started_at, end, run.title, key=run.id, rank=Rank.RUN)
+    if run.ending is Ending.DONE:
+        entry = replace(entry, text=f"{run.title}: done", severity=Severity.GOOD, outcome=Outcome.ENDED)
+    elif run.is_alive:
+        entry = replace(entry, end=math.inf, outcome=Outcome.ONGOING)
+    else:
+        ending = str(run.ending or "interrupted")
+        if run.abandon_reason:
+            ending = "taken over" if run.was_taken_over else "abandoned"
+        is_fault = run.ending in (None, Ending.FAILED) and not run.was_taken_over
+        entry = replace(entry, text=f"{run.title}: {ending}", severity=Severity.WARNING if is_fault else None)
+    if run.kind in EFFECTS_BY_RUN_KIND:
+        with suppress(EtcdTuiError, *DAMAGED_RECORD_ERRORS):  # it is listed, but explains nothing
+            entry = _add_changes(
+                entry, rebuild_procedure(run), run.entries, build_history(run.entries).host_identities
+            )
+    return _name_owner(entry, run.who)
+
+
+def _convert_finished_run(run: FinishedRun) -> HistoryEntry:
+    entry = HistoryEntry(
+        run.started_at,
+        run.finished_at,
+        f"{run.title}: done",
+        Severity.GOOD,
+        Outcome.ENDED,
+        key=run.id,
+        rank=Rank.RUN,
+    )
+    if record := unpack_record(run.record):
+        with suppress(EtcdTuiError, *DAMAGED_RECORD_ERRORS):
+            procedure = build_from_parameters(run.kind, run.id, "cluster", record.parameters)
+            entry = _add_changes(entry, procedure, record.entries, record.hosts)
+    return _name_owner(entry, run.who)
+
+
+def _add_changes(
+    entry: HistoryEntry,
+    procedure: Procedure,
+    journal: Sequence[JournalEntry],
+    hosts: Mapping[str, tuple[str, str]],
+) -> HistoryEntry:
+    """A run explains nothing before its first change, or while it is interrupted."""
+    if entry.outcome is Outcome.ENDED and procedure.replaced_nodes:
+        entry = replace(entry, text=f"{join_with_and(procedure.replaced_nodes)} replaced")
+    changing_keys = {step.key for step in procedure.steps if changes_cluster(procedure, step)}
+    changed_hosts = list_changed_hosts(procedure, build_history(journal))
+    start = next((line.at for line in journal if line.step in changing_keys), None)
+    if start is None or not changed_hosts:
+        return entry
+    periods = []
+    for previous, line in pairwise(journal):
+        if line.kind in ("resumed", "takeover") and line.at > start:
+            periods.append((start, previous.at))
+            start = line.at
+    return replace(
+        entry,
+        nodes=tuple(hosts.get(host, ("", ""))[0] or host for host in changed_hosts),
+        expects=EFFECTS_BY_RUN_KIND[procedure.kind],
+        active_periods=(*periods, (start, entry.end)),
+    )
+
+
+def _name_owner(entry: HistoryEntry, who: OperatorProcess) -> HistoryEntry:
+    return entry if str(who) == str(get_current_process()) else replace(entry, text=f"{entry.text}, by {who}")

@@ -1,0 +1,81 @@
+"""The history of whole incidents, as the owner of the runs and a colleague see it."""
+
+from unittest.mock import patch
+
+import pytest
+
+from etcdtui.config.operator_process import OperatorProcess
+from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.monitoring.diagnoses import diagnose_members
+from etcdtui.procedures.engine import finished_runs
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.reports.history.build import build_cluster_history
+from etcdtui.procedures.reports.history.entry import Outcome
+from etcdtui.procedures.reports.timeline import Timeline
+from etcdtui.procedures.states import StepState
+from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.faults import inject
+from tests.sim.program import Etcdtui
+from tests.sim.user import User
+
+pytestmark = pytest.mark.tier("ci")
+WATCH_INTERVAL = 15.0
+
+
+def watch(etcdtui):
+    """Record the findings from now on, as the dashboard does."""
+    timeline = Timeline()
+
+    def record():
+        while True:
+            assessment = assess_cluster(diagnose_members(etcdtui.monitor))
+            timeline.update(assessment.view, assessment.health, assessment.findings)
+            etcdtui.runtime.sleep(WATCH_INTERVAL)
+
+    etcdtui.runtime.start_thread("dashboard", record)
+    etcdtui.wait(60)
+    return timeline
+
+
+def read_history(etcdtui, timeline=None):
+    """Return the entries, oldest first."""
+    view, runs = etcdtui.wait(30), etcdtui.operations.list_run_entries(asks_hosts=True)
+    h = build_cluster_history(view, timeline.events if timeline else (), None, runs)[::-1]
+    for e in h:
+        print(int(e.start)%10000, e.describe(view.now), e.kind, e.key, e.nodes)
+        for d in e.details[::-1]: print("     ", int(d.start)%10000, d.describe(view.now))
+    return h
+
+
+def test_lost_quorum_and_its_cure_take_about_ten_lines(simulate, tmp_path):
+    cluster, etcdtui = simulate(machines="none")
+    etcdtui.take_backup()
+    timeline = watch(etcdtui)
+    for node in (NODE_2, NODE_3):
+        inject(cluster, "machine gone", node, settle_seconds=0)
+    etcdtui.wait(180)
+    with patch.object(finished_runs, "get_current_process", return_value=OperatorProcess("ann", "desk", 1)):
+        etcdtui.complete(etcdtui.plan_quorum_restore())
+        for number, node in ((2, NODE_2), (3, NODE_3)):
+            user = User().at("host", StepState.WAITING, lambda number=number: cluster.build_host(number))
+            etcdtui.complete(etcdtui.plan(ReplaceRequest(node=node)), user)
+    history = read_history(etcdtui, timeline)
+    colleague = read_history(Etcdtui(cluster, tmp_path / "colleague"))
+    #A
+
+
+def test_fault_of_another_member_during_a_replacement_keeps_its_line(simulate):
+    cluster, etcdtui = simulate(size=5)
+    etcdtui.take_backup()
+    timeline = watch(etcdtui)
+    inject(cluster, "wal", NODE_3)
+
+    def cut_power():
+        cluster.hosts[NODE_2].power_off()
+        etcdtui.runtime.sleep(120)
+        cluster.hosts[NODE_2].power_on()
+        etcdtui.runtime.sleep(240)
+
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3)), User().at("remove", StepState.DONE, cut_power))
+    history = read_history(etcdtui, timeline)
+    #B
