@@ -6,14 +6,15 @@ import pytest
 
 from etcdtui.config.operator_process import OperatorProcess
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine import finished_runs
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.reports.history.build import build_cluster_history
-from etcdtui.procedures.reports.history.entry import Outcome
+from etcdtui.procedures.reports.history.entry import Outcome, Rank
 from etcdtui.procedures.reports.timeline import Timeline
 from etcdtui.procedures.states import StepState
-from tests.sim.cluster import NODE_1, NODE_2, NODE_3
+from tests.sim.cluster import NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.program import Etcdtui
 from tests.sim.user import User
@@ -40,11 +41,7 @@ def watch(etcdtui):
 def read_history(etcdtui, timeline=None):
     """Return the entries, oldest first."""
     view, runs = etcdtui.wait(30), etcdtui.operations.list_run_entries(asks_hosts=True)
-    h = build_cluster_history(view, timeline.events if timeline else (), None, runs)[::-1]
-    for e in h:
-        print(int(e.start)%10000, e.describe(view.now), e.kind, e.key, e.nodes)
-        for d in e.details[::-1]: print("     ", int(d.start)%10000, d.describe(view.now))
-    return h
+    return build_cluster_history(view, timeline.events if timeline else (), None, runs)[::-1]
 
 
 def test_lost_quorum_and_its_cure_take_about_ten_lines(simulate, tmp_path):
@@ -61,9 +58,22 @@ def test_lost_quorum_and_its_cure_take_about_ten_lines(simulate, tmp_path):
             etcdtui.complete(etcdtui.plan(ReplaceRequest(node=node)), user)
     history = read_history(etcdtui, timeline)
     colleague = read_history(Etcdtui(cluster, tmp_path / "colleague"))
-    #A
+    runs = ["Restore the quorum of prod on masternode1: done", "masternode2 replaced", "masternode3 replaced"]
+    assert [entry.text for entry in history if entry.rank is Rank.RUN] == runs
+    assert [entry.text for entry in colleague if entry.rank is Rank.RUN] == [
+        f"{run}, by ann@desk" for run in runs
+    ]
+    loss, restarts = (entry for entry in history if entry.rank is Rank.OUTAGE)
+    restore = next(entry for entry in history if entry.rank is Rank.RUN)
+    assert loss.start < restore.start < loss.end < restore.end and loss.outcome is Outcome.ENDED
+    assert len([entry for entry in history if entry.start >= loss.start]) <= 10
+    assert restarts.text == "Quorum lost while a member restarted"
+    failures = [entry for entry in history if entry.kind is Disruption.HOST_AWAY]
+    assert sorted(entry.nodes for entry in failures) == [(NODE_2,), (NODE_3,)]
+    assert not [entry for entry in history if entry.outcome is Outcome.ONGOING]
 
 
+@pytest.mark.tier("all")
 def test_fault_of_another_member_during_a_replacement_keeps_its_line(simulate):
     cluster, etcdtui = simulate(size=5)
     etcdtui.take_backup()
@@ -78,4 +88,7 @@ def test_fault_of_another_member_during_a_replacement_keeps_its_line(simulate):
 
     etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3)), User().at("remove", StepState.DONE, cut_power))
     history = read_history(etcdtui, timeline)
-    #B
+    assert [(entry.nodes, entry.kind) for entry in history if entry.is_fault] == [
+        ((NODE_3,), Disruption.OTHER),
+        ((NODE_2,), Disruption.HOST_AWAY),
+    ]

@@ -26,6 +26,7 @@ from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.repair.member_plan import RepairRequest
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.reports.history.entry import Outcome
 from etcdtui.procedures.reports.timeline import FindingEvent
 from etcdtui.ui.backups.backup_text import render_summary
 from etcdtui.ui.dashboard.events import list_recent_events
@@ -116,7 +117,7 @@ async def test_events_include_a_failure_that_came_and_went_behind_another_page()
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
         await driver.press("escape")
         events = read_pane(driver, driver.app.dashboard.events_pane)
-        assert events.index("07:00:09 ✓ Cleared: masternode3") < events.index("07:00:01 ✗ masternode3")
+        assert "07:00:01 ✗ masternode3: etcd is not running (connection refused) (lasted 8 s)" in events
 
 
 @pytest.mark.parametrize("pane", [in_tier("ci", "1"), "4"])
@@ -307,7 +308,8 @@ async def test_fault_that_was_out_of_sight_is_not_shown_as_cleared_when_it_retur
         unmeasured = fakes.with_endpoint(fakes.make_healthy_view(), 2, metrics=Reading())
         await driver.show_view(replace(unmeasured, now=fakes.NOW + 1))
         await driver.show_view(replace(slow, now=fakes.NOW + 2))
-        assert "07:00:01 ○ No longer reported" in driver.text and "Cleared" not in driver.text
+        again, first = driver.app.dashboard.events_pane.events[0].details
+        assert (first.end, first.outcome, again.outcome) == (fakes.NOW + 1, Outcome.UNKNOWN, Outcome.ONGOING)
 
 
 @pytest.mark.tier("ci")
@@ -320,9 +322,9 @@ async def test_failure_lasts_until_its_node_has_a_healthy_member(is_removed: boo
     async with drive_app(down, LARGE) as driver:
         pane = driver.app.dashboard.events_pane
         await driver.show_view(replace(later, now=fakes.NOW + 1))
-        assert not [event for event in pane.events if event.ends_fault]
+        assert not [event for event in pane.events if event.outcome in (Outcome.ENDED, Outcome.UNKNOWN)]
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
-        assert "07:00:09 ✓ Cleared: masternode3" in pane.text
+        assert "masternode3: etcd is not running (connection refused) (lasted 9 s)" in pane.text
 
 
 def test_event_names_the_cause_that_was_found_later_at_the_time_of_the_fault() -> None:
@@ -331,7 +333,7 @@ def test_event_names_the_cause_that_was_found_later_at_the_time_of_the_fault() -
     changes = (FindingEvent(fakes.NOW + 1, True, symptom), FindingEvent(fakes.NOW + 2, True, cause))
     view = fakes.make_healthy_view(now=fakes.NOW + 3)
     events = list_recent_events(ScreenState(view, assess_cluster_health(view), finding_events=changes), 9)
-    assert [(e.at, e.text) for e in events if e.at > fakes.NOW] == [(fakes.NOW + 1, "Its disk is full.")]
+    assert [(e.start, e.text) for e in events if e.start > fakes.NOW] == [(fakes.NOW + 1, "Its disk is full")]
 
 
 @pytest.mark.tier("ci")
@@ -339,7 +341,7 @@ async def test_small_terminal_shows_the_last_failure_that_came_and_went() -> Non
     async with drive_app(size=(80, 24)) as driver:
         await driver.show_view(replace(fakes.make_member_down_view(), now=fakes.NOW + 1))
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
-        assert "07:00:09 ✓ Cleared: masternode3" in driver.text
+        assert "07:00:01 ✗ masternode3" in driver.text and "(lasted" in driver.text
 
 
 def test_event_names_a_member_without_its_domain() -> None:
@@ -347,7 +349,7 @@ def test_event_names_a_member_without_its_domain() -> None:
     finding = Finding(FindingCode.MEMBER_SLOW, "slow", Severity.WARNING, "cp2.prod.example.com is slow.")
     changes = (FindingEvent(fakes.NOW + 1, appeared=True, finding=finding),)
     state = ScreenState(view, assess_cluster_health(view), finding_events=changes)
-    assert [event.text for event in list_recent_events(state, 1)] == ["cp2 is slow."]
+    assert [event.text for event in list_recent_events(state, 1)] == ["cp2 is slow"]
 
 
 def test_end_of_a_warning_is_an_event_even_if_it_first_eased_to_advice() -> None:
@@ -360,7 +362,7 @@ def test_end_of_a_warning_is_an_event_even_if_it_first_eased_to_advice() -> None
     )
     view = fakes.make_healthy_view(now=fakes.NOW + 3)
     state = ScreenState(view, assess_cluster_health(view), finding_events=changes)
-    assert [event.text for event in list_recent_events(state, 2)] == ["Cleared: It is slow.", "It is slow."]
+    assert list_recent_events(state, 1)[0].describe(view.now) == "It is slow (lasted 2 s)"
 
 
 @pytest.mark.tier("ci")
@@ -375,9 +377,9 @@ async def test_warning_that_moves_under_its_cause_is_cleared_only_when_it_ends()
     async with drive_app(make_view(is_node_ready=True, now=fakes.NOW), LARGE) as driver:
         await driver.show_view(make_view(is_node_ready=False, now=fakes.NOW + 1))
         assert "07:00:00 ▲ Operator kube-scheduler is degraded" in driver.text
-        assert "Cleared" not in driver.text and "No longer reported" not in driver.text
+        assert "lasted" not in driver.text and "no longer" not in driver.text
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
-        assert "07:00:09 ✓ Cleared: Operator kube-scheduler is degraded" in driver.text
+        assert "07:00:00 ▲ Operator kube-scheduler is degraded (lasted 9 s)" in driver.text
 
 
 @pytest.mark.tier("ci")

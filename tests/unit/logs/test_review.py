@@ -60,3 +60,9 @@ def test_live_read_is_bounded_and_names_the_unread_host():
     (collector,) = reader.collectors
     assert (collector.request.span_seconds, collector.request.max_lines) == (6 * 3600, 10_000)
     assert collector.stopped.is_set()
+
+
+def test_warnings_are_counted_by_member_with_the_longest_wait():
+    lines = [make_line(START + at, "warn", "slow fdatasync", took=f"{at}s") for at in (2, 3)]
+    (row,) = review_log(LogParser("a", START).parse(lines), {}, ()).warnings
+    assert (row.start, row.text, row.is_routine) == (START + 2, "a: slow disk flush ×2, up to 3.0s", False)
