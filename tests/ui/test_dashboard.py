@@ -296,7 +296,8 @@ async def test_fault_that_only_drops_out_of_sight_is_not_shown_as_cleared(
 ) -> None:
     async with drive_app(make_before(), LARGE) as driver:
         await driver.show_view(replace(make_after(), now=fakes.NOW + 1))
-        assert re.search("○ No longer reported: .*masternode3", driver.text) and "Cleared" not in driver.text
+        events = " ".join(driver.app.dashboard.events_pane.text.split())
+        assert re.search(r"masternode3[^✗▲]*\(no longer reported", events) and "lasted" not in events
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
         assert "07:00:09 ✓ Cleared" in driver.text and "07:00:01 ✓" not in driver.text
 

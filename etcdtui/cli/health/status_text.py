@@ -210,16 +210,19 @@ def format_status(
 
 
 def _format_log_review(review: LogReview) -> Iterator[str]:
+    from etcdtui.procedures.reports.history.build import build_log_history  # only for saved files
+
     def format_time(at: float) -> str:
         return time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime(at))
 
     title = f"  {'Incomplete logs' if review.gaps else 'Logs'} since {format_time(review.start)} UTC: "
     yield ColouredText((title, Tone.STRONG), review.verdict)
-    if earlier := review.events[:-MAX_LOG_EVENTS]:
+    events = build_log_history(review)[::-1]
+    if earlier := events[:-MAX_LOG_EVENTS]:
         yield ColouredText((f"      ({text.format_count(len(earlier), 'earlier event')})", Tone.MUTED))
     rows = (
-        EvidenceRow(format_time(event.start), text.sanitize(event.text))
-        for event in review.events[-MAX_LOG_EVENTS:]
+        EvidenceRow(format_time(event.start), text.sanitize(event.describe(event.end)))
+        for event in events[-MAX_LOG_EVENTS:]
     )
     yield from format_evidence(tuple(rows), indent=6)
 

@@ -65,7 +65,9 @@ def _count_warnings(warnings: Iterable[LogEntry], *, is_routine: bool) -> Iterat
     for row in sorted(counter.list_rows(), key=lambda row: -row.count):
         worst = f", up to {format_took(row.worst.took)}" if row.worst.took else ""
         text = f"{row.host}: {quote_log_text(row.category.title)} ×{row.count:,}{worst}"
-        yield LoggedEvent(row.first_at, row.last_at, text, is_routine=is_routine)
+        yield LoggedEvent(
+            row.first_at, row.last_at, text, is_routine=is_routine, meaning=row.category.meaning
+        )
 
 
 def _convert_routine_work(event: RoutineEvent) -> LoggedEvent:

@@ -104,6 +104,7 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(EndpointView, "is_latency_paused", False),
         Added(LoggedEvent, "kind", "other"),
         Added(LoggedEvent, "members", []),
+        Added(LoggedEvent, "meaning", ""),
         Added(LogReview, "warnings", []),
     ),
 }

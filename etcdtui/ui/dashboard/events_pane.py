@@ -11,8 +11,15 @@ from textual.message import Message
 
 from etcdtui.model.findings.finding import Severity
 from etcdtui.procedures.reports.history.entry import HistoryEntry
-from etcdtui.ui.dashboard.events import list_recent_events, render_event, render_log_gaps, shorten_event
-from etcdtui.ui.rendering.styled_text import Paragraph, Role
+from etcdtui.text import sanitize
+from etcdtui.ui.dashboard.events import (
+    TEXT_COLUMN,
+    list_recent_events,
+    render_event,
+    render_log_gaps,
+    shorten_event,
+)
+from etcdtui.ui.rendering.styled_text import Paragraph, Role, muted_line
 from etcdtui.ui.screen_state import ScreenState
 from etcdtui.ui.widgets.item_list import ItemList, ListEntry
 
@@ -63,12 +70,17 @@ class EventsPane(ItemList):
             return
         short_names = state.short_names
         for is_routine, title in _WARNING_HEADINGS.items():
-            rows = (row for row in state.past.warnings if row.is_routine is is_routine)
+            rows = [row for row in state.past.warnings if row.is_routine is is_routine]
+            last_rows = {row.meaning: row for row in rows}
             for index, row in enumerate(rows):
                 event = HistoryEntry(row.start, row.end, row.text, None if is_routine else Severity.WARNING)
-                heading = () if index else (Paragraph(((title, Role.STRONG),)),)
-                paragraph = render_event(shorten_event(event, short_names), state.view.now)
-                yield self._make_item(f"{title} {index}", event, *heading, paragraph)
+                paragraphs = [] if index else [Paragraph(((title, Role.STRONG),))]
+                paragraphs.append(render_event(shorten_event(event, short_names), state.view.now))
+                if row.meaning and not is_routine and last_rows[row.meaning] is row:
+                    paragraphs.append(
+                        Paragraph(muted_line(" " * TEXT_COLUMN + sanitize(row.meaning, 400)), TEXT_COLUMN)
+                    )
+                yield self._make_item(f"{title} {index}", event, *paragraphs)
 
     def _make_item(self, key: str, event: HistoryEntry, *paragraphs: Paragraph) -> ListEntry:
         self._events_by_key[key] = event

@@ -49,6 +49,7 @@ class LoggedEvent:
     is_severe: bool = False
     kind: Disruption = Disruption.OTHER
     members: tuple[str, ...] = ()  # to whom it happened
+    meaning: str = ""  # of a category of warnings
 
 
 @dataclass(frozen=True, slots=True)

@@ -155,7 +155,8 @@ def _extend_boot(boot: HistoryEntry, entries: Sequence[HistoryEntry]) -> History
 def _merge_repeats(entries: Iterable[HistoryEntry]) -> Iterator[HistoryEntry]:
     series: dict[str, list[HistoryEntry]] = defaultdict(list)
     for entry in sorted(entries, key=attrgetter("start")):
-        if key := entry.kind if _is_recorded_work(entry) else entry.key:
+        kind = Disruption.RESTART if entry.kind is Disruption.START else entry.kind
+        if key := kind if _is_recorded_work(entry) else entry.key:
             series[f"{key} {entry.severity}"].append(entry)
         else:
             yield entry
@@ -172,10 +173,11 @@ def _merge_group(group: Sequence[HistoryEntry]) -> HistoryEntry:
         return replace(merged, count=len(group))
     nodes = sorted({node for entry in group for node in entry.nodes})
     count = f", {len(group)} times in all" if len(group) > len(nodes) else ""
+    verb = _VERBS[first.kind if all(entry.kind is first.kind for entry in group) else Disruption.RESTART]
     span = f"within {format_upper_bound(last.end - first.start)}"
     if first.kind is Disruption.DEFRAGMENTATION:
         span = f"up to {format_took(max(entry.end - entry.start for entry in group))}"
-    return replace(merged, text=f"{join_with_and(nodes)} {_VERBS[first.kind]}{count} ({span})")
+    return replace(merged, text=f"{join_with_and(nodes)} {verb}{count} ({span})")
 
 
 def _is_recorded_work(entry: HistoryEntry) -> bool:
