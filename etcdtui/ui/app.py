@@ -177,7 +177,7 @@ class EtcdTui(AppActions, TerminalApp):
         if not current_state.is_connecting:
             self.extend_timeline(current_state)
         if self._timeline is not None:
-            past, runs = self.dashboard.past_reader.poll(self, current_state.view)
+            past, runs = self.dashboard.past_reader.poll(self, current_state.view, self.controller.is_running)
             current_state = replace(current_state, finding_events=self._timeline.events, past=past, runs=runs)
         self.live_state = current_state
         if self._paused_since is None or self.state is None:

@@ -299,7 +299,9 @@ async def test_fault_that_only_drops_out_of_sight_is_not_shown_as_cleared(
         events = " ".join(driver.app.dashboard.events_pane.text.split())
         assert re.search(r"masternode3[^✗▲]*\(no longer reported", events) and "lasted" not in events
         await driver.show_view(fakes.make_healthy_view(now=fakes.NOW + 9))
-        assert "07:00:09 ✓ Cleared" in driver.text and "07:00:01 ✓" not in driver.text
+        assert {
+            event.end for event in driver.app.dashboard.events_pane.events if event.outcome is Outcome.ENDED
+        } == {fakes.NOW + 9}
 
 
 @pytest.mark.tier("ci")

@@ -31,7 +31,9 @@ class PastReader:
         self._finished_at: float | None = None  # None until the current read ends
         self._runs = _RunReader()
 
-    def poll(self, app: BaseApp, view: ClusterView) -> tuple[LogReview | None, tuple[HistoryEntry, ...]]:
+    def poll(
+        self, app: BaseApp, view: ClusterView, is_running: bool
+    ) -> tuple[LogReview | None, tuple[HistoryEntry, ...]]:
         """Return the logs and the runs, and start the reads that are due. Call it after the first verdict."""
         if view.log_review is not None:
             return view.log_review, ()
@@ -41,7 +43,7 @@ class PastReader:
                 self._is_due, self._finished_at, self._runs.are_hosts_due = False, None, True
                 app.call_after_refresh(self._start, app)
             if view.origin is None:
-                self._runs.poll(app, view)
+                self._runs.poll(app, view, is_running)
         review = self._review
         return review and replace(review, gaps=review.gaps + self._runs.gaps), self._runs.entries
 
@@ -71,14 +73,15 @@ class _RunReader:
         self._activity: object = None  # when the last read began
         self._finished_at: float | None = 0.0  # None during a read
 
-    def poll(self, app: BaseApp, view: ClusterView) -> None:
+    def poll(self, app: BaseApp, view: ClusterView, is_running: bool) -> None:
         locked_runs = {lock.main.run for lock in list_known_locks(view)}
         self.are_hosts_due |= bool(self._locked_runs - locked_runs)
         self._locked_runs = locked_runs
         if self._finished_at is None:
             return
-        activity = (locked_runs, tuple(app.controller.start_events), app.controller.is_running)
-        is_active = app.controller.is_running or any(math.isinf(entry.end) for entry in self.entries)
+        starts = [event for event in view.history.events if not event.is_election]
+        activity = (locked_runs, starts, is_running)
+        is_active = is_running or any(math.isinf(entry.end) for entry in self.entries)
         is_outdated = is_active and app.clock() - self._finished_at >= OPEN_RUN_INTERVAL
         if self.are_hosts_due or is_outdated or activity != self._activity:
             app.call_after_refresh(self._start, app, asks_hosts=self.are_hosts_due)
