@@ -9,6 +9,7 @@ from dataclasses import replace
 from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import ConfigError, EtcdTuiError
 from etcdtui.terminal_output import print_warning
 from etcdtui.text import sanitize
@@ -57,8 +58,12 @@ def _load_config(options: argparse.Namespace) -> Config:
         return clusters.Config((_select_by_flags(flags),))
     raise ConfigError(
         f"No cluster is configured: there is no {path}, no kubeconfig and no --ssh option.",
-        "To try it without a cluster, run etcdtui demo. To connect to a node, run: "
-        "etcdtui --ssh core@masternode1",
+        Advice(
+            "To try it without a cluster, run:",
+            ShellCommand("etcdtui demo"),
+            "To connect to a node, run:",
+            ShellCommand("etcdtui --ssh core@masternode1"),
+        ),
     )
 
 

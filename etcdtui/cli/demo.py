@@ -12,6 +12,7 @@ from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.cli.dashboard import open_dashboard
 from etcdtui.cli.options import Commands, SharedOptions, parse_local_path
 from etcdtui.errors import ConfigError
@@ -87,7 +88,8 @@ def _run_demo(options: argparse.Namespace) -> int:
     """Start a lab, and open the dashboard with the fault menu."""
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
         raise ConfigError(
-            "The demo's dashboard needs a terminal.", "To start only the cluster, run: etcdtui lab up DIR"
+            "The demo's dashboard needs a terminal.",
+            Advice("To start only the cluster, run:", ShellCommand("etcdtui lab up DIR")),
         )
     node_count = DEFAULT_NODE_COUNT if options.nodes is None else options.nodes
     with start_lab(options, node_count) as (lab, cluster):

@@ -9,6 +9,7 @@ from contextlib import AbstractContextManager
 from functools import partial
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.cli.dashboard import open_dashboard
 from etcdtui.config.user import get_state_directory
 from etcdtui.drill import drill_text
@@ -41,7 +42,10 @@ def run_drill(
     if options.nodes not in (None, selected_drill.node_count):
         raise ConfigError(f"The drill {name} has {selected_drill.node_count} nodes.", "Omit --nodes.")
     if not (sys.stdin.isatty() and sys.stdout.isatty()):
-        raise ConfigError("A drill needs a terminal.", "Only etcdtui demo --drill list works without one.")
+        raise ConfigError(
+            "A drill needs a terminal.",
+            Advice("Only the list works without one:", ShellCommand("etcdtui demo --drill list")),
+        )
     with start_lab(selected_drill.node_count) as (lab, cluster):
         session = DrillSession(selected_drill, lab, cluster, get_state_directory())
         print("setting up the incident")

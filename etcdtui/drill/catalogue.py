@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import difflib
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.drill.definitions import Drill, DrillAction, Mistake
 from etcdtui.errors import ConfigError
 from etcdtui.model.diagnosis.causes import Cause
@@ -405,9 +406,12 @@ def find_drill(name: str) -> Drill:
             raise ConfigError(
                 f"The drill {name!r} is now called {RENAMED_DRILLS[name]!r}, because its old name gave away "
                 "the cause.",
-                f"Start it with: etcdtui demo --drill {RENAMED_DRILLS[name]}",
+                Advice("Start it with:", ShellCommand(f"etcdtui demo --drill {RENAMED_DRILLS[name]}")),
             )
         close_matches = difflib.get_close_matches(name.lower(), names, n=1, cutoff=0.6)
         hint = f"Did you mean {close_matches[0]!r}? " if close_matches else ""
-        raise ConfigError(f"There is no drill {name!r}.", f"{hint}List them with: etcdtui demo --drill list")
+        raise ConfigError(
+            f"There is no drill {name!r}.",
+            Advice(hint.strip(), "List them with:", ShellCommand("etcdtui demo --drill list")),
+        )
     return requested

@@ -21,6 +21,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Protocol, TextIO
 
+from etcdtui.advice_text import Advice, attach_command
 from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.step_text import commands_to_json
@@ -78,13 +79,15 @@ class Console:
         """Print an event and act on it. This is called from the engine's thread."""
         if isinstance(event, Finished) and self._lacks_backup:
             advice = "Nothing was repaired. To repair without a backup, run fix with --no-backup."
-            event = replace(event, message=f"{event.message} {advice}")
+            event = replace(event, message=Advice(event.message, advice))
         elif isinstance(event, Finished) and self._needs_user:
             # A run that was cancelled cannot be continued.
             must_restart = self.procedure.kind == "defragment" and event.ending is Ending.CANCELLED
             action = "type :defrag in the dashboard" if must_restart else "continue there"
-            advice = f"This needs your decision. Start {format_cli_command()} and {action}."
-            event = replace(event, message=f"{event.message} {advice}")
+            advice = attach_command(
+                f"This needs your decision. Start etcdtui and {action}", format_cli_command()
+            )
+            event = replace(event, message=Advice(event.message, advice))
         try:
             self._print_event(event)
         finally:  # even if printing fails: otherwise the run would wait forever
@@ -202,6 +205,7 @@ class Console:
                     fields["objects"] = item_groups_to_json(event.item_groups)
             case _:
                 return
+        fields |= commands_to_json(event.message)
         kind = "finished" if isinstance(event, Finished) else "step"
         print_line(json.dumps({"event": kind, "procedure": self.procedure.id, **fields}), self.out)
 

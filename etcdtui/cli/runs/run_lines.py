@@ -9,6 +9,7 @@ from __future__ import annotations
 import shlex
 from typing import TextIO
 
+from etcdtui.advice_text import Advice
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.item_groups import ItemGroup
@@ -119,7 +120,7 @@ class RunPrinter:
         elif state is StepState.DONE and step is self._procedure.steps[-1]:
             self._print_line(status, title)  # the last step's message is printed as the result of the run
         else:
-            self._print_line(status, f"{title}: {event.message}" if event.message else title)
+            self._print_line(status, Advice(f"{title}:", event.message) if event.message else title)
         if state is StepState.WAITING:
             self._show_gate(step, event)
 
@@ -135,7 +136,7 @@ class RunPrinter:
         commands = [(manual_command.host, manual_command.command) for manual_command in step.manual_commands]
         if event.gate is not None:
             for label, text in event.gate.facts:
-                self._print_line(_NO_STATUS, f"{label}: {text}")
+                self._print_line(_NO_STATUS, Advice(f"{label}:", text))
             confirmed = list_confirmed_steps(self._procedure, step)
             commands += [
                 (confirmed_step.host, shlex.join(confirmed_step.argv) or event.gate.command)

@@ -9,6 +9,7 @@ from collections.abc import Collection
 
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -104,7 +105,7 @@ def _describe_removal_notes(view: ClusterView, row: MemberHealth, marked: Collec
         notes.append("It is healthy and needs no replacement.")
     if row.role == "leader":
         key = view.hints.format_write_key(WriteKey.LEADERSHIP, view.read_only)
-        notes.append(f"It is the leader, so move leadership first ({key}).")
+        notes.append(cite_hint("It is the leader, so move leadership first", key))
     rows = assess_cluster(view).health.members
     others = [other for other in rows if other is not row and is_failed_voter(other)]
     blocker = find_addition_blocker(view) if others and is_failed_voter(row) else ""

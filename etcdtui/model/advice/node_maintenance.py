@@ -91,9 +91,9 @@ def _make_verdict(name: str, obstacles: Sequence[Obstacle]) -> MaintenanceVerdic
     verdict = MaintenanceVerdict(False, "", tuple(obstacles))
     if verdict.blockers:
         headline = f"Do not take {name} down:"
-        return replace(verdict, headline=headline, message=f"{headline} {_summarize(verdict.blockers)}")
+        return replace(verdict, headline=headline, message=Advice(headline, _summarize(verdict.blockers)))
     headline = f"{name} can go down now."
-    note = f" Note: {_summarize(verdict.warnings)}" if verdict.warnings else ""
+    note = Advice(" Note:", _summarize(verdict.warnings)) if verdict.warnings else ""
     return replace(verdict, allowed=True, headline=headline, message=f"{headline}{note}")
 
 
@@ -117,11 +117,11 @@ def check_take_down_any(view: ClusterView, *, done: Collection[int] = ()) -> Mai
     if not allowed:
         blockers = _find_common([verdict.blockers for verdict in verdicts])
         blockers = blockers or tuple(verdict.blockers[0] for verdict in verdicts)
-        message = f"No member can go down now: {_summarize(blockers)}"
+        message = Advice("No member can go down now:", _summarize(blockers))
         return MaintenanceVerdict(False, message, blockers, member_verdicts=verdicts)
     sentences = [f"One member can go down now: {_format_candidates([row for row, _ in allowed])}."]
     if warnings := _find_common([verdict.warnings for _, verdict in allowed]):
-        sentences.append(f"Note: {_summarize(warnings)}")
+        sentences.append(Advice("Note:", _summarize(warnings)))
     sentences += _describe_blocked_members(blocked)
     return MaintenanceVerdict(True, Advice(*sentences), warnings, member_verdicts=verdicts)
 
@@ -131,7 +131,7 @@ def format_reboot_answer(view: ClusterView) -> str:
     rows = assess_cluster(view).health.members
     is_paused = any(row.is_healthy and row.endpoint and row.endpoint.is_latency_paused for row in rows)
     note = " Read latency is not measured during a transfer." if is_paused else ""
-    return f"The backup is verified on this machine.{note} {check_take_down_any(view).message}"
+    return Advice(f"The backup is verified on this machine.{note}", check_take_down_any(view).message)
 
 
 def _format_candidates(rows: Sequence[MemberHealth]) -> str:

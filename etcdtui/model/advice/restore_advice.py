@@ -7,6 +7,7 @@ from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Final
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.guidance.next_step import NextStep, NextStepKind
 from etcdtui.model.advice.backup_proposal import find_proposed_backup
@@ -86,7 +87,7 @@ class Alternative:
 
 
 def make_recover_alternative(hints: HintStyle) -> Alternative:
-    reason = f"It changes nothing else. Run: {hints.format_cli_command('recover BACKUP -n NAMESPACE')}"
+    reason = Advice("It changes nothing else. Run:", hints.format_cli_command("recover BACKUP -n NAMESPACE"))
     return Alternative("If something was deleted, recover only that", reason, AlternativeKind.RECOVER)
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui import text
-from etcdtui.guidance.hints import HintStyle
+from etcdtui.advice_text import Advice
+from etcdtui.guidance.hints import HintStyle, cite_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.access_method import AccessMethod
@@ -100,7 +101,7 @@ def _choose_step(view: ClusterView, lock: Lock) -> NextStep:
     if not lock.is_unattended:
         if lock.is_overdue:
             return make_manual_step(advice, changes_nothing=True)
-        message = f"{advice} Do not reboot other nodes."
+        message = Advice(advice, "Do not reboot other nodes.")
         return NextStep(NextStepKind.WAIT, message, wait_seconds=LOCK_OVERDUE_SECONDS)
     if lock.recovery_key is None:
         return make_manual_step(advice, is_due=False)
@@ -117,33 +118,33 @@ def make_run_step(run: SharedRun) -> NextStep:
     caution = "It has changed nothing." if run.has_changed_nothing and not run.caution else run.caution
     has_quorum = assess_cluster_health(view).quorum.has_majority
     if run.should_close:
-        state, advice = "is still open, but every member is healthy", f"Close it ({resume})."
+        state, advice = "is still open, but every member is healthy", cite_hint("Close it", resume)
     elif lock.is_abandoned and lock.recovery_key is WriteKey.UNDO_RESTORE and has_quorum:
         # Only the hosts' files show whether an undo is still safe, so name the dialog that has both ways out.
         state, key = f"was abandoned{position}, and etcd has quorum", WriteKey.ABANDON
         dialog = view.hints.format_write_key(key, view.read_only)
-        advice = f"Undo it, or abandon it for good if that is refused ({dialog})."
+        advice = cite_hint("Undo it, or abandon it for good if that is refused", dialog)
     elif lock.is_abandoned and lock.recovery_key is not None:
         state, key = f"was abandoned{position}", lock.recovery_key
     elif lock.is_abandoned:
         state, advice = (
             f"was abandoned{position}",
-            f"Unless its owner undoes it, take it over and undo it ({resume}).",
+            cite_hint("Unless its owner undoes it, take it over and undo it", resume),
         )
     elif lock.is_interrupted:
         state = f"{_VERB_BY_STATE.get(lock.progress.state, 'was interrupted')}{position}"
         if lock.recovery_key is None:
-            advice = f"Unless its owner continues, take it over ({resume})."
+            advice = cite_hint("Unless its owner continues, take it over", resume)
             if all(host.access_method is not AccessMethod.SSH for host in view.hosts):
-                advice += " For that, connect with --ssh core@NODE."
+                advice = Advice(advice, "For that, connect with --ssh core@NODE.")
     elif _is_answer_overdue(lock):
         state = f"has waited {text.format_duration(lock.state_age)} for its user{position}"
-        advice = f"Continue it where it is running, or take it over ({resume})."
+        advice = cite_hint("Continue it where it is running, or take it over", resume)
     else:
         return _make_active_run_step(run, position, resume)
     return NextStep(
         NextStepKind.UNDO if key is WriteKey.UNDO_RESTORE else NextStepKind.RESUME,
-        " ".join(filter(None, (f"The {lock.noun} {state}.", caution, advice))),
+        Advice(f"The {lock.noun} {state}.", caution, advice),
         command=view.hints.format_command(key),
         problem=FindingCode.LOCK_LEFT if lock.is_interrupted else FindingCode.LOCK_HELD,
     )
@@ -160,7 +161,7 @@ def _make_active_run_step(run: SharedRun, position: str, resume: str) -> NextSte
             f"has gone silent{position}",
             f"Ask its owner, or take it over in {remaining} ({resume}).",
         )
-    message = " ".join(filter(None, (f"The {lock.noun} {state}.", run.caution, advice)))
+    message = Advice(f"The {lock.noun} {state}.", run.caution, advice)
     if lock.is_overdue:
         return NextStep(NextStepKind.MANUAL, message, problem=FindingCode.LOCK_HELD, changes_nothing=True)
     return NextStep(
@@ -182,16 +183,17 @@ def _summarize_lock(lock: Lock) -> str:
 def _advise_on_lock(lock: Lock, read_only: bool, hints: HintStyle) -> str:
     """Return the next step for a lock, depending on whether its run is active, interrupted or resumable."""
     if lock.recovery_key is WriteKey.UNDO_RESTORE:
-        return (
-            f"Undo it ({hints.format_write_key(lock.recovery_key, read_only)}), or restore again, "
-            "which takes over the lock."
+        return cite_hint(
+            "Undo it",
+            hints.format_write_key(lock.recovery_key, read_only),
+            ", or restore again, which takes over the lock.",
         )
     if lock.recovery_key is not None:
         resume = hints.format_write_key(lock.recovery_key, read_only)
         abandon = hints.format_write_key(WriteKey.ABANDON, read_only)
         if resume == abandon:
-            return f"Continue or abandon it ({resume})."
-        return f"Continue it ({resume}), or abandon it ({abandon})."
+            return cite_hint("Continue or abandon it", resume)
+        return Advice(cite_hint("Continue it", resume), cite_hint("Or abandon it", abandon))
     if lock.end_reason:
         return "No action needed: your next procedure takes over the lock."
     if lock.may_be_broken:

@@ -8,6 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterator
 
+from etcdtui.advice_text import Advice
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.etcd_versions import parse_version
@@ -89,7 +91,11 @@ def require_fresh_quorum(situation: Situation) -> Iterator[Obstacle]:
     if situation.health.level is HealthLevel.NO_QUORUM:
         restore = view.hints.format_write_key(WriteKey.RESTORE, view.read_only)
         diagnose = situation.diagnosis_hint
-        hint = f"Regain quorum first. Diagnose a failed member ({diagnose}), or restore ({restore})."
+        hint = Advice(
+            "Regain quorum first.",
+            cite_hint("Diagnose a failed member", diagnose),
+            cite_hint("Or restore", restore),
+        )
         yield Obstacle(Refusal.NO_QUORUM, NO_QUORUM_REASON, hint)
         return
     if view.members.read_at is None or not all(row.member.listed for row in rows):
@@ -145,7 +151,7 @@ def require_quorum_after_removal(situation: Situation) -> Iterator[Obstacle]:
     if all(row.state is MemberState.UNKNOWN for row in failed):
         yield Obstacle.from_missing_data(reason, CONNECTION_ADVICE, list_ids(failed))
     else:
-        hint = f"Repair {join_labels(failed)} first ({situation.diagnosis_hint})."
+        hint = cite_hint(f"Repair {join_labels(failed)} first", situation.diagnosis_hint)
         yield Obstacle(Refusal.QUORUM_AT_RISK, reason, hint, list_ids(failed))
 
 

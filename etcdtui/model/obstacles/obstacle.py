@@ -6,6 +6,7 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass
 from enum import Enum, auto
 
+from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.invariants.checks import InvariantCheck
@@ -114,7 +115,7 @@ class Obstacle:
 
     @property
     def message(self) -> str:
-        return f"{self.sentence} {self.hint}".rstrip()
+        return Advice(self.sentence, self.hint)
 
 
 def format_as_sentence(clause: str) -> str:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from etcdtui.advice_text import Advice
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.control_plane_size import count_node_members, decide_size
 from etcdtui.model.cluster.nodes import join_nodes
@@ -56,7 +57,7 @@ def require_ready_target(situation: Situation) -> Iterator[Obstacle]:
     has_extra_voter = situation.health.quorum.voters > decide_size(situation.view).minimum
     if not (api_node.ready if api_node else has_extra_voter):
         reason = "it has no Ready node, and every rollout would wait for that"
-        yield Obstacle(Refusal.QUORUM_AT_RISK, reason, f"Diagnose it ({situation.diagnosis_hint}).")
+        yield Obstacle(Refusal.QUORUM_AT_RISK, reason, cite_hint("Diagnose it", situation.diagnosis_hint))
 
 
 def require_minimum_without_target(situation: Situation) -> Iterator[Obstacle]:

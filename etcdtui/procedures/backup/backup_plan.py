@@ -10,9 +10,11 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import choose_wording, format_cli_command, format_key
+from etcdtui.guidance.hints import explain_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.node_maintenance import check_take_down_any
@@ -292,9 +294,9 @@ def _choose_host(
 def _suggest_remedy(obstacle: host_selection.HostObstacle, layout: Layout) -> str:
     match obstacle:
         case host_selection.HostObstacle.DIFFERENT_DATA:
-            return (
-                "Back up from another member. To keep this member's data for analysis, run on its host: "
-                "sudo cluster-backup.sh /home/core/diverged"
+            return Advice(
+                "Back up from another member. To keep this member's data for analysis, run on its host:",
+                ShellCommand("sudo cluster-backup.sh /home/core/diverged"),
             )
         case host_selection.HostObstacle.DISK_SPACE:
             return "Remove old backups that are also stored elsewhere, or change layout.backups."
@@ -395,7 +397,9 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
     """
     host = decision.host
     resolve_paths = download.resolve_backup_paths(decision)
-    cancel_note = f"Copied data is kept, and {format_key(WriteKey.RESUME)} continues from there."
+    cancel_note = Advice(
+        "Copied data is kept.", explain_hint(format_key(WriteKey.RESUME), "continues from there")
+    )
     upload_steps = (
         Step(
             key=f"store {name}",
@@ -497,5 +501,5 @@ def _report_verdict(context: StepContext, report: Reporter, decision: BackupDeci
 def _advise_rehearsal() -> str:
     return choose_wording(
         "Rehearse it to test that it restores: open it in :backups, then press h.",
-        f"To test that it restores, rehearse it: {format_cli_command('rehearse', 'last')}",
+        Advice("To test that it restores, rehearse it:", format_cli_command("rehearse", "last")),
     )

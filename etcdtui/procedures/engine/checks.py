@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.platform_facts import ApiPart
@@ -328,7 +329,7 @@ class _GoalWaiter:
             return
         if self._is_manual:
             self._wait_started = self._session.runtime.monotonic()
-            message = f"{step.title}. Still waiting: {self._last_reason}{self._describe_options()}"
+            message = Advice(f"{step.title}. Still waiting:", self._last_reason, self._describe_options())
             session.show_prompt(step, self._state, message, self._choices)
             return
         if self._choices:
@@ -337,7 +338,7 @@ class _GoalWaiter:
             self._choices = build_choices(step, UserChoice.WAIT)
             self._state = StepState.FAILED
             waited_for = f" Waited for {format_duration(waited)}." if self._goal.usual_seconds else ""
-            message = f"{self._last_reason}{waited_for}{self._describe_options()}"
+            message = Advice(self._last_reason, waited_for.strip(), self._describe_options())
             session.show_prompt(step, self._state, message, self._choices)
         else:
             self._choices = build_choices(step, UserChoice.WAIT, UserChoice.RETRY)
@@ -348,7 +349,7 @@ class _GoalWaiter:
         has_command = isinstance(self._step.action, HostCommand | HostJob)
         prefix = "The command ran, but after" if has_command else "After"
         message = f"{prefix} {format_duration(waited)} the result is still missing"
-        return f"{message}: {self._last_reason}{self._describe_options()}"
+        return Advice(f"{message}:", self._last_reason, self._describe_options())
 
     def _describe_options(self) -> str:
         """Describe the usual duration and the alternatives to waiting."""
@@ -356,7 +357,7 @@ class _GoalWaiter:
         usual = (
             f" It usually takes up to {format_duration(goal.usual_seconds)}." if goal.usual_seconds else ""
         )
-        return f"{usual} {goal.alternatives}".rstrip()
+        return Advice(usual.strip(), goal.alternatives)
 
     def _wait_for_next_poll(self) -> None:
         """Pause until the next poll, and act on any answer to the open question.
@@ -380,7 +381,7 @@ class _GoalWaiter:
             ending = Ending.FAILED if step.action is None else Ending.STOPPED
             if self._is_manual and not session.history.has_side_effects:
                 ending = Ending.CANCELLED  # no command has run, so there is nothing to resume
-            raise_for_answer(answer, ending, f"Stopped at “{step.title}”: {self._last_reason}")
+            raise_for_answer(answer, ending, Advice(f"Stopped at “{step.title}”:", self._last_reason))
             self._start_waiting()  # the user chose to keep waiting
             return
 

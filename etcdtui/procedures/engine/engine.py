@@ -12,9 +12,11 @@ from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
+from etcdtui.guidance.hints import explain_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.procedures.engine.answers import Mailbox
@@ -196,7 +198,7 @@ class _StepSequence:
         except Exception:  # the run must still end, or its caller would wait forever
             log.exception("cannot describe the changes of %s", self._procedure.id)
             changes_text = "etcdtui failed to list the changes so far. See the journal of this run for them."
-        return replace(finished, message=f"{finished.message} {changes_text}".strip())
+        return replace(finished, message=Advice(finished.message, changes_text))
 
     def _run_and_handle_errors(self) -> Finished:
         """Run the remaining steps, and turn every way in which they can end into the run's result."""
@@ -261,7 +263,7 @@ class _StepSequence:
             if self._checker.context.get_fact(step.key, "skipped")
         ]
         if skipped:
-            message = f"Not done: {join_with_and(skipped)}. {message}".strip()
+            message = Advice(f"Not done: {join_with_and(skipped)}.", message)
         message = message or f"{procedure.title}: done."
         return Finished(
             Ending.DONE,
@@ -419,7 +421,7 @@ class _StepSequence:
         answer = self._session.prompt(step, StepState.FAILED, reason, (UserChoice.RETRY, UserChoice.STOP))
         if answer.choice is UserChoice.RETRY:
             raise Retry
-        raise EndRun(Ending.STOPPED, f"Stopped before “{step.title}”: {reason}", code)
+        raise EndRun(Ending.STOPPED, Advice(f"Stopped before “{step.title}”:", reason), code)
 
     def _check_and_confirm(self, step: Step, step_history: StepHistory) -> None:
         """Check the step and get its confirmation. If that was asked for, check again."""
@@ -478,14 +480,19 @@ class _StepSequence:
         if not job_result.cancelled:
             raise EndRun(
                 Ending.STOPPED,
-                f"The command on {step.host} had succeeded before it could be stopped. "
-                f"{format_key(WriteKey.RESUME)} checks what it did.",
+                Advice(
+                    f"The command on {step.host} had succeeded before it could be stopped.",
+                    explain_hint(format_key(WriteKey.RESUME), "checks what it did"),
+                ),
             )
         leftovers = self._checker.describe_state_after_cancel(step)
         message = f"Stopped: the command on {step.host} was terminated. {leftovers}".strip()
         self._session.set_step_state(step, StepState.CANCELLED, message)
         if any(change.needs_undo for change in self._procedure.list_changes(self._session.history)):
-            raise EndRun(Ending.STOPPED, f"{message} {format_key(WriteKey.RESUME)} offers to run it again.")
+            raise EndRun(
+                Ending.STOPPED,
+                Advice(message, explain_hint(format_key(WriteKey.RESUME), "offers to run it again")),
+            )
         raise EndRun(Ending.CANCELLED, message)
 
     def _end_unchanged_run(self) -> Finished | None:
@@ -511,8 +518,10 @@ class _StepSequence:
         if self._busy_host:
             return Finished(
                 Ending.STOPPED,
-                f"The command on {self._busy_host} is still running. "
-                f"{format_key(WriteKey.RESUME)} shows how it ends.",
+                Advice(
+                    f"The command on {self._busy_host} is still running.",
+                    explain_hint(format_key(WriteKey.RESUME), "shows how it ends"),
+                ),
             )
         return Finished(Ending.STOPPED, f"Left the run. {self._describe_position()}".strip())
 
@@ -521,7 +530,7 @@ class _StepSequence:
         if step is not None:
             with suppress(JournalError):
                 self._session.set_step_state(step, StepState.FAILED, message)
-        return Finished(self._ending_after_error, f"{message} {self._describe_position()}".strip())
+        return Finished(self._ending_after_error, Advice(message, self._describe_position()))
 
     @property
     def _ending_after_error(self) -> Ending:

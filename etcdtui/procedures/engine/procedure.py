@@ -10,6 +10,7 @@ from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, is_dataclass, replace
 from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol, TypeVar, cast
 
+from etcdtui.advice_text import Advice
 from etcdtui.etcd.commands import ClientAccess
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -666,9 +667,9 @@ def refuse_during_rollout(message: str) -> CheckResult:
 
 def pass_with_warnings(message: str, *warnings: str) -> CheckResult:
     """Return a successful result whose message ends with the non-empty ``warnings``."""
-    warning = " ".join(filter(None, warnings))
+    warning = Advice(*warnings)
     facts = {WARNING_FACT: warning} if warning else {}
-    return CheckResult(True, f"{message} {warning}".strip(), facts)
+    return CheckResult(True, Advice(message, warning), facts)
 
 
 def describe_remaining_work(history: RunHistory, step_keys: Sequence[str], left_out: str) -> str:

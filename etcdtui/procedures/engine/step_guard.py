@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.sources.poll_scope import PollScope
@@ -197,4 +198,4 @@ def _find_refused(verdicts: Sequence[_Verdict]) -> _Verdict | None:
 def _combine_prechecks(verdicts: Sequence[_Verdict]) -> CheckResult:
     results = [verdict.result for verdict in verdicts if verdict.label == "precheck"]
     facts = {name: fact for result in results for name, fact in result.facts.items()}
-    return CheckResult(True, " ".join(result.reason for result in results), facts)
+    return CheckResult(True, Advice(*(result.reason for result in results)), facts)

@@ -10,6 +10,7 @@ from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from functools import partial
 
+from etcdtui.advice_text import Advice
 from etcdtui.config.operator_process import get_current_process
 from etcdtui.errors import Cancelled, Conflict, EtcdTuiError, NotFound
 from etcdtui.guidance.check_result import CheckResult
@@ -185,7 +186,9 @@ class CsrApprover:
         try:
             waiting = self.list_approvable(context.get_api_client())
         except EtcdTuiError as exc:
-            return Gate(GateKind.CONFIRM, prompt=f"{exc} Try again? You see each request before approval.")
+            return Gate(
+                GateKind.CONFIRM, prompt=Advice(str(exc), "Try again? You see each request before approval.")
+            )
         if not waiting:
             return Gate()
         displayed = waiting[:REQUESTS_PER_ROUND]
@@ -241,7 +244,7 @@ class CsrApprover:
         else:
             message = "No request was left to approve."
         if wait_result.reason:
-            message += f" {wait_result.reason}"
+            message = Advice(message, wait_result.reason)
         message += self._describe_skipped(context)
         if not state.approved and until is None:
             return CheckResult(True, message, self._note_pending(context))
@@ -279,7 +282,8 @@ class CsrApprover:
                 report.log(last_reason)
             if context.runtime.monotonic() > deadline:
                 return CheckResult(
-                    False, f"{last_reason} Waited for {format_duration(until.timeout)}. {until.alternatives}"
+                    False,
+                    Advice(last_reason, f"Waited for {format_duration(until.timeout)}.", until.alternatives),
                 )
             if report.cancelled.wait(POLL_INTERVAL):
                 raise Cancelled("Stopped while waiting.")

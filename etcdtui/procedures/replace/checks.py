@@ -9,10 +9,12 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError
 from etcdtui.etcd import stderr_causes
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import assess_member_removal
@@ -183,16 +185,20 @@ def check_others_healthy(context: StepContext, decision: ReplaceDecision) -> Che
         return refuse_for(blocker)
     if _is_rolling_out_after_removal(view, decision):
         return refuse_during_rollout(
-            f"{blocker.reason} while the etcd operator restarts the members one by one. "
-            "That takes a few minutes. If it does not come back, "
-            f"diagnose it ({format_diagnosis_hint('its row')})."
+            Advice(
+                f"{blocker.reason} while the etcd operator restarts the members one by one. That takes a "
+                "few minutes.",
+                cite_hint("If it does not come back, diagnose it", format_diagnosis_hint("its row")),
+            )
         )
     work = "replacement" if decision.needs_successor else "removal"
     return CheckResult(
         False,
-        f"{blocker.reason}, so the {work} of {decision.name} cannot continue. "
-        f"Bring it back ({format_diagnosis_hint('its row')} shows how), then try again. "
-        f"To repair or replace it with etcdtui, first abandon this run ({format_key(WriteKey.ABANDON)}).",
+        Advice(
+            f"{blocker.reason}, so the {work} of {decision.name} cannot continue.",
+            cite_hint("Diagnose it and bring it back", format_diagnosis_hint("its row"), ", then try again."),
+            f"To repair or replace it with etcdtui, first abandon this run ({format_key(WriteKey.ABANDON)}).",
+        ),
         code=Refusal.QUORUM_AT_RISK,
     )
 
@@ -331,7 +337,7 @@ def check_member_still_removed(context: StepContext, decision: ReplaceDecision) 
     """Check like ``check_member_removed``, and say how to go on if the member is listed again."""
     result = check_member_removed(decision)(context)
     if result.facts.get(_LISTED_FACT):
-        return replace(result, reason=f"{result.reason} {advise_new_plan()}")
+        return replace(result, reason=Advice(result.reason, advise_new_plan()))
     return result
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
@@ -192,7 +193,9 @@ def refuse_unless_hook_holds(machine: Machine, member: Member) -> NotAllowed | N
             f"{machine_api.SKIP_DRAIN_ANNOTATION}."
         )
         if machine.phase is not MachinePhase.FAILED:
-            hint = f"Fix that first: oc edit machine -n {machine_api.NAMESPACE} {machine.name}"
+            hint = Advice(
+                "Fix that first:", ShellCommand(f"oc edit machine -n {machine_api.NAMESPACE} {machine.name}")
+            )
     elif member.host_address not in machine.addresses:
         reason = f"The hook needs the address {sanitize(member.host_address)}, which the Machine lacks."
     else:

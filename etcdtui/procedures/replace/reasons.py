@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.model.advice.member_removal import assess_member_removal, describe_member_counts
 from etcdtui.model.cluster.control_plane_size import count_node_members, decide_size, find_newer_voter
 from etcdtui.model.cluster.failure_evidence import collect_view_evidence
@@ -68,9 +69,10 @@ def describe_possible_successor(view: ClusterView, node: ClusterNode, decision: 
     is_one_too_many = size % 2 == 0 or size - 1 in (decide_size(view).minimum, view.planned_voters)
     if newer is None or not is_one_too_many or not _could_retire(view, decision):
         return ""
-    return (
-        f"{sanitize(newer.name)} has joined recently. If it already takes the place of {decision.name}, "
-        f"use {_format_retire_command(view, decision)} instead."
+    return Advice(
+        f"{sanitize(newer.name)} has joined recently. If it already takes the place of "
+        f"{decision.name}, use this instead:",
+        _format_retire_command(view, decision),
     )
 
 
@@ -78,13 +80,15 @@ def _summarize_address(view: ClusterView, decision: ReplaceDecision) -> str:
     if not decision.platform.needs_address_binding:
         return ""
     page = view.hints.format_help_command("replace")
-    return f"no new VM until you bind its IPAddressClaim; see {page}"
+    return Advice("no new VM until you bind its IPAddressClaim; see", page)
 
 
 def _summarize_size(view: ClusterView, decision: ReplaceDecision) -> str:
     if not _could_retire(view, decision):
         return ""
-    return f"stays at {decision.platform.size} nodes; to shrink, use {_format_retire_command(view, decision)}"
+    return Advice(
+        f"stays at {decision.platform.size} nodes; to shrink, use", _format_retire_command(view, decision)
+    )
 
 
 def _could_retire(view: ClusterView, decision: ReplaceDecision) -> bool:

@@ -9,8 +9,10 @@ from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field, replace
 from typing import ClassVar
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import format_diagnosis_hint, format_key_hint
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.risks import list_risks
@@ -183,7 +185,9 @@ def _combine_warnings(names: Sequence[str], judgements: Sequence[RemovalJudgemen
     if not others:
         return first_warning
     other_names = join_with_and([name for name, _ in others])
-    return f"{first_warning} Also diagnose {other_names} first ({format_diagnosis_hint('its row')})."
+    return Advice(
+        first_warning, cite_hint(f"Also diagnose {other_names} first", format_diagnosis_hint("its row"))
+    )
 
 
 def _describe_other_unready_nodes(view: ClusterView, decisions: Sequence[ReplaceDecision]) -> str:
@@ -277,7 +281,7 @@ def _include_other_failed_members(
         raise NotAllowed(
             f"{names} is unhealthy too, and {refuser} adds no member while another is unhealthy. "
             f"{first.name} would be removed but could not be replaced.",
-            f"Either repair {names} first, or mark it for replacement too ({mark_hint}).",
+            cite_hint(f"Either repair {names} first, or mark it for replacement too", mark_hint),
             code=Refusal.QUORUM_AT_RISK,
         )
     order = [member_id for member_id in marked if member_id in rows]

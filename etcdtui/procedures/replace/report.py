@@ -8,7 +8,7 @@ from collections.abc import Iterator, Sequence
 from etcdtui.advice_text import Advice, attach_command
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, get_hint_style
-from etcdtui.guidance.hints import ReadKey
+from etcdtui.guidance.hints import ReadKey, cite_hint
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -87,7 +87,7 @@ def make_report_step(decisions: Sequence[ReplaceDecision]) -> Step:
     return Step(
         key="report",
         title="Report what was done",
-        explanation=f"Every command and its output is in the journal ({format_key(ReadKey.JOURNAL)}).",
+        explanation=cite_hint("Every command and its output is in the journal", format_key(ReadKey.JOURNAL)),
         phase=FINAL_PHASE,
         action=LocalWork(write_report),
         skippable=False,

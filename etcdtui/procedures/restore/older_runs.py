@@ -9,6 +9,7 @@ import posixpath
 from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.openshift.releases import DISABLE_SCRIPT_NAME
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import Gate, HostJob, Step, StepContext
@@ -97,7 +98,9 @@ def _use_disable_script(step: Step, decision: RestoreTargets, node: ControlPlane
     """This script moves the manifest and then waits for that one host."""
     layout, moved_manifest = node.layout, decision.get_moved_manifest_path(node, "etcd")
     script = posixpath.join(posixpath.dirname(layout.resolve(layout.restore_script)), DISABLE_SCRIPT_NAME)
-    undo_advice = f"To undo it: sudo mv {node.disabled_manifest} {node.get_manifest_path('etcd')}"
+    undo_advice = Advice(
+        "To undo it:", ShellCommand(f"sudo mv {node.disabled_manifest} {node.get_manifest_path('etcd')}")
+    )
     watch = make_script_watcher(decision, node, DISABLE_SCRIPT_NAME, undo_advice)
     change = make_manifest_move_change(
         node, "etcd", node.disabled_manifest, earlier_destination=moved_manifest
@@ -105,7 +108,7 @@ def _use_disable_script(step: Step, decision: RestoreTargets, node: ControlPlane
     return replace(
         step,
         action=HostJob((*layout.sudo, script), directory=layout.resolve(layout.jobs), watch=watch),
-        cancel_note=f"The script stops. {undo_advice}",
+        cancel_note=Advice("The script stops.", undo_advice),
         changes=(change,),
         derive_changes=make_disable_etcd_reporter(node, moved_manifest),
     )

@@ -5,6 +5,7 @@ from __future__ import annotations
 import time
 from dataclasses import replace
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.current_hints import choose_wording
 from etcdtui.guidance.refusals import Refusal
@@ -93,7 +94,7 @@ def _refuse_newest_data(database: Survivor, refusal: NotAllowed) -> NotAllowed:
     )
     return NotAllowed(
         f"The data to continue from is on {database.host}, but {refusal.message}",
-        f"{refusal.hint} To use other data instead, {other_data}.",
+        Advice(refusal.hint, f"To use other data instead, {other_data}."),
         code=refusal.code,
         next_step=refusal.next_step,
     )

@@ -10,6 +10,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import TYPE_CHECKING
 
+from etcdtui.advice_text import Advice
 from etcdtui.errors import EtcdTuiError, NeedsFetch, NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.measurements import history
@@ -384,7 +385,7 @@ class ProcedureController:
             return
         question = QuestionScreen(
             error.message,
-            (f"{error.hint} Press X to try again.".lstrip(),),
+            (Advice(error.hint, "Press X to try again."),),
             (AnswerOption("close", "esc", "Close", former_key="c"), AnswerOption("again", "X", "Try again")),
             title="Not possible yet",
         )

@@ -115,7 +115,7 @@ def _render_step_preview(run: DisplayedRun, step: Step) -> list[Paragraph]:
     title = ((f"{symbol} ", role), (run.format_step_title(step.title, step), Role.STRONG), (host, Role.MUTED))
     paragraphs = [
         Paragraph(title, 2),
-        Paragraph(((f"  {run.format_prose(step.explanation, 2000)}", Role.PLAIN),), 2),
+        Paragraph((("  ", Role.PLAIN), (run.format_prose(step.explanation, 2000), Role.PLAIN)), 2),
     ]
     if user_commands := list_user_commands(step):
         paragraphs += _render_user_commands(user_commands, Role.ADVICE)

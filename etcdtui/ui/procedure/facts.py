@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from rich.cells import cell_len
 
-from etcdtui.advice_text import list_commands
+from etcdtui.advice_text import change_sentences, list_commands
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import (
@@ -38,7 +38,7 @@ from etcdtui.ui.procedure.timing import (
     render_step_progress,
     render_step_time,
 )
-from etcdtui.ui.rendering.prose import shorten_prose
+from etcdtui.ui.rendering.host_roots import abbreviate_lab_directory
 from etcdtui.ui.rendering.styled_text import Line, Role, fit_to_width, muted_line, truncate_lines, wrap_line
 
 MAX_NAMES_PER_GROUP = 6
@@ -206,7 +206,10 @@ def render_labelled_facts(facts: LabelledLines, width: int) -> list[Line]:
     indent = _measure_label_column(facts)
     lines: list[Line] = []
     for label, text in facts:
-        line = ((f"{label:<{indent}}", Role.MUTED), (shorten_prose(sanitize(text, 1000), {}), Role.PLAIN))
+        line = (
+            (f"{label:<{indent}}", Role.MUTED),
+            (change_sentences(sanitize(text, 1000), abbreviate_lab_directory), Role.PLAIN),
+        )
         lines += truncate_lines(wrap_line(line, width, indent), 2, width)
     return lines
 
@@ -302,7 +305,9 @@ def _render_progress(run: DisplayedRun, step: Step, width: int) -> list[Line]:
         host = muted_line(f"  on {sanitize(step.host, 100)}") if step.host not in step.title else ()
         lines += truncate_lines(wrap_line((*command, *host), width, 4), MAX_COMMAND_LINES, width)
     elif len(lines) < PROGRESS_LINES:
-        explanation = wrap_line(muted_line(f"  {run.format_prose(step.explanation)}"), width, 2)
+        explanation = wrap_line(
+            (("  ", Role.MUTED), (run.format_prose(step.explanation), Role.MUTED)), width, 2
+        )
         lines += truncate_lines(explanation, PROGRESS_LINES - len(lines), width)
     return [*lines, *[()] * (PROGRESS_LINES - len(lines))]
 
@@ -324,4 +329,6 @@ def get_commands_to_copy(run: DisplayedRun, steps: tuple[Step, ...]) -> str:
     ):
         return "\n".join(commands)
     manual_commands = [manual.command for step in steps for manual in list_user_commands(step)]
+    unfinished = [run.records[step.key] for step in steps if step is run.current_step]
+    manual_commands = manual_commands or [*list_commands(*(record.message for record in unfinished))]
     return "\n".join(manual_commands or [format_exact_command(step) for step in steps if step.argv])

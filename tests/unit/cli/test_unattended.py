@@ -15,6 +15,7 @@ from pathlib import Path
 
 import pytest
 
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.cli.runs.headless import Console, run_headless
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.check_result import CheckResult
@@ -38,7 +39,7 @@ from tests.support.procedures.fakes import (
 from tests.support.procedures.work_steps import make_work_step
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
-USE_DASHBOARD_HINT = "This needs your decision. Start etcdtui and continue there."
+USE_DASHBOARD_HINT = "This needs your decision. Start etcdtui and continue there:\n          $ etcdtui"
 
 
 def run_unattended(plan: Procedure, path: Path, **options: object) -> tuple[Finished, Console, str]:
@@ -171,7 +172,7 @@ def test_unattended_restore_never_skips_a_failed_verification(tmp_path, as_json)
     )
     finished, console, output = run_unattended(plan, tmp_path, yes=True, as_json=as_json)
     assert finished.ending is Ending.FAILED and console.skipped == []
-    assert "The other checks passed" not in output and USE_DASHBOARD_HINT in output.splitlines()[-1]
+    assert "The other checks passed" not in output and output.rstrip().endswith(USE_DASHBOARD_HINT)
 
 
 def test_unattended_restore_without_confirmations_runs_to_completion(tmp_path):
@@ -289,13 +290,18 @@ def test_printing_to_a_closed_pipe_does_not_raise():
             "done      Take the backup on masternode1: good",
             ["done      Take the backup on", "          masternode1: good"],
         ),
-        (
-            "See why: etcdtui --config 'my clusters.toml' diagnose 'm2 (10.0.0.2)'",
-            ["See why:", "etcdtui --config 'my clusters.toml' diagnose 'm2 (10.0.0.2)'"],
-        ),
     ],
 )
-def test_terminal_output_wraps_at_spaces_and_keeps_commands_whole(line, expected, monkeypatch):
+def test_terminal_output_wraps_at_spaces(line, expected, monkeypatch):
     monkeypatch.setenv("COLUMNS", "40")
     assert wrap_for_terminal(line, FakeTerminal()).splitlines() == expected
     assert wrap_for_terminal(line, io.StringIO()) == line, "a pipe gets whole lines"
+
+
+@pytest.mark.parametrize("stream", [FakeTerminal, io.StringIO])
+def test_command_is_printed_whole_on_its_own_line(stream, monkeypatch):
+    monkeypatch.setenv("COLUMNS", "40")
+    monkeypatch.setenv("NO_COLOR", "1")
+    command = "etcdtui --config 'my clusters.toml' diagnose 'm2 (10.0.0.2)'"
+    advice = Advice("See why:", ShellCommand(command), "Then try again.")
+    assert wrap_for_terminal(advice, stream()) == f"See why:\n  $ {command}\nThen try again."

@@ -200,7 +200,7 @@ def _make_missing_data_error(restore: RestoreTargets, searched: Collection[Contr
         remedy = f"Restore SSH access to {unreachable}"
     return NotAllowed(
         f"No reachable host has the data from before {restore.description}.",
-        f"{remedy}, or restore a backup: {format_key(WriteKey.RESTORE)}.",
+        Advice(f"{remedy}, or restore a backup:", punctuate(format_key(WriteKey.RESTORE))),
         code=Refusal.DATA_MISSING,
     )
 

@@ -12,9 +12,10 @@ from functools import partial
 from itertools import chain
 from typing import Any
 
-from etcdtui.advice_text import Advice
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, format_key_hint
+from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
@@ -290,7 +291,7 @@ def make_wait_for_old_cluster_step(
             if health.quorum.healthy < len(nodes) and not _is_start_overdue(context):
                 return CheckResult(False, f"Not all members are voting yet. {health.summary}")
             # The operator cannot work yet. This is the only copy of the data, and the repair backs it up.
-            task = f"Clear the NOSPACE alarm ({format_key_hint('F', 'fix NODE')})"
+            task = cite_hint("Clear the NOSPACE alarm", format_key_hint("F", "fix NODE"), "")
             message = f"{restore.cluster} is as it was before the restore, with its NOSPACE alarm."
             return report_success(context, f"{health.summary} {message} {task}.")
         if health.quorum.has_majority:
@@ -298,7 +299,7 @@ def make_wait_for_old_cluster_step(
             if had_quorum and context.view().api_configured:
                 operator_check = operator_wait(context)
                 if not operator_check.allowed:
-                    return CheckResult(False, f"{health.summary} {operator_check.reason}")
+                    return CheckResult(False, Advice(health.summary, operator_check.reason))
             return report_success(
                 context, f"{health.summary} {restore.cluster} is as it was before the restore."
             )
@@ -323,7 +324,7 @@ def make_wait_for_old_cluster_step(
             context,
             f"etcd is running on {names} with its old data. {restore.cluster} is as it was before the "
             f"restore, still without quorum.{failure_note}",
-            f"Restore quorum first: {format_key(WriteKey.RESTORE)} shows how",
+            cite_hint("Restore quorum first", format_key(WriteKey.RESTORE), ""),
         )
 
     if had_quorum:
@@ -340,8 +341,10 @@ def make_wait_for_old_cluster_step(
             check,
             QUORUM_RETURN_TIMEOUT,
             usual_seconds=360.0,
-            alternatives="Keep waiting, or find the etcd that does not start: "
-            f"sudo crictl ps -a {ETCD_POD_FILTER} on each host.",
+            alternatives=Advice(
+                "Keep waiting, or find the etcd that does not start, on each host:",
+                ShellCommand(f"sudo crictl ps -a {ETCD_POD_FILTER}"),
+            ),
         ),
         estimate=360.0 if had_quorum else 60.0,
     )

@@ -385,7 +385,7 @@ class TestCordonedAndUpdatingNodes:
         [
             (
                 change_node(3, cordoned=True),
-                "masternode3 is cordoned. Finish its maintenance, then run `oc adm",
+                "masternode3 is cordoned. Finish its maintenance, then run: oc adm",
             ),
             (change_node(3, update=NodeUpdate.RUNNING), "masternode3 is being updated by the machine-config"),
             (change_node(3, update=NodeUpdate.FAILED), "masternode3 could not be updated and may be drained"),
@@ -446,7 +446,7 @@ class TestCordonedAndUpdatingNodes:
         )
         assert verdict.allowed and verdict.message == (
             "One member can go down now: masternode3. Do not take masternode1 down: masternode3 is cordoned. "
-            "Finish its maintenance, then run `oc adm uncordon masternode3`. The same applies to masternode2."
+            "Finish its maintenance, then run: oc adm uncordon masternode3. The same applies to masternode2."
         )
 
     def test_no_member_can_go_down_until_the_previous_node_is_uncordoned(self):
