@@ -93,8 +93,8 @@ def _make_verdict(name: str, obstacles: Sequence[Obstacle]) -> MaintenanceVerdic
         headline = f"Do not take {name} down:"
         return replace(verdict, headline=headline, message=Advice(headline, _summarize(verdict.blockers)))
     headline = f"{name} can go down now."
-    note = Advice(" Note:", _summarize(verdict.warnings)) if verdict.warnings else ""
-    return replace(verdict, allowed=True, headline=headline, message=f"{headline}{note}")
+    note = Advice("Note:", _summarize(verdict.warnings)) if verdict.warnings else ""
+    return replace(verdict, allowed=True, headline=headline, message=Advice(headline, note))
 
 
 def check_take_down_any(view: ClusterView, *, done: Collection[int] = ()) -> MaintenanceVerdict:

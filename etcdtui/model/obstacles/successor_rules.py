@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from etcdtui.advice_text import Advice
+from etcdtui.advice_text import Advice, ShellCommand, attach_command
 from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.control_plane_size import count_node_members, decide_size
@@ -31,7 +31,9 @@ def require_etcd_operator(situation: Situation) -> Iterator[Obstacle]:
         else:
             yield Obstacle(Refusal.NO_API, reason, "Wait until it answers.", kind=ObstacleKind.UNKNOWN)
     elif has_operator is False:
-        hint = "Add the new member by hand, with etcdctl member add --learner."
+        hint = attach_command(
+            "Add the new member by hand", "etcdctl member add --learner NAME --peer-urls=URL"
+        )
         yield Obstacle(Refusal.NO_REPAIR, "that requires OpenShift's etcd operator", hint)
 
 
@@ -69,7 +71,9 @@ def require_minimum_without_target(situation: Situation) -> Iterator[Obstacle]:
     # The minimum is only known from the operator's resource.
     if not isinstance(view.last_platform.etcd_operator, EtcdOperatorFacts):
         hint = "Wait until the API answers." if view.api_configured else advise_on_missing_api(view)
-        hint += " Without an operator, run etcdctl member remove yourself."
+        hint = Advice(
+            hint, "Without an operator, run this yourself:", ShellCommand("etcdctl member remove ID")
+        )
         yield Obstacle(Refusal.NO_API, "that requires the API and OpenShift's etcd operator", hint)
     elif remaining_count < minimum:
         reason = f"the control plane needs {minimum} voters, and has {remaining_count} without it"

@@ -174,7 +174,7 @@ def _describe_method(decision: ReplaceDecision) -> str:
     if not decision.needs_successor:
         return "It is only removed, and nothing replaces it."
     platform = decision.platform
-    machine_text = f"{platform.note} Its host: {get_provider(decision).summarize()}.".lstrip()
+    machine_text = Advice(platform.note, f"Its host: {get_provider(decision).summarize()}.")
     who_adds = (
         "The etcd operator adds the new member." if platform.operator else "etcdtui adds the new member."
     )
