@@ -73,7 +73,7 @@ class ScreenState:
     def needs_node(self) -> bool:
         """Whether nothing leads to the cluster, so that only a node that the user names can help."""
         view = self.view
-        if self.is_connecting or self.assessment.nodes:
+        if self.is_connecting or self.assessment.nodes or view.origin is not None:
             return False
         nodes = view.platform.nodes
         if not isinstance(nodes, Unknown) or (nodes.is_late and view.hosts):

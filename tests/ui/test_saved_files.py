@@ -55,3 +55,13 @@ async def test_events_of_a_must_gather_lead_to_its_log(app):
         assert "cp-c crashed: failed to read WAL" in driver.text
         await driver.press("enter")
         await driver.wait_for_screen("ClusterLogScreen")
+
+
+@pytest.mark.tier("ci")
+async def test_dashboard_of_a_paste_names_the_failed_endpoint(tmp_path):
+    paste = tmp_path / "paste"
+    paste.write_text("a:2379 is healthy: successfully committed proposal\nb:2379 is unhealthy: timeout\n")
+    app = EtcdTui(SavedClusterPort(load_saved_cluster([paste])), NoProcedures(), tick=3600.0)
+    async with drive(app) as driver:
+        assert "DEGRADED" in driver.text and "b:2379 failed its health check" in driver.text
+        assert "0/0" not in driver.text and "Connect to a node" not in driver.text

@@ -87,7 +87,11 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
         lines = [line for diagnosis in diagnoses for line in _format_diagnosis(view, diagnosis)]
         for finding in findings:
             lines.append(_make_line(f"✗ {finding.summary}", Tone.BAD))
-            if finding.cause:
+            if (
+                finding.cause
+                or finding.code is FindingCode.LOGGED_HARM
+                or assessment.health.source == "output"
+            ):
                 lines += format_evidence(finding.evidence, indent=4)
         if view.origin is not None:
             lines[:0] = [_make_line(describe_origin(view), Tone.MUTED), *_format_reported_state(assessment)]
@@ -104,8 +108,8 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
 
 
 def _format_reported_state(assessment: Assessment) -> Iterator[ColouredText]:
-    """Yield the operator's verdict and its routine work, where the members themselves gave no answer."""
-    if assessment.health.source != "operator":
+    """Yield the verdict of the operator or of pasted output, and the operator's routine work."""
+    if assessment.health.source == "etcd":
         return
     yield _make_line(f"{assessment.headline[0]}. {assessment.health.summary}", Tone.STRONG)
     for finding in assessment.findings:

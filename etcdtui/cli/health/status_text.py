@@ -8,6 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui import text
+from etcdtui.advice_text import Advice
 from etcdtui.cli.health.next_steps import format_next_steps, format_step_details
 from etcdtui.cli.name_fields import names_to_json
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
@@ -16,15 +17,18 @@ from etcdtui.model.backups.locations import Backup, LocationView
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberHealth, MemberState
 from etcdtui.model.cluster.invariants.checks import InvariantState
 from etcdtui.model.cluster.measurements.log_review import LogReview
+from etcdtui.model.cluster.pasted_health import get_pasted_state
 from etcdtui.model.cluster.storage.backup_inventory import find_latest_verified_backup, is_from_other_cluster
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.unread_sources import UnreadSource, list_unread_sources
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import Finding, Severity, group_findings_by_cause
+from etcdtui.model.membership.members import Member
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.model.sources.evidence_rows import EvidenceRow, EvidenceRows, lay_out_evidence, make_rows
 from etcdtui.model.sources.origin import Origin
+from etcdtui.model.sources.pasted_output import PastedEndpoint
 from etcdtui.model.sources.readings import Reading
 from etcdtui.model.sources.unknown import describe_unknown, get_seen
 from etcdtui.procedures.reports.findings_json import finding_to_json, step_to_json
@@ -66,6 +70,12 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
     leader = health.leader
     version = get_seen(view.last_platform.version, None)
     platform_version = None if view.api.read_at is None else ""
+    members = [_member_to_json(view, row) for row in health.members]
+    leader_name = leader.member.name if leader else None
+    pasted = view.origin.pasted if view.origin and (health.source == "output" or not members) else None
+    if pasted and pasted.endpoints:
+        members = [_pasted_member_to_json(view, endpoint) for endpoint in pasted.endpoints]
+        leader_name = next((endpoint.name for endpoint in pasted.endpoints if endpoint.is_leader), None)
     last_verified = find_latest_verified_backup(view)
     return {
         "schema": SCHEMA_VERSION,
@@ -82,7 +92,7 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
         "voters_well": health.quorum.healthy,
         "quorum": health.quorum.needed if health.quorum.voters else None,
         "can_lose": assessment.dependable_quorum.fault_tolerance,
-        "leader": leader.member.name if leader else None,
+        "leader": leader_name,
         "asked_through": view.query_host or None,
         "platform_version": version.version if version else platform_version,
         "rejecting_writes": bool(health.write_outage) or health.level is HealthLevel.NO_QUORUM,
@@ -95,7 +105,7 @@ def status_to_json(assessment: Assessment) -> dict[str, Any]:
             }
             for check in health.invariants
         ],
-        "members": [_member_to_json(view, row) for row in health.members],
+        "members": members,
         "hosts": [_host_to_json(host, view.now) for host in view.hosts],
         "api": _api_to_json(view) if view.api_configured else None,
         "not_read": unread_to_json(view),
@@ -160,7 +170,7 @@ def format_status(
     view, health = assessment.view, assessment.health
     if health.source == "operator":
         voters = format_reported_count(view, health)
-    elif health.level is HealthLevel.UNKNOWN:
+    elif health.level is HealthLevel.UNKNOWN or not health.quorum.voters:
         voters = ""  # a member that was not seen is not unhealthy
     elif health.write_outage:
         voters = f"{health.write_outage}, {format_member_count(health)}"
@@ -228,7 +238,7 @@ def _format_log_review(review: LogReview) -> Iterator[str]:
 
 
 def _format_member_table(health: ClusterHealth) -> Iterator[str]:
-    if not health.members:
+    if not health.members or health.source == "output":  # A finding lists pasted members.
         return
     names = [text.sanitize(row.member.label, 60) for row in health.members]
     name_width = max([MIN_NAME_WIDTH, *map(len, names)])
@@ -259,7 +269,7 @@ def _format_finding(finding: Finding) -> Iterator[str]:
     symbol, tone = SEVERITY_SYMBOLS[finding.severity]
     yield ColouredText((f"  {symbol} {text.sanitize(finding.summary)}", tone))
     if finding.next_step:
-        yield ColouredText((f"      → {text.sanitize(finding.next_step, 2000)}", Tone.ACTION))
+        yield ColouredText((Advice("      →", text.sanitize(finding.next_step, 2000)), Tone.ACTION))
     if finding.step and finding.step.message in finding.next_step:
         yield from format_step_details(finding.step, indent=8)
     yield from format_evidence(finding.evidence_with_alert, indent=6)
@@ -279,7 +289,7 @@ def format_evidence(rows: EvidenceRows, *, indent: int) -> Iterator[ColouredText
 def _member_to_json(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
     status = row.status
     endpoint = row.endpoint
-    diagnosis = assess_cluster(view).get_diagnosis(row.member.id)
+    diagnosis = assess_cluster(view).get_diagnosis(row.member.id) if row.member.id else None
     return {
         "id": row.member.listed_id,
         "name": row.member.name,
@@ -308,6 +318,20 @@ def _member_to_json(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
         },
         "asked_by": (endpoint.transport.value or None) if endpoint else None,
         "pod_ready": f"{row.pod.ready}/{row.pod.containers}" if row.pod else None,
+    }
+
+
+def _pasted_member_to_json(view: ClusterView, endpoint: PastedEndpoint) -> dict[str, Any]:
+    urls = () if endpoint.is_started is False else endpoint.urls
+    member = Member(0, endpoint.name or "", client_urls=urls, learner=bool(endpoint.is_learner))
+    row = MemberHealth(member, get_pasted_state(endpoint), is_current=endpoint.status_failure == "")
+    shown = ("version", "db_size", "db_in_use", "raft_term", "raft_index", "raft_applied", "alarms")
+    return {
+        **_member_to_json(view, row),
+        **{name: getattr(endpoint, name) for name in shown},
+        "id": endpoint.hex_id,
+        "role": "leader" if endpoint.is_leader else row.role or None,
+        "problem": endpoint.status_failure or endpoint.health_failure or None,
     }
 
 

@@ -85,7 +85,7 @@ KNOWN_MESSAGES = (
     ),
     KnownMessage(r"read-only file system", _WRITE_DENIED, category=categories.DISK_ERROR),
     KnownMessage(
-        r"database space exceeded|alarm:NOSPACE|exceeded backend quota",
+        r"database space exceeded|alarm:NOSPACE|exceeded backend quota|etcdserver: no space",
         Symptom("quota", 47, "its database is at the quota"),
         category=categories.DATABASE_FULL,
     ),

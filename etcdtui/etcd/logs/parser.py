@@ -51,6 +51,8 @@ _TEXT_DURATION_PATTERN = re.compile(
     r"(?:took too long \(|sync duration of |timeout for |\(took |is too high \[)(\d[\w.]*\w)"
 )
 _JOURNAL_TIME_PATTERN = re.compile(rf"({'|'.join(MONTHS)}) ([ \d]\d) (\d\d:\d\d:\d\d(?:\.\d+)?) ")
+_FULL_DATE_PATTERN = re.compile(r'\d{4}[-/]\d\d[-/]\d\d|"ts":')
+_MAX_HEADER_CHARS = 30
 _JOURNAL_SENDER_PATTERN = re.compile(r"([\w.-]+) [\w.@()/-]+\[\d+\]: ?")
 _JOURNAL_BANNER_PATTERN = re.compile(
     r"-- (?:No entries|(?:Logs|Journal) begins? at .*) --$|No journal files were found\.$"
@@ -164,6 +166,8 @@ class LogParser:
                 self._host = sender[1]
             text = text[sender.end() :]
         split = split_line(text, self._reference_time)
+        if sender_start and split.at is not None and _FULL_DATE_PATTERN.search(text[:_MAX_HEADER_CHARS]):
+            at = split.at  # The journal's time has neither a year nor a zone.
         message = split.message
         if isinstance(error := split.fields.get("error"), str) and split.level is not LogLevel.INFO:
             message = f"{message}: {error}"

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from operator import attrgetter
 
 from etcdtui.etcd.logs.entry_text import describe_entry
+from etcdtui.etcd.logs.faults import list_warning_faults
 from etcdtui.etcd.logs.graph_points import find_elections
 from etcdtui.etcd.logs.quotes import quote_log_text
 from etcdtui.etcd.logs.timeline import build_log_timeline
@@ -56,6 +57,7 @@ def review_log(entries: Sequence[LogEntry], names_by_id: Mapping[str, str], gaps
             *_count_warnings(unexplained, is_routine=False),
             *_count_warnings(explained, is_routine=True),
         ),
+        faults=tuple(list_warning_faults(unexplained)),
     )
 
 

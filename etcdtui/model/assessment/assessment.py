@@ -101,7 +101,9 @@ class Assessment:
         """The quorum without the members that are about to fail."""
         from etcdtui.model.obstacles.votes import compute_dependable_quorum
 
-        return self.health.quorum if self._has_failed_rule else compute_dependable_quorum(self.view)
+        if self._has_failed_rule or self.health.source == "output":
+            return self.health.quorum
+        return compute_dependable_quorum(self.view)
 
     @property
     def _has_failed_rule(self) -> bool:

@@ -51,6 +51,8 @@ def format_member_count(health: ClusterHealth) -> str:
     """Return the number of working voters, such as "2/3 healthy". While an invariant is violated, they merely
     vote.
     """
+    if health.source == "output" and not health.quorum.voters:
+        return "members not counted"
     return f"{health.quorum.healthy}/{health.quorum.voters} {'voting' if health.violations else 'healthy'}"
 
 

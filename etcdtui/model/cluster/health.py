@@ -65,7 +65,8 @@ class ClusterHealth:
     level: HealthLevel
     quorum: Quorum
     summary: str
-    # "operator" if the status came from the API because etcd itself did not respond.
+    # "operator" if the status came from the API because etcd itself did not respond, and "output" if it
+    # came from pasted output.
     source: str = "etcd"
     age: float | None = None
     members: tuple[MemberHealth, ...] = field(default=())
@@ -95,6 +96,8 @@ class ClusterHealth:
             return "CORRUPT alarm"
         if "NOSPACE" in alarms:
             return "NOSPACE alarm" if all(row.is_far_below_quota for row in self.members) else "database full"
+        if self.find_violation(Invariant.NO_ALARM):  # saved without any member's status
+            return "alarm active"
         return "nothing commits" if self.find_violation(Invariant.WRITES_COMMIT) else ""
 
     @property

@@ -22,6 +22,7 @@ from etcdtui.model.cluster.health import (
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.invariants.checks import check_invariants
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberHealth, MemberState, build_member_rows
+from etcdtui.model.cluster.pasted_health import apply_pasted_output
 from etcdtui.model.cluster.quorum import Quorum, compute_quorum
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
@@ -35,7 +36,9 @@ def assess_cluster_health(view: ClusterView) -> ClusterHealth:
     rows = build_member_rows(view)
     health = replace(_assess_members(view, rows), invariants=check_invariants(view, rows))
     if _lacks_only_saved_answers(view, health):
-        return replace(health, level=HealthLevel.UNKNOWN)
+        health = replace(health, level=HealthLevel.UNKNOWN)
+    if view.origin is not None and view.origin.pasted is not None:
+        health = apply_pasted_output(health, view.origin.pasted)
     if not health.violations or health.level not in (HealthLevel.HEALTHY, HealthLevel.DEGRADED):
         return health
     sentences = [f"{violation.summary}." for violation in health.violations]

@@ -136,7 +136,8 @@ def _iter_without_hosts(view: ClusterView, gap: Unknown) -> Iterator[UnreadSourc
     yield make_source(SourceKind.LOCATION, "the backups")
     rows = assess_cluster_health(view).members
     if all(row.state is MemberState.UNKNOWN for row in rows):
-        yield make_source(SourceKind.MEMBER, "etcd's own answers")
+        if not (view.origin and view.origin.pasted and view.origin.pasted.endpoints):
+            yield make_source(SourceKind.MEMBER, "etcd's own answers")
     else:
         yield from (make_source(x.kind, x.unknown.subject, x.name) for x in _iter_members(view))
     if view.log_review is None:

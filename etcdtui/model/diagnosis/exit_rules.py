@@ -43,7 +43,7 @@ _SAME_INCIDENT_SECONDS = 3600.0  # between crashes of two members
 _COMPARE_MANIFEST_STEP = "Compare etcd-pod.yaml with its revision, and undo the change"
 _READ_ETCD_JOURNAL_COMMAND = "sudo journalctl -u kubelet --since -30min | grep openshift-etcd/etcd-"
 
-_CAUSE_BY_SIGNATURE = {
+CAUSE_BY_SIGNATURE = {
     "removed": Cause.REMOVED,
     "wiped": Cause.DATA_WIPED,
     "bootstrapped": Cause.DATA_WIPED,
@@ -65,7 +65,7 @@ _CAUSE_BY_SIGNATURE = {
     "no-locks": Cause.FILESYSTEM_ERROR,
     "file-refused": Cause.FILESYSTEM_ERROR,
 }
-_STEP_BY_SIGNATURE = {
+STEP_BY_SIGNATURE = {
     "flags": "Correct the setting that its log names in etcd-pod.yaml",
     "version": "Keep the member. Run its previous etcd version, and fix what its log names",
     "no-locks": "Keep the member. Put its data on a file system that supports locks",
@@ -84,7 +84,7 @@ def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
     is_latest_run = log_entry in container.signatures or container.startup is not StartupPhase.FINISHED
     verb = "keeps crashing" if container.attempt else "cannot start"
     subject = f"etcd on {evidence.name} {verb}"
-    cause = _CAUSE_BY_SIGNATURE[log_entry.name]
+    cause = CAUSE_BY_SIGNATURE[log_entry.name]
     diagnosis = Diagnosis(
         cause,
         f"{subject}: {log_entry.description}",
@@ -94,7 +94,7 @@ def diagnose_fatal_log_message(evidence: Evidence) -> Diagnosis | None:
             *describe_connection_errors(evidence),
         ),
         Confidence.CERTAIN if log_entry.ended_run and is_latest_run else Confidence.LIKELY,
-        _STEP_BY_SIGNATURE.get(log_entry.name, ""),
+        STEP_BY_SIGNATURE.get(log_entry.name, ""),
         log_entries=(log_entry,),
         # etcd also reports an intact but outdated log, such as one below a mount point, as out of range.
         shows_corruption=cause is Cause.DATA_DAMAGED and "tocommit" not in log_entry.line,

@@ -126,6 +126,11 @@ def _make_nospace_finding(view: ClusterView, health: ClusterHealth) -> Finding:
         iter(problems), None
     )
     state = "has space again, but" if all(row.is_far_below_quota for row in health.members) else "is full and"
+    step = first.step if first else None
+    if not any(row.status for row in health.members):  # as in pasted output
+        state = "has reached its quota, and"
+        cure = "Compact and defragment the database, and then disarm the alarm. For the steps, run"
+        step = make_manual_step(cure, view.hints.format_help_command("maintenance"))
     return Finding(
         FindingCode.ALARM_NOSPACE,
         "alarm-nospace",
@@ -136,7 +141,7 @@ def _make_nospace_finding(view: ClusterView, health: ClusterHealth) -> Finding:
             "An alarm on one member blocks writes in the whole cluster.",
             "Check the database sizes after each step, and write a test key at the end.",
         ),
-        first.step if first else None,
+        step,
         cause=Cause.QUOTA,
     )
 

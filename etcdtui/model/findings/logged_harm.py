@@ -18,6 +18,7 @@ from etcdtui.model.findings.finding import (
     list_failed_members,
     make_failed_member_key,
 )
+from etcdtui.model.findings.logged_faults import make_fatal_fault_key
 from etcdtui.model.sources.evidence_rows import EvidenceRow
 from etcdtui.text import format_count, format_duration, join_with_and, sanitize
 
@@ -46,7 +47,7 @@ def check_logged_harm(view: ClusterView, health: ClusterHealth) -> Iterator[Find
     for member in dict.fromkeys(harm.member for harm in harms if harm.kind in _PROCESS_KINDS):
         own = [harm for harm in harms if harm.member == member and harm.kind in _PROCESS_KINDS]
         summary = f"etcd on {_name_members(own)} {'crashed' if _has_crash(own) else 'was restarted'}"
-        effect_of = (failed_keys[member],) if member in failed_keys else ()
+        effect_of = (failed_keys[member],) if member in failed_keys else (make_fatal_fault_key(member),)
         yield _make_finding(view, f"exit-{member}", summary, own, "Read how its last run ended.", effect_of)
 
 

@@ -34,6 +34,7 @@ from etcdtui.model.findings.finding import (
     make_reported_member_key,
 )
 from etcdtui.model.findings.locks import check_locks
+from etcdtui.model.findings.logged_faults import check_logged_faults
 from etcdtui.model.findings.unread import LATE_WARNING_SECONDS
 from etcdtui.model.obstacles.shared_run import do_emergencies_come_first
 from etcdtui.model.obstacles.votes import compute_dependable_quorum
@@ -45,6 +46,8 @@ from etcdtui.model.sources.problems import NO_RESPONSE_FAULTS
 
 def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     """Report the state of the whole cluster, unless it is healthy."""
+    if health.source == "output":  # It has its own rules.
+        return
     manager = find_external_manager(view)
     if health.level is HealthLevel.NO_QUORUM:
         quorum_step = choose_quorum_step(view, health, list_problems(view))
@@ -103,6 +106,8 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
             make_manual_step(manager.hint, changes_nothing=True),
         )
     elif health.level is HealthLevel.UNKNOWN and view.host_gap is not None:
+        if view.log_review and any(check_logged_faults(view, health)):  # Their steps come first.
+            return
         message = Advice(
             "Save the etcd operator's report too:", ShellCommand("oc get clusteroperator etcd -o yaml")
         )

@@ -5,6 +5,8 @@ from __future__ import annotations
 from dataclasses import dataclass
 from enum import StrEnum
 
+from etcdtui.model.sources.pasted_output import PastedOutput
+
 
 class OriginKind(StrEnum):
     """The values appear in JSON output."""
@@ -28,6 +30,7 @@ class Origin:
     alarms: tuple[str, ...] = ()  # saved apart from the members' status, which may be missing
     left_out: tuple[str, ...] = ()  # a sentence for each part that is of another moment or kind
     is_file_time: bool = False  # the files state no time at all, so it is when they were written or copied
+    pasted: PastedOutput | None = None
 
     @property
     def has_hosts(self) -> bool:

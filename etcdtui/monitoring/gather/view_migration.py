@@ -106,6 +106,8 @@ CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
         Added(LoggedEvent, "members", []),
         Added(LoggedEvent, "meaning", ""),
         Added(LogReview, "warnings", []),
+        Added(Origin, "pasted", None),
+        Added(LogReview, "faults", []),
     ),
 }
 FORMAT = max(CHANGES_BY_FORMAT)

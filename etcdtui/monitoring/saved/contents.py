@@ -14,8 +14,10 @@ from typing import Any, TypeVar
 from etcdtui.errors import ConfigError, UnexpectedOutput
 from etcdtui.etcd import etcdctl_output
 from etcdtui.model.cluster.measurements.prometheus_data import FiringAlert
+from etcdtui.model.sources.pasted_output import PastedOutput
 from etcdtui.monitoring.logs.saved_file import READ_ERRORS
 from etcdtui.monitoring.saved.files import SavedFiles, format_path
+from etcdtui.monitoring.saved.pastes import load_pasted_output
 from etcdtui.openshift.json_values import dict_at, text_at
 from etcdtui.openshift.must_gather.alerts import parse_firing_alerts
 from etcdtui.openshift.must_gather.collection_time import parse_timestamp_file
@@ -23,6 +25,7 @@ from etcdtui.openshift.must_gather.documents import parse_documents
 from etcdtui.openshift.must_gather.layout import FileRole
 from etcdtui.openshift.must_gather.members import EtcdInfo
 from etcdtui.openshift.must_gather.saved_api import SavedApi, guess_resource
+from etcdtui.openshift.pastes.outputs import find_last_moment
 from etcdtui.text import describe_exception, join_with_and
 
 T = TypeVar("T")
@@ -42,28 +45,20 @@ _FIELDS_BY_COMMAND = {
 }
 
 
-def load_contents(files: SavedFiles) -> tuple[SavedApi, EtcdInfo]:
-    """Return the objects and etcdctl's answers. Raises ConfigError if a command has two different answers."""
+def load_contents(files: SavedFiles) -> tuple[SavedApi, EtcdInfo, PastedOutput | None]:
+    """Return the objects, etcdctl's answers and pasted output. Raises ConfigError if answers differ."""
     api, answers = _load_documents(files)
     info = answers.info
     if files.select(FileRole.ETCD_INFO):
         reason = "has answers of etcdctl, and those of the must-gather were read instead."
     elif 0 < _find_highest_revision(info) < _find_last_change_of_etcd(api):
         reason = "has answers of etcdctl that are older than the objects. To read it, pass it without them."
-    elif info.members is None and not api.list_objects("pods") and not info.alarm_kinds:
-        reason = (
-            "has answers of etcdctl that may not cover all members. "
-            "Pass it together with the output of etcdctl member list -w json."
-        )
+    elif any(find_last_moment(paste.outputs) for paste in files.pastes.values()):
+        reason = "has answers of etcdctl as JSON, which may be of an earlier moment."
     else:
-        if bool(info.statuses) != bool(info.health):
-            missing = "health" if info.statuses else "status"
-            files.problems.append(
-                f"To judge all members, add the output of etcdctl endpoint {missing} -w json."
-            )
-        return api, info
+        return api, info, load_pasted_output(files, api, info)
     files.left_out |= dict.fromkeys(answers.paths.values(), reason)
-    return api, _load_etcd_info(files)
+    return api, _load_etcd_info(files), load_pasted_output(files, api, EtcdInfo())
 
 
 def load_objects_and_revision(files: SavedFiles) -> tuple[SavedApi, int]:
@@ -75,8 +70,13 @@ def load_objects_and_revision(files: SavedFiles) -> tuple[SavedApi, int]:
 def _load_documents(files: SavedFiles) -> tuple[SavedApi, _LooseAnswers]:
     api, answers = _load_objects(files), _LooseAnswers()
     for path in files.loose:
-        if _parse_file(files, path, partial(_add_loose_file, api, answers, path)) is False:
-            files.left_out[path] = "has none of the objects and answers of etcdctl that etcdtui reads."
+        paste, content = files.pastes.get(path), None
+        reason = "has none of the objects and answers of etcdctl that etcdtui reads."
+        if paste and (paste.outputs or paste.log_lines):
+            content = "\n".join(paste.document_lines if paste.has_documents else ()).encode()
+            reason = "has YAML or JSON of a kind that etcdtui does not read."
+        if _parse_file(files, path, partial(_add_loose_file, api, answers, path), content) is False:
+            files.left_out[path] = reason
     return api, answers
 
 
@@ -201,10 +201,12 @@ def _parse_text(parse: Callable[[str], T], content: bytes) -> T:
     return parse(content.decode("utf-8-sig", "replace"))
 
 
-def _parse_file(files: SavedFiles, path: Path, parse: Callable[[bytes], T]) -> T | None:
+def _parse_file(
+    files: SavedFiles, path: Path, parse: Callable[[bytes], T], content: bytes | None = None
+) -> T | None:
     """Return None for an empty file too, which is what a failed command leaves."""
     try:
-        content = files.read(path)
+        content = files.read(path) if content is None else content
         return parse(content) if content.strip() else None
     except UnexpectedOutput as error:
         files.report_unreadable(path, error.message)

@@ -13,6 +13,7 @@ from etcdtui.monitoring.logs.saved_file import GZIP_MAGIC
 from etcdtui.monitoring.saved.kinds import FileKind
 from etcdtui.openshift.logs.saved_layout import PackedFile
 from etcdtui.openshift.must_gather.layout import FileRole, GatherFile
+from etcdtui.openshift.pastes.splitting import Paste
 from etcdtui.packing.streams import UnreadableContent
 from etcdtui.text import format_size, sanitize
 
@@ -32,6 +33,7 @@ class SavedFiles:
     cut_off: dict[Path, str] = field(default_factory=dict)  # why the search of each ended early
     left_out: dict[Path, str] = field(default_factory=dict)  # the rest of a sentence about each
     problems: list[str] = field(default_factory=list)
+    pastes: dict[Path, Paste] = field(default_factory=dict)  # loose files that have several parts
 
     def select(self, role: FileRole) -> Mapping[Path, GatherFile]:
         return {path: file for path, file in self.known.items() if file.role is role}
@@ -45,17 +47,18 @@ class SavedFiles:
             self.logs.intersection(paths),
             {path: self.loose[path] for path in paths if path in self.loose},
             self.cut_off,
+            pastes={path: self.pastes[path] for path in paths if path in self.pastes},
         )
 
-    def read(self, path: Path) -> bytes:
+    def read(self, path: Path, max_bytes: int | None = None) -> bytes:
         """Return a file's content, decompressed. Raises one of ``READ_ERRORS``."""
-        packed = self.packed[path]
+        packed, limit = self.packed[path], MAX_OBJECT_FILE_BYTES if max_bytes is None else max_bytes
         with io.BytesIO(packed.gzipped) if packed else path.open("rb") as file:
             is_gzipped = file.read(len(GZIP_MAGIC)) == GZIP_MAGIC
             file.seek(0)
-            content = (gzip.GzipFile(fileobj=file) if is_gzipped else file).read(MAX_OBJECT_FILE_BYTES + 1)
-        if len(content) > MAX_OBJECT_FILE_BYTES:
-            raise UnreadableContent(f"it exceeds {format_size(MAX_OBJECT_FILE_BYTES)}")
+            content = (gzip.GzipFile(fileobj=file) if is_gzipped else file).read(limit + 1)
+        if len(content) > limit:
+            raise UnreadableContent(f"it exceeds {format_size(limit)}")
         return content
 
     def get_size(self, path: Path) -> int:

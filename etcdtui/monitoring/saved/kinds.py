@@ -30,8 +30,8 @@ class FileKind(Enum):
     EMPTY = "empty", ""
     DOCUMENTS = "output of oc or etcdctl", "Pass it to the status command."
     LOG = "a log", "Pass it to the logs command by itself."
-    ETCDCTL_TABLE = "etcdctl's output as text", "Run etcdctl again with -w json."
-    OC_TABLE = "oc's output as text", "Save the output of oc get -o yaml instead."
+    ETCDCTL_TABLE = "a table of etcdctl with no readable row", "Run etcdctl again with -w json."
+    OC_TABLE = "output of oc that etcdtui does not read", "Save the output of oc get -o yaml instead."
     TEXT = "text in an unknown format", ""
 
     def describe(self) -> str:

@@ -25,6 +25,7 @@ from etcdtui.monitoring.saved.files import SavedFiles, format_path
 from etcdtui.monitoring.saved.kinds import FileKind
 from etcdtui.monitoring.saved.log_review import add_log_review
 from etcdtui.monitoring.saved.moment import choose_moment
+from etcdtui.monitoring.saved.pastes import select_log_content
 from etcdtui.monitoring.saved.probes import build_probe
 from etcdtui.monitoring.saved.search import search_paths
 from etcdtui.openshift import api_objects
@@ -80,7 +81,9 @@ def load_saved_logs(paths: Sequence[Path]) -> SavedLogReader:
 
 def _read_paths(paths: Sequence[Path], *, needs_logs: bool) -> tuple[SavedFiles, list[SavedLog]]:
     files = choose_moment(search_paths(paths), needs_logs=needs_logs)
-    return files, describe_log_files({path: files.packed[path] for path in sorted(files.logs)})
+    return files, describe_log_files(
+        {path: select_log_content(files, path, keeps_text=needs_logs) for path in sorted(files.logs)}
+    )
 
 
 def _load_own_view(files: SavedFiles) -> ClusterView | None:
@@ -99,7 +102,7 @@ def _load_own_view(files: SavedFiles) -> ClusterView | None:
 
 
 def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLog]) -> ClusterView:
-    api, info = contents.load_contents(files)
+    api, info, pasted = contents.load_contents(files)
     recorded_time = contents.load_collection_time(files)
     if len(api.cluster_ids) > 1:
         message = f"The files are of {len(api.cluster_ids)} clusters."
@@ -107,7 +110,9 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
     stated_time = recorded_time or estimate_collection_time(api)
     if not stated_time and info.members is None:  # A log does not date etcdctl's answers.
         stated_time = find_logs_end_time([log for log in logs if log.belongs_to(LogSource.ETCD)])
-    now = stated_time or min(map(files.get_modification_time, (*files.known, *files.loose)), default=0.0)
+    now = stated_time or min(
+        map(files.get_modification_time, (*files.known, *files.loose) or files.logs), default=0.0
+    )
     pods = {text_at(pod, "metadata", "name"): pod for pod in api.list_objects("pods")}
     members = info.members or list_configured_members(list(pods.values()))
     has_etcd_info = bool(files.select(FileRole.ETCD_INFO)) and info != EtcdInfo()
@@ -133,8 +138,8 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
         prometheus=PrometheusData(Reading() if alerts is None else Reading(alerts, now)),
     )
     view = add_log_review(view, logs, files.problems.append)
-    if api.is_empty and members is None and view.log_review is None and not info.alarm_kinds:
-        hint = "--from reads a must-gather, etcd's log, and the output of oc get -o yaml and etcdctl -w json."
+    if api.is_empty and members is None and view.log_review is None and not info.alarm_kinds and not pasted:
+        hint = "--from reads a must-gather, etcd's log, and the output of oc get and etcdctl."
         files.left_out |= dict.fromkeys(sorted(files.logs), FileKind.LOG.describe())
         raise _make_nothing_found_error("objects of a control plane", hint, files)
     origin = Origin(
@@ -142,9 +147,10 @@ def _build_view(paths: Sequence[Path], files: SavedFiles, logs: Sequence[SavedLo
         recorded_time is None,
         files.list_problems(),
         tuple(map(str, paths)),
-        info.alarm_kinds,
+        pasted.alarms if pasted else info.alarm_kinds,
         files.list_left_out(),
         is_file_time=not stated_time,
+        pasted=pasted,
     )
     view = replace(view, origin=origin)
     probes = {

@@ -12,6 +12,7 @@ from etcdtui.errors import ConfigError
 from etcdtui.monitoring.saved import contents
 from etcdtui.monitoring.saved.files import SavedFiles, format_path
 from etcdtui.monitoring.saved.kinds import TEXTS, FileKind
+from etcdtui.monitoring.saved.pastes import split_pastes
 from etcdtui.openshift.logs.saved_layout import find_place_in_layout, has_log_suffix
 from etcdtui.openshift.must_gather.collection_time import estimate_collection_time
 from etcdtui.openshift.must_gather.layout import FileRole, find_root, is_image_directory
@@ -44,6 +45,7 @@ def choose_moment(found: SavedFiles, *, needs_logs: bool) -> SavedFiles:
     """
     groups = _group_collections(found)
     others = _list_other_files(found, groups)
+    split_pastes(found, others)
     _drop_other_images(found, groups)
     if needs_logs:
         groups = {root: paths for root, paths in groups.items() if found.logs.intersection(paths)}
@@ -54,6 +56,7 @@ def choose_moment(found: SavedFiles, *, needs_logs: bool) -> SavedFiles:
     files = found.restrict([path for top in groups if top not in left_out for path in groups[top]])
     if needs_logs or roots <= left_out.keys():
         files.logs |= _choose_other_logs(found, others, files.logs, takes_text=needs_logs)
+        files.pastes |= {path: found.pastes[path] for path in sorted(files.logs) if path in found.pastes}
     files.left_out = left_out
     unused = {
         path: found.loose.get(path, FileKind.LOG)
@@ -114,7 +117,9 @@ def _may_hold_documents(found: SavedFiles, path: Path) -> bool:
     """Unknown text is parsed too if it was meant to be, so that its fault is named."""
     is_meant = path in found.given or path.suffix.lower() in (".yaml", ".yml", ".json")
     kind = found.loose.get(path)
-    return kind is FileKind.DOCUMENTS or (kind is FileKind.TEXT and is_meant and not _is_named_log(path))
+    return kind is FileKind.DOCUMENTS or (
+        kind is FileKind.TEXT and is_meant and not _may_hold_log(found, path)
+    )
 
 
 def _list_other_moments(found: SavedFiles, groups: Mapping[Path, Sequence[Path]]) -> dict[Path, str]:
@@ -204,11 +209,17 @@ def _choose_loose_logs(found: SavedFiles, paths: Sequence[Path], *, takes_text: 
         return found.packed[path] is not None, len(path.parts)
 
     texts = [path for path in paths if takes_text and found.loose[path] in _PLAIN_KINDS]
-    logs = [path for path in paths if found.loose[path] is FileKind.LOG or _is_named_log(path)]
+    logs = [path for path in paths if _may_hold_log(found, path)]
     logs += found.given.intersection(texts)
     top_rank = min(map(rank, logs), default=None)
     logs += [path for path in texts if has_log_suffix(path.name)]
     return {path for path in logs if rank(path) == top_rank}
+
+
+def _may_hold_log(found: SavedFiles, path: Path) -> bool:
+    if path in found.pastes:
+        return bool(found.pastes[path].log_lines)
+    return found.loose[path] is FileKind.LOG or _is_named_log(path)
 
 
 def _is_named_log(path: Path) -> bool:

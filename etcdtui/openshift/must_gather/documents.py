@@ -26,7 +26,7 @@ _DOCUMENT_START_PATTERN = re.compile(
     r'^(?:(?P<yaml>apiVersion|kind|items|metadata):\s|(?:\[\s*+)?\{\s*+["}])', re.MULTILINE
 )
 # oc starts each line of YAML with a field, an item, an indent, or the end of a quoted text.
-_FOREIGN_LINE_PATTERN = re.compile(
+FOREIGN_LINE_PATTERN = re.compile(
     r"""^(?![a-z][A-Za-z]*:$|(?:apiVersion|kind|items|metadata|spec|status|data|type): |- |\s|['"]$|#).""",
     re.MULTILINE,
 )
@@ -75,7 +75,7 @@ def _parse_paste(text: str) -> list[Any]:
         if not start:
             return documents + _parse_yaml("".join(yaml_parts))
         if start["yaml"]:
-            end = _FOREIGN_LINE_PATTERN.search(text, start.end())
+            end = FOREIGN_LINE_PATTERN.search(text, start.end())
             position = end.start() if end else len(text)
             gap = "\n" * text.count("\n", yaml_end, start.start())
             yaml_parts += [gap and f"---{gap}", text[start.start() : position]]

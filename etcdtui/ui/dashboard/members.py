@@ -149,6 +149,8 @@ class MembersPane(SortableTable[ClusterNode]):
             empty_text = f"{state}. Press Enter to connect to one over SSH."
         if view.origin is not None and problem is None:
             empty_text = "The member list was not saved."
+            if view.origin.pasted:
+                empty_text = "The finding “Read” lists what the pasted output shows."
         if empty_text != self.empty_text:
             self.empty_text = empty_text
             self.refresh()

@@ -236,10 +236,10 @@ def test_status_of_one_endpoint_leaves_the_other_members_unknown(gather, read):
     assert [member["state"] for member in status["members"]][1:] == ["unknown", "unknown"]
 
 
-def test_status_without_the_member_list_asks_for_it(gather, read_refusal):
-    assert "etcdctl member list -w json" in read_refusal(
-        write("paste", paste_answers(gather, "endpoint_status"))
-    )
+def test_status_without_the_member_list_is_read_and_asks_for_it(gather, read):
+    status = read(write("paste", paste_answers(gather, "endpoint_status")))
+    assert (status["verdict"], len(status["members"])) == ("CANNOT TELL", 3)
+    assert "etcdctl member list" in json.dumps(status["findings"])
 
 
 def test_ids_that_jq_has_rounded_are_refused(read_refusal):

@@ -53,6 +53,20 @@ class LoggedEvent:
 
 
 @dataclass(frozen=True, slots=True)
+class LoggedFault:
+    """``code`` is that of a kind of warning or, if it ``is_fatal``, the name of a symptom."""
+
+    member: str
+    code: str
+    title: str
+    line: str  # the last one, which was logged at ``at``
+    at: float
+    count: int = 1
+    meaning: str = ""
+    is_fatal: bool = False
+
+
+@dataclass(frozen=True, slots=True)
 class LogReview:
     """``start`` is the time of the oldest line, or 0 without any. The harms are sorted oldest first."""
 
@@ -64,3 +78,4 @@ class LogReview:
     gaps: tuple[str, ...] = ()  # a sentence for each part that was not read
     read_at: float | None = None  # on a live cluster, whose logs go on
     warnings: tuple[LoggedEvent, ...] = ()  # one for each category and member, the most frequent first
+    faults: tuple[LoggedFault, ...] = ()  # that no routine work explains

@@ -1,0 +1,108 @@
+"""What pasted output of etcdctl and oc shows.
+
+A table has too few facts for a member's status or for an object, and may be cut short. So its rows are kept
+as they are, and a row that is missing proves nothing.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from enum import StrEnum
+
+
+class OutputKind(StrEnum):
+    MEMBERS = "etcdctl member list"
+    STATUS = "etcdctl endpoint status"
+    HEALTH = "etcdctl endpoint health"
+    ALARMS = "etcdctl alarm list"
+    PODS = "oc get pods"
+    NODES = "oc get nodes"
+    MACHINES = "oc get machines"
+    CSRS = "oc get csr"
+    OPERATORS = "oc get clusteroperators"
+    REPORT = "the etcd operator's message"
+    ERROR = "an error message"
+
+
+@dataclass(frozen=True, slots=True)
+class PastedEndpoint:
+    """One member in etcdctl's outputs. What they do not show is None. Sizes are in bytes, and rounded."""
+
+    urls: tuple[str, ...]  # for clients; of a member that never started, for peers
+    hex_id: str | None = None
+    name: str | None = None
+    is_started: bool | None = None  # None unless it is in the member list
+    is_learner: bool | None = None
+    is_leader: bool | None = None
+    status_failure: str | None = None  # empty if it gave its status
+    health_failure: str | None = None  # empty if it confirmed a read with the quorum
+    errors: str | None = None  # those that it reports itself
+    dial_error: str | None = None  # from the client's warning
+    took: float | None = None
+    version: str | None = None
+    db_size: int | None = None
+    db_in_use: int | None = None
+    quota: int | None = None
+    raft_term: int | None = None
+    raft_index: int | None = None
+    raft_applied: int | None = None
+
+    @property
+    def label(self) -> str:
+        return self.name or next(iter(self.urls), f"member {self.hex_id}")
+
+    @property
+    def is_listed(self) -> bool:
+        return self.is_started is not None
+
+    @property
+    def has_passed(self) -> bool:
+        return self.health_failure == "" and not self.fault
+
+    @property
+    def is_leaderless(self) -> bool:
+        return "no leader" in f"{self.errors} {self.health_failure}"
+
+    @property
+    def alarms(self) -> tuple[str, ...]:
+        return tuple(kind for kind in ("CORRUPT", "NOSPACE") if kind in (self.errors or ""))
+
+    @property
+    def fault(self) -> str:
+        """What follows its label in a sentence, or "" if no fault of its own is shown."""
+        if self.is_started is False:
+            return "was added, but has not started"
+        if self.is_leaderless:
+            return "has no leader"
+        if self.status_failure:
+            return "did not answer"
+        return "failed its health check" if self.health_failure else ""
+
+
+@dataclass(frozen=True, slots=True)
+class PastedRow:
+    """Any other line of output. ``state`` is in its own words."""
+
+    kind: OutputKind
+    name: str
+    state: str
+    is_failing: bool = False
+    concerns_etcd: bool = True  # unlike a worker, or the pod of an installer
+    detail: str = ""
+
+
+@dataclass(frozen=True, slots=True)
+class PastedOutput:
+    kinds: tuple[OutputKind, ...]
+    endpoints: tuple[PastedEndpoint, ...]
+    rows: tuple[PastedRow, ...]
+    has_all_members: bool  # both ends of the member list are shown
+    has_gaps: bool  # lines were left out
+
+    @property
+    def alarms(self) -> tuple[str, ...]:
+        kinds = {row.state for row in self.list_failing(OutputKind.ALARMS)}
+        return tuple(sorted(kinds.union(*(endpoint.alarms for endpoint in self.endpoints))))
+
+    def list_failing(self, *kinds: OutputKind) -> list[PastedRow]:
+        return [row for row in self.rows if row.kind in kinds and row.is_failing and row.concerns_etcd]
