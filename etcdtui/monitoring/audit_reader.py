@@ -1,4 +1,9 @@
-"""Reads the end of each API server's audit log, on its host or else through the Kubernetes API."""
+"""Reads the end of each API server's audit log, on its host or else through the Kubernetes API.
+
+The only clients that etcd sees are the API servers, so only their log names an account. A host reads its last
+16 MiB, and sends only the time, verb, resource, namespace and account. Without SSH, the last 8 MiB are
+downloaded, which needs get on nodes/proxy, and only those fields are kept.
+"""
 
 from __future__ import annotations
 

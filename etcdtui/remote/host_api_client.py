@@ -1,4 +1,9 @@
-"""The client for the API server of one host, through that host's oc. The credentials never leave the host."""
+"""The client for the API server of one host, through that host's oc. The credentials never leave the host.
+
+Each request of oc is raw, which needs no discovery and writes no cache. oc prints no HTTP status, so that is
+rebuilt from its message. After a write, an unknown message means that the result is unknown. oc runs without
+nice, which has no effect between cgroups, and so would not protect etcd.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Find the backups that a user refers to by a file, a directory, an archive or a time stamp."""
+"""Find the backups that a user refers to by a file, a directory, an archive or a time stamp.
+
+A time stamp is looked up in all local backups, unless a cluster is selected. Hidden and linked directories
+are skipped.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,7 @@
-"""Copy a backup that is managed elsewhere into the local backup directory, and verify it there."""
+"""Copy a backup that is managed elsewhere into the local backup directory, and verify it there.
+
+A copy of a database file is dated by its file's time, and gets a digest, which reveals only later changes.
+"""
 
 from __future__ import annotations
 

@@ -1,6 +1,8 @@
 """Copy a backup to a second control plane node.
 
 Without a store, the only other copies are on the first node and on this machine, and both could be lost.
+
+The command line makes this copy only on request, because it may run every night.
 """
 
 from __future__ import annotations

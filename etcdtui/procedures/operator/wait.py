@@ -4,6 +4,8 @@ The etcd operator's status does not say when it was written. After a restore it 
 and after an API outage the operator does nothing for minutes. A status therefore counts only once the
 operator has renewed its lease during the wait, which starts after the procedure's last change. No clocks are
 compared.
+
+Before OpenShift 4.10, or if the login cannot read the lease, ``STEADY_SECONDS`` is the only protection.
 """
 
 from __future__ import annotations

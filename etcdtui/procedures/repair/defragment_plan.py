@@ -1,4 +1,8 @@
-"""Plans a defragmentation, which returns the free pages in the members' databases to the file system."""
+"""Plans a defragmentation, which returns the free pages in the members' databases to the file system.
+
+The run waits up to 90 s for a member that restarts. It stops if the API stays silent, because a rollout could
+go unnoticed. Without SSH, etcdctl runs in etcd's pod, and debug pods only take the lock.
+"""
 
 from __future__ import annotations
 

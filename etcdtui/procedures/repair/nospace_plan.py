@@ -6,6 +6,8 @@ because their replacement needs writes.
 
 Debug pods cannot be created while this alarm is raised. A host that is reachable only through the API runs
 etcdctl in the etcd pod, and can neither take the backup nor be locked.
+
+A rollout or an update causes only a warning, because it cannot finish while etcd is rejecting writes.
 """
 
 from __future__ import annotations

@@ -1,6 +1,10 @@
 """Takes the size of the control plane from an abandoned replacement, where the cluster no longer shows it.
 
 ``runs`` are this machine's replacements, newest first.
+
+Nothing in the cluster records the place of a deleted node, so an open run keeps the size with its lock. Once
+it is abandoned, another machine may count the node that an exchange has added to four as a fifth. A plan
+therefore states its size, and names :retire.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""What must hold before which effects of a replacement."""
+"""What must hold before which effects of a replacement.
+
+If somebody else removes the member, the run asks before it causes a rollout. If somebody creates the new
+Machine, it goes on, except on bare metal. Any other change of the member list stops it. A new risk on another
+voter is asked about before the next step that depends on the other members.
+"""
 
 from __future__ import annotations
 

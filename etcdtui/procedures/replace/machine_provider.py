@@ -1,4 +1,8 @@
-"""Hosts that come and go with their Machine, as in a cloud or on vSphere."""
+"""Hosts that come and go with their Machine, as in a cloud or on vSphere.
+
+With an active machine set, one plan replaces all nodes that are down, because the set creates nothing while
+any Machine has lost its Node. Their successors join in any order.
+"""
 
 from __future__ import annotations
 

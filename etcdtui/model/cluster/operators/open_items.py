@@ -2,6 +2,9 @@
 
 A control plane is settled when no rollout is running or pending, no member runs a restore pod, and the quorum
 guard is on. The findings, the maintenance check and the last page of a procedure all rely on this module.
+
+A rollout counts as healthy until it is overdue, and can take ten seconds to show. Secrets that somebody else
+deleted go unnoticed until their rollout starts. Before OpenShift 4.8, a failed installer is not retried.
 """
 
 from __future__ import annotations

@@ -1,4 +1,9 @@
-"""Registers the new host, creates its Machine, and links that to the Node."""
+"""Registers the new host, creates its Machine, and links that to the Node.
+
+The host is reserved for its Machine, so that no waiting worker takes it. If the inspection missed the node's
+address, that is added to the host and its HardwareData, and a missing nodeRef is set. The run continues only
+when the Machine is Running.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,8 @@
-"""Retires a host before its Machine. The other order would make the server available to workers."""
+"""Retires a host before its Machine. The other order would make the server available to workers.
+
+Metal3 must not erase the server, so disk cleaning is turned off. A host whose BMC does not answer is detached
+before it is deleted.
+"""
 
 from __future__ import annotations
 

@@ -2,6 +2,9 @@
 
 Each step shows the equivalent ``oc_command`` command. While the API does not answer, a step waits and says
 so, because nothing here is urgent.
+
+Deleting secrets restarts every member, so those of a member without a node are kept unless all others are
+healthy.
 """
 
 from __future__ import annotations

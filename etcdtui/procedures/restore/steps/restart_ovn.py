@@ -1,6 +1,8 @@
 """Restarts OVN-Kubernetes on every node after a restore of OpenShift 4.11 to 4.17, before other members join.
 
 Its databases on the nodes are newer than the backup, and are never updated again, whatever the revision.
+
+Nodes are restarted one at a time, because that takes them offline. The steps differ from 4.14 on.
 """
 
 from __future__ import annotations

@@ -2,6 +2,8 @@
 
 The database is copied on its host before anything is stopped. That copy is verified, here or there, and
 becomes the snapshot where it is. Only if the member applies more until it stops is that done again.
+
+A download stays as a backup, but has no checksum of its values.
 """
 
 from __future__ import annotations
