@@ -44,7 +44,7 @@ class Demo:
         self._config = config
         self._state_dir = state_dir
         self._report = report
-        self._is_closing = False
+        self._closing = threading.Event()
         self._backup_thread: threading.Thread | None = None
         self._offered_faults: dict[str, DemoFault] = {}
 
@@ -53,7 +53,7 @@ class Demo:
 
     def __exit__(self, *_: object) -> None:
         # A running backup would write into the lab's directory while that is being removed.
-        self._is_closing = True
+        self._closing.set()
         if self.is_backing_up:
             self._report("waiting for the backup to finish")
         self.wait_for_backup()
@@ -94,12 +94,12 @@ class Demo:
             self._backup_thread.join()
 
     def _take_backup(self, dashboard: Cluster) -> None:
-        dashboard.wait(lambda view: self._is_closing or is_view_complete(view), FIRST_VIEW_TIMEOUT)
-        if self._is_closing:
+        dashboard.wait(lambda view: self._closing.is_set() or is_view_complete(view), FIRST_VIEW_TIMEOUT)
+        if self._closing.is_set():
             return
         with open_backup_session(self._config, self._state_dir) as take_backup:
             for _ in range(MAX_BACKUP_ATTEMPTS):
-                if self._is_closing:
+                if self._closing.is_set():
                     break
                 with suppress(EtcdTuiError):  # the journal and the findings show it
                     take_backup()

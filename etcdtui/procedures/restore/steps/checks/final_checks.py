@@ -305,7 +305,7 @@ def report_remaining_tasks(
     view = context.view()
     old_data = join_with_and(_list_old_data_locations(decision))
     other_tasks = (
-        *list_address_tasks(decision, context),
+        *map(RemainingTask, list_address_tasks(decision, context)),
         *_advise_client_restarts(decision, context),
         *advice,
         RemainingTask(f"After a few healthy days, delete the old data: {old_data}", is_later=True),
