@@ -84,7 +84,8 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
                 make_wait(ROLLOUT_OVERDUE_SECONDS),
                 operator.name,
             )
-    yield from _check_rollouts_of_degraded_operators(operators)
+    if not _is_pasted(view):
+        yield from _check_rollouts_of_degraded_operators(operators)
     if facts.quorum_guard_off:
         yield Finding(
             FindingCode.QUORUM_GUARD_OFF,
@@ -97,6 +98,11 @@ def check_operators(view: ClusterView, health: ClusterHealth) -> Iterator[Findin
         )
     if facts.member_report and health.source == "etcd":
         yield from _check_operator_report(view, health, facts.member_report)
+
+
+def _is_pasted(view: ClusterView) -> bool:
+    """A table does not date a fault, so a wait for its end could never become overdue."""
+    return view.origin is not None and view.origin.pasted is not None
 
 
 def _describe_state(operator: OperatorFacts) -> str:
@@ -119,7 +125,7 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
         summary = f"{_describe_state(operator)}, but the node that it names is Ready again"
         advice = Advice("If it stays degraded, read its log:", ShellCommand(format_log_command(name)))
     step = make_manual_step(advice)
-    if _may_be_outdated(view, health, name):
+    if _may_be_outdated(view, health, name) and not _is_pasted(view):
         step = replace(step, problem=FindingCode.OPERATOR_DEGRADED)
         step = make_operator_wait(step, Advice("to report the recovery.", advice))
     evidence = make_rows("Condition", *map(quote_condition, conditions[:MAX_CONDITIONS_QUOTED]))

@@ -111,6 +111,11 @@ def check_quorum(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
         message = Advice(
             "Save the etcd operator's report too:", ShellCommand("oc get clusteroperator etcd -o yaml")
         )
+        if health.source == "operator":
+            message = Advice(
+                "Quorum may be lost. To ask the members themselves, run:",
+                view.hints.format_cli_command("diagnose", "--ssh", "core@NODE"),
+            )
         summary = "The state of etcd is unknown."
         yield Finding(
             FindingCode.STATE_UNKNOWN,

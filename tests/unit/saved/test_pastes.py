@@ -140,6 +140,7 @@ CASES = {
         "cp-c is down",
     ),
     "report": (REPORT, "DEGRADED", "cp-c is down"),
+    "minority": ("1 of 3 members are available\n", "UNKNOWN", "Quorum may be lost"),
     "good report": ("3 members are available\n", "NOT CHECKED", "3/3 available"),
     "outdated YAML": (OPERATOR + ONE_SILENT, "DEGRADED", f"{URLS['c']} did not answer"),
     "remark": (f"Please help\n{REPORT}", "DEGRADED", "not read in line 1."),
@@ -195,6 +196,11 @@ def test_json_has_what_the_tables_show_and_no_stand_ins(assess):
         ("b" * 16, "healthy", 210_000_000, None),
         ("c" * 16, "no answer", None, None),
     ]
+
+
+def test_degraded_operator_without_a_time_is_not_waited_for(assess):
+    steps = assess("etcd   4.18.1   True   True   True   9d   NodeControllerDegraded: not ready\n").next_steps
+    assert [step.kind for step in steps] == ["by-hand"]
 
 
 def test_files_that_contradict_each_other_are_refused(assess):
