@@ -8,7 +8,7 @@ from dataclasses import replace
 from typing import Any
 
 from etcdtui import text
-from etcdtui.advice_text import Advice
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.cli.health.next_steps import format_next_steps, format_step_details
 from etcdtui.cli.name_fields import names_to_json
 from etcdtui.model.assessment.assessment import Assessment, assess_cluster
@@ -212,8 +212,11 @@ def format_status(
             symbol = ("✓", Tone.GOOD) if check.state is InvariantState.HOLDS else ("?", Tone.WARN)
             yield ColouredText("  ", symbol, f" {text.sanitize(check.summary)}.")
     if view.platform.are_csrs_sampled:
-        note = "Only a sample of the certificate requests was read. To list them all: oc get csr"
-        yield ColouredText("  ", ("?", Tone.WARN), f" {note}")
+        note = Advice(
+            "Only a sample of the certificate requests was read. To list them all:",
+            ShellCommand("oc get csr"),
+        )
+        yield ColouredText("  ", ("?", Tone.WARN), " ", note)
     if log_review is not None and log_review.start:
         yield from _format_log_review(log_review)
     yield from format_next_steps(steps)

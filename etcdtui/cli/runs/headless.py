@@ -21,7 +21,7 @@ from contextlib import contextmanager
 from dataclasses import dataclass, field, replace
 from typing import Protocol, TextIO
 
-from etcdtui.advice_text import Advice, attach_command
+from etcdtui.advice_text import Advice, attach_command, list_commands
 from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.guidance.current_hints import format_cli_command
 from etcdtui.guidance.step_text import commands_to_json
@@ -205,7 +205,8 @@ class Console:
                     fields["objects"] = item_groups_to_json(event.item_groups)
             case _:
                 return
-        fields |= commands_to_json(event.message)
+        if list_commands(event.message):
+            fields |= commands_to_json(event.message)
         kind = "finished" if isinstance(event, Finished) else "step"
         print_line(json.dumps({"event": kind, "procedure": self.procedure.id, **fields}), self.out)
 

@@ -178,4 +178,6 @@ class RunPrinter:
 
 def _format_line(status: Status, text: str) -> str:
     word, tone = status
-    return ColouredText((f"{word:<{STATUS_WIDTH}}", tone), text)
+    line = ColouredText((f"{word:<{STATUS_WIDTH}}", tone), text)
+    line.text_column = STATUS_WIDTH
+    return line

@@ -39,7 +39,7 @@ from tests.support.procedures.fakes import (
 from tests.support.procedures.work_steps import make_work_step
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
-USE_DASHBOARD_HINT = "This needs your decision. Start etcdtui and continue there:\n          $ etcdtui"
+USE_DASHBOARD_HINT = "This needs your decision. Start etcdtui and continue there:"
 
 
 def run_unattended(plan: Procedure, path: Path, **options: object) -> tuple[Finished, Console, str]:
@@ -156,7 +156,9 @@ def test_unattended_restore_stops_at_its_first_confirmation(tmp_path, yes_, opti
     plan = as_restore(make_procedure(make_work_step(succeed, gate=gate), make_check_step()))
     finished, console, output = run_unattended(plan, tmp_path, yes=yes_)
     assert finished.ending is Ending.CANCELLED and console.skipped == []
-    assert "Are all nodes Ready?" in output and output.rstrip().endswith(USE_DASHBOARD_HINT)
+    assert "Are all nodes Ready?" in output and output.endswith(
+        f"{USE_DASHBOARD_HINT}\n          $ etcdtui\n"
+    )
 
 
 @pytest.mark.parametrize("as_json", [False, True], ids=["lines", "json"])
@@ -172,7 +174,7 @@ def test_unattended_restore_never_skips_a_failed_verification(tmp_path, as_json)
     )
     finished, console, output = run_unattended(plan, tmp_path, yes=True, as_json=as_json)
     assert finished.ending is Ending.FAILED and console.skipped == []
-    assert "The other checks passed" not in output and output.rstrip().endswith(USE_DASHBOARD_HINT)
+    assert "The other checks passed" not in output and USE_DASHBOARD_HINT in "".join(output.splitlines()[-2:])
 
 
 def test_unattended_restore_without_confirmations_runs_to_completion(tmp_path):
