@@ -92,3 +92,16 @@ def test_fault_of_another_member_during_a_replacement_keeps_its_line(simulate):
         ((NODE_3,), Disruption.OTHER),
         ((NODE_2,), Disruption.HOST_AWAY),
     ]
+
+
+def test_colleague_sees_an_unfinished_run_from_its_lock(simulate, tmp_path):
+    cluster, etcdtui = simulate()
+    inject(cluster, "wal", NODE_3)
+    plan = etcdtui.plan(ReplaceRequest(0xA3))
+    etcdtui.run(plan, User().kill_at("remove", StepState.DONE))
+    colleague = Etcdtui(cluster, tmp_path / "colleague")
+    (run,) = (entry for entry in read_history(colleague) if entry.rank is Rank.RUN)
+    assert (run.key, run.nodes) == (plan.id, (NODE_3,)) and run.outcome is not Outcome.ENDED
+    cluster.advance(400)
+    (run,) = (entry for entry in read_history(colleague) if entry.rank is Rank.RUN)
+    assert run.text.endswith(": interrupted") and not run.expects

@@ -27,7 +27,7 @@ EFFECTS_BY_RUN_KIND = {
     "leadership": frozenset({Disruption.HANDOVER, Disruption.LEADER_CHANGE}),
     "nospace": _DEFRAGMENTATION,
     "quorum-restore": _RESTORE,
-    "repair": _RESTARTS | _PAUSE | {Disruption.ROLLOUT},
+    "repair": _RESTARTS | _PAUSE | {Disruption.ROLLOUT, Disruption.MEMBER_RESET},
     "replace": _NEW_MEMBERS | {Disruption.HOST_AWAY, Disruption.BOOT},
     "restore": _RESTORE,
     "restore-undone": _RESTORE,

@@ -26,7 +26,11 @@ _MEMBER_CODES = (FindingCode.MEMBER_FAILED, FindingCode.WORK_IN_PROGRESS)
 _UNREAD_CODES = (FindingCode.API_INCOMPLETE, FindingCode.NOT_READ, FindingCode.LOGIN_PENDING)
 _SYMPTOMS = (Disruption.MEMBER_AWAY, Disruption.STOP)
 _CODES = {
-    Disruption.HOST_AWAY: (FindingCode.NODE_NOT_READY, FindingCode.HOST_UNREACHABLE),
+    Disruption.HOST_AWAY: (
+        FindingCode.NODE_NOT_READY,
+        FindingCode.HOST_UNREACHABLE,
+        FindingCode.HOST_UNREADABLE,
+    ),
     Disruption.LEADER_CHANGE: (FindingCode.ELECTION, FindingCode.LEADERS_DIFFER),
     Disruption.NO_SERVICE: (
         FindingCode.API_UNAVAILABLE,

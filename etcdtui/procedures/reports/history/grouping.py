@@ -86,14 +86,23 @@ def _explain_outage(outage: HistoryEntry, entries: Sequence[HistoryEntry]) -> Hi
     """With fewer than three members, each restart costs the quorum. That is no repeat of an earlier loss."""
     if outage.rank is not Rank.OUTAGE:
         return outage
-    for entry in entries:
-        offset = max(abs(entry.start - outage.start), abs(entry.end - outage.end))
-        if (
-            entry.kind in (Disruption.STOP, Disruption.RESTART)
-            and _was_brief(outage)
-            and offset <= SAME_EVENT_SECONDS
-        ):
-            return replace(outage, text="Quorum lost while a member restarted", key="outage by restart")
+    simultaneous = [
+        entry
+        for entry in entries
+        if _was_brief(outage)
+        and max(abs(entry.start - outage.start), abs(entry.end - outage.end)) <= SAME_EVENT_SECONDS
+    ]
+    if any(entry.kind in (Disruption.STOP, Disruption.RESTART) for entry in simultaneous):
+        return replace(outage, text="Quorum lost while a member restarted", key="outage by restart")
+    away = [entry for entry in simultaneous if entry.kind is Disruption.MEMBER_AWAY and _was_brief(entry)]
+    if away:  # too briefly for a diagnosis
+        return replace(
+            outage,
+            text="Quorum lost while members were briefly down",
+            key="outage by absence",
+            nodes=tuple(node for entry in away for node in entry.nodes),
+            expects=outage.expects | {Disruption.MEMBER_AWAY},
+        )
     if any(
         entry.rank is Rank.RUN and entry.expects and entry.start <= outage.start <= entry.end
         for entry in entries

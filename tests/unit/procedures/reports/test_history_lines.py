@@ -149,3 +149,10 @@ def test_damaged_record_on_a_host_is_listed_but_explains_nothing():
     run = FinishedRun("restore-1", "restore", "Restore", OperatorProcess("ann", "desk", 1), 100, 220, b"x")
     (entry,) = list_run_entries((), (run, replace(run, id="restore-2", finished_at=1e300)), NOW)
     assert (entry.describe(NOW), entry.expects) == ("Restore: done, by ann@desk (2 min)", frozenset())
+
+
+@pytest.mark.parametrize(("cause", "line_count"), [(None, 1), (Cause.OUT_OF_MEMORY, 2)])
+def test_brief_outage_holds_only_an_undiagnosed_absence(cause, line_count):
+    assert (
+        len(list_lines(report(QUORUM_LOST, 100, 103) + report(make_failure(cause), 100, 103))) == line_count
+    )
