@@ -8,6 +8,7 @@ from enum import StrEnum
 from etcdtui.advice_text import Advice, ShellCommand, attach_command
 from etcdtui.guidance.hints import HintStyle, ReadKey
 from etcdtui.guidance.public_code import PublicCode
+from etcdtui.model.cluster.disruption import Disruption
 from etcdtui.model.cluster.probes.probe import LogSignature
 from etcdtui.model.diagnosis.cause_info import (
     NO_TRAITS,
@@ -185,6 +186,42 @@ def has_trait(cause: str | None, traits: Trait) -> bool:
 def list_causes(traits: Trait) -> tuple[Cause, ...]:
     """Return the causes that have any of the traits."""
     return tuple(cause for cause in Cause if has_trait(cause, traits))
+
+
+_CAUSES_BY_DISRUPTION = {
+    Disruption.MEMBER_AWAY: (
+        None,
+        Cause.UNKNOWN,
+        Cause.STILL_PROBING,
+        Cause.CANNOT_PROBE,
+        Cause.NOT_READ,
+        Cause.STARTING,
+        Cause.SLOW,
+        Cause.CATCHING_UP,
+    ),
+    Disruption.MEMBER_RESET: (
+        Cause.MANIFEST_MISSING,
+        Cause.DATA_WIPED,
+        Cause.MISCONFIGURED,
+        Cause.REMOVED,
+        Cause.NOT_LISTED,
+        Cause.FORMER_MEMBER,
+        Cause.OTHER_CLUSTER,
+        Cause.UNSTARTED,
+        Cause.NOT_ADDED_YET,
+    ),
+    Disruption.HOST_AWAY: (Cause.NODE_DOWN, Cause.MACHINE_GONE),
+    Disruption.NO_SERVICE: (Cause.NO_QUORUM,),
+    Disruption.STOP: (Cause.STOPPING,),
+    Disruption.RESTART: (Cause.ROLLOUT, Cause.NODE_UPDATE),
+    Disruption.DEFRAGMENTATION: (Cause.DEFRAGMENTING,),
+    Disruption.MEMBERSHIP: (Cause.EXCHANGE,),
+}
+
+
+def classify_cause(cause: Cause | None) -> Disruption:
+    """Return as what a run, a rollout or a reboot may bring about this failure of a member."""
+    return next((kind for kind, causes in _CAUSES_BY_DISRUPTION.items() if cause in causes), Disruption.OTHER)
 
 
 class CulpritKind(StrEnum):

@@ -7,8 +7,7 @@ from collections.abc import Collection, Iterable, Iterator, Sequence
 from dataclasses import replace
 
 from etcdtui.model.cluster.disruption import Disruption
-from etcdtui.model.diagnosis.cause_disruptions import classify_cause
-from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.diagnosis.causes import Cause, classify_cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import OPEN_RESTORE_KEY, URGENT_SEVERITIES, Finding, Severity
 from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
