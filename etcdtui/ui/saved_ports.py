@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from typing import TYPE_CHECKING, Any, NoReturn
 
 from etcdtui.errors import NotAllowed
@@ -24,7 +24,7 @@ def _do_nothing(*_: object) -> None:
     pass
 
 
-def _list_nothing(*_: object, **_options: object) -> Sequence[Any]:
+def _list_nothing(*_: object, **_options: object) -> tuple[Any, ...]:
     return ()
 
 
