@@ -190,7 +190,7 @@ def make_manual_repair(view: ClusterView, step: NextStep) -> NextStep:
 
 
 def make_operator_wait(step: NextStep, purpose: str) -> NextStep:
-    message = f"Wait up to {format_duration(OPERATOR_LAG_SECONDS)} for the operator {purpose}"
+    message = Advice(f"Wait up to {format_duration(OPERATOR_LAG_SECONDS)} for the operator", purpose)
     return replace(
         step, kind=NextStepKind.WAIT, message=message, command="", wait_seconds=OPERATOR_LAG_SECONDS
     )

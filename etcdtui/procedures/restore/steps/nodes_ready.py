@@ -49,7 +49,7 @@ def make_node_ready_steps(decision: RestoreTargets) -> tuple[Step, ...]:
                 _make_ready_or_requesting_check(decision, approver),
                 NODE_READY_TIMEOUT,
                 usual_seconds=USUAL_READY_SECONDS,
-                alternatives=f"Keep waiting, or skip this and check with oc. {_NOT_READY_ADVICE}",
+                alternatives=Advice("Keep waiting, or skip this and check with oc.", _NOT_READY_ADVICE),
             ),
             estimate=60.0,
         ),
@@ -64,7 +64,7 @@ def make_node_ready_steps(decision: RestoreTargets) -> tuple[Step, ...]:
                 WaitCondition(
                     _check_nodes_ready(decision, approver),
                     NODE_READY_TIMEOUT,
-                    f"{_USUAL_DURATION_NOTE} Try again. {_NOT_READY_ADVICE}",
+                    Advice(_USUAL_DURATION_NOTE, "Try again.", _NOT_READY_ADVICE),
                 ),
             ),
             estimate=300.0,
