@@ -58,38 +58,38 @@ def list_commands(*texts: str) -> list[ShellCommand]:
     return list(dict.fromkeys(part for part in parts if part and isinstance(part, ShellCommand)))
 
 
-def attach_command(sentence: str, command: str, host: str = "") -> Advice:
+def attach_command(sentence: str, command: str, host: str = "") -> str:
     """Return a sentence, which has no final punctuation yet, followed by its command if there is one."""
     if not command:
         return punctuate(sentence)
     return Advice(punctuate(sentence, ":"), ShellCommand(command, host))
 
 
-def punctuate(text: str, mark: str = ".") -> Advice:
+def punctuate(text: str, mark: str = ".") -> str:
     """Add the final punctuation, which a command never gets."""
     *others, last = list_parts(text) or ("",)
     return Advice(*others, last if isinstance(last, ShellCommand) else last.removesuffix(".") + mark)
 
 
-def change_sentences(text: str, change: Callable[[str], str]) -> Advice:
+def change_sentences(text: str, change: Callable[[str], str]) -> str:
     """Apply ``change`` to everything but the commands."""
     return Advice(*(part if isinstance(part, ShellCommand) else change(part) for part in list_parts(text)))
 
 
-def lower_first(text: str) -> Advice:
+def lower_first(text: str) -> str:
     return _change_first_letter(text, str.lower)
 
 
-def upper_first(text: str) -> Advice:
+def upper_first(text: str) -> str:
     return _change_first_letter(text, str.upper)
 
 
-def _change_first_letter(text: str, change: Callable[[str], str]) -> Advice:
+def _change_first_letter(text: str, change: Callable[[str], str]) -> str:
     first, *others = list_parts(text) or ("",)
     return Advice(change_sentences(first, lambda sentence: change(sentence[:1]) + sentence[1:]), *others)
 
 
-def fill_template(template: str, **values: str) -> Advice:
+def fill_template(template: str, **values: str) -> str:
     """Like ``str.format``, for both sentences and commands."""
     return Advice(
         *(

@@ -209,7 +209,7 @@ async def test_y_copies_only_the_suggested_command() -> None:
         cluster=FakeCluster(make_member_down_view(), probe=replace(WIPED_PROBE, own_host=frozen))
     ) as driver:
         await driver.press("enter")
-        await driver.wait_for_text("$ sudo crictl stop c0ffee    on masternode3")
+        await driver.wait_for_text("$ sudo crictl stop c0ffee   # on masternode3")
         await driver.press("y")
         assert driver.app.clipboard == "sudo crictl stop c0ffee"
 

@@ -358,7 +358,7 @@ def _check_encryption(result: FileVerification, backup_files: LocalBackupMatch) 
         resources = backup_files.find_resources_file()
         counts = count_encrypted_values(result.path, resources)
     except EtcdTuiError as error:
-        verdict = Advice(f"{result.verdict} Its encryption could not be checked:", str(error))
+        verdict: str = Advice(f"{result.verdict} Its encryption could not be checked:", str(error))
         return replace(result, good=_downgrade_to_unknown(result.good), verdict=verdict)
     if not counts:
         return result

@@ -31,7 +31,7 @@ def diagnose_unread(view: ClusterView, summary: str, unknowns: Sequence[Unknown]
     if not reasons:
         return Diagnosis(Cause.NOT_READ, summary, confidence=Confidence.UNSURE, based_on_timeout=True)
     if UnknownReason.NOT_SAVED in reasons:
-        step = Advice("Check the live cluster:", view.hints.format_cli_command("status"))
+        step: str = Advice("Check the live cluster:", view.hints.format_cli_command("status"))
     elif UnknownReason.NOT_CONFIGURED in reasons:
         step = "Open the cluster with a kubeconfig: the etcd operator adds the members through the API"
     elif UnknownReason.FORBIDDEN in reasons:

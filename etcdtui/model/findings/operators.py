@@ -114,6 +114,7 @@ def _make_degraded_finding(view: ClusterView, health: ClusterHealth, operator: O
     name = operator.name
     conditions = list_degraded(view.platform.list_conditions(name)) if operator.degraded else []
     meanings = [get_meaning(condition) for condition in conditions]
+    advice: str
     summary, advice = (
         _describe_state(operator),
         Advice("Read its log:", ShellCommand(format_log_command(name))),

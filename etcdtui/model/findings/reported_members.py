@@ -95,7 +95,7 @@ def _make_failure_finding(view: ClusterView, name: str) -> Finding:
         subject=name,
     )
     command = view.hints.format_cli_command("diagnose", label, "--ssh", "core@NODE")
-    step = Advice("To find the cause, run this with access to the hosts:", command)
+    step: str = Advice("To find the cause, run this with access to the hosts:", command)
     problem: str = Cause.UNKNOWN
     pod = get_seen(view.platform.find_pod_on_node(name), None)
     if node := _find_unready_node(view, name):

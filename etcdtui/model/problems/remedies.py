@@ -166,7 +166,7 @@ def _check_operator_can_issue(view: ClusterView, renewal: NextStep) -> NextStep:
     if renewal.problem != Cause.CERTIFICATE_EXPIRING:  # the rollout would wait for this member forever
         return make_manual_repair(view, renewal)
     if overdue := describe_overdue_rollout(view):
-        message = Advice(
+        message: str = Advice(
             f"The operator issues no certificates, because {overdue.state}.", overdue.step.message
         )
         return replace(renewal, kind=NextStepKind.MANUAL, message=message, command="")

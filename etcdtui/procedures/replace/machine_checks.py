@@ -112,7 +112,7 @@ def _explain_machine_set_blockers(context: StepContext) -> dict[str, str]:
         if member_list is None or not machine.node or machine.node in node_names:
             continue
         name, node = sanitize(machine.name), sanitize(machine.node)
-        step = Advice(
+        step: str = Advice(
             "If its host is gone for good, run:",
             ShellCommand(f"oc delete machine -n {machine_api.NAMESPACE} {name}"),
         )

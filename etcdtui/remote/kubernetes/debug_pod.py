@@ -213,7 +213,7 @@ class DebugPod:
             except WriteUnconfirmed as exc:
                 failure = exc
         if isinstance(failure, DatabaseFull):
-            hint = Advice("Free space in etcd first:", format_cli_command("fix", self._node))
+            hint: str = Advice("Free space in etcd first:", format_cli_command("fix", self._node))
         else:
             hint = "Try again, or use SSH."
         raise Unreachable(

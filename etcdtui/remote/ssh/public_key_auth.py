@@ -105,7 +105,7 @@ def _make_auth_error(
     detail = f"; it accepts {methods}"
     if cause:
         detail = f"; it closed the connection ({describe_exception(cause, 'no reason given')})"
-    hints = []
+    hints: list[str] = []
     if ring.encrypted_files:
         hints.append(
             Advice(

@@ -7,6 +7,7 @@ from typing import ClassVar
 
 from textual.binding import BindingType
 
+from etcdtui.advice_text import ShellCommand
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.phases import PlanPhase
@@ -133,11 +134,10 @@ def _render_step_preview(run: DisplayedRun, step: Step) -> list[Paragraph]:
 
 
 def _render_user_commands(commands: Sequence[ManualCommand], role: Role) -> list[Paragraph]:
-    rows = []
-    for command in commands:
-        host_note = f"  # on {sanitize(command.host, 100)}" if command.host else ""
-        rows.append(_make_labelled_row("you run", sanitize(command.command, 2000) + host_note, role))
-    return rows
+    return [
+        _make_labelled_row("you run", sanitize(ShellCommand(command.command, command.host)), role)
+        for command in commands
+    ]
 
 
 def _render_step(run: DisplayedRun, step: Step) -> list[Paragraph]:

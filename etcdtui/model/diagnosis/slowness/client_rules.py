@@ -258,7 +258,7 @@ def _explain_missing_account(
     """Return why the audit logs have no such requests, and the next step."""
     release = _RELEASE_PATTERN.match(view.openshift.version)
     if audit.is_outdated:
-        step = Advice(
+        step: str = Advice(
             "Check whether the audit profile is None:", ShellCommand("oc get apiserver cluster -o yaml")
         )
         return "the audit logs have no recent entries, so these requests are not recorded", step

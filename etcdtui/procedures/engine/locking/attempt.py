@@ -44,7 +44,7 @@ def judge_attempt(attempt: LockAttempt, procedure: Procedure, step: Step) -> Che
         if attempt.full_hosts:
             command = format_cli_command("fix", min(attempt.full_hosts))
             hint = Advice(hint, "If etcd shares that disk, repair it:", command)
-        message = Advice(f"No host could be locked against other runs. {reasons}", hint)
+        message: str = Advice(f"No host could be locked against other runs. {reasons}", hint)
         if attempt.unreachable_hosts:
             return refuse_as_unknown(message, Refusal.LOCKED)
         return CheckResult(False, message, code=Refusal.LOCKED)
