@@ -1,15 +1,17 @@
 """What a run asks of its user: a manual step, and the tasks on its result."""
 
+import io
 import json
 from dataclasses import replace
 from unittest.mock import Mock
 
 from etcdtui.advice_text import attach_command, list_commands
+from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.procedures.engine.events import Finished, StepChanged
-from etcdtui.procedures.engine.procedure import ManualTask, Step
+from etcdtui.procedures.engine.procedure import Gate, Goal, ManualTask, Step
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask, build_task_facts, read_tasks
-from etcdtui.procedures.states import Ending, StepState, UserChoice
+from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.ui.lab_app import LabTui
 from etcdtui.ui.procedure.facts import get_commands_to_copy, render_facts
 from tests.support.displayed_runs import join_lines, replay_events
@@ -19,6 +21,11 @@ from tests.support.ui.driver import drive
 STEP = Step("host", "Rebuild the host", explanation="Keep the old one off.", action=ManualTask())
 PLAN = replace(fakes.make_backup_plan(), steps=(STEP,))
 WAITING = StepChanged(STEP.key, StepState.WAITING, STEP.title, (UserChoice.STOP,))
+ASKING = replace(
+    WAITING,
+    choices=(UserChoice.PROCEED, UserChoice.STOP),
+    gate=Gate(GateKind.PHRASE, "risk quorum", "Another node is rebooting."),
+)
 FACTS = build_task_facts(
     RemainingTask("Clean up.", is_later=True),
     RemainingTask("Replace it.", covered_by=(NextStepKind.REPLACE,)),
@@ -43,6 +50,25 @@ async def test_key_has_the_lab_do_a_manual_step_only_once():
         await driver.wait_for_text("It was built.")
         await driver.press("e")
         assert work.call_count == 1 and "in the lab" not in driver.text
+
+
+async def test_lab_key_is_not_offered_while_a_manual_step_asks_about_a_risk():
+    cluster = fakes.FakeCluster(fakes.make_healthy_view())
+    app = LabTui(cluster, fakes.FakeProcedures(), lambda _: (), lambda *_: Mock())
+    async with drive(app) as driver:
+        app.controller.run = replay_events(PLAN, [ASKING])
+        app.controller.show_screen()
+        await driver.wait_for_text("risk quorum")
+        assert "in the lab" not in driver.text and not app.screen.check_action("do_in_lab", ())
+
+
+def test_command_line_prints_instructions_only_after_the_question_about_a_risk():
+    out, step = io.StringIO(), replace(STEP, goal=Goal(Mock(), 60))
+    printer = RunPrinter(replace(PLAN, steps=(step,)), out, verbose=False)
+    printer.show_event(ASKING)
+    assert STEP.explanation not in out.getvalue()
+    printer.show_event(WAITING)
+    assert STEP.explanation in out.getvalue()
 
 
 def test_result_separates_now_from_later_and_omits_only_what_enter_covers():

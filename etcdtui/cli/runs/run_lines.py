@@ -131,7 +131,9 @@ class RunPrinter:
 
     def _show_gate(self, step: Step, event: StepChanged) -> None:
         """Print what a waiting step asks the user to confirm or do: its facts and its commands."""
-        if isinstance(step.action, ManualTask):
+        # A question, such as one about a new risk, is answered before the work that the run then waits for.
+        is_work_due = event.gate is None or step.goal is None
+        if isinstance(step.action, ManualTask) and is_work_due:
             self._print_line(_NO_STATUS, step.explanation)
         commands = [(manual_command.host, manual_command.command) for manual_command in step.manual_commands]
         if event.gate is not None:

@@ -223,6 +223,8 @@ class ProcedureScreen(BasePage):
         run, step = self.run, self.run.current_step
         if step is None or self._reason_for or not (is_waiting_for_manual_step(run) and run.list_choices()):
             return None
+        if run.gate.kind is not GateKind.NONE:  # a new risk has to be accepted first
+            return None
         return self.app.find_lab_action(run.procedure, step)
 
     def _render_position(self, width: int) -> list[Line]:
