@@ -13,6 +13,7 @@ import pytest
 from etcdtui.cli.main import COMMANDS, build_parser
 from etcdtui.guidance.hints import HintStyle
 from etcdtui.model.diagnosis.causes import Cause, format_default_step
+from tests.support.shell_commands import SHELL_COMMAND_PATTERN
 
 pytestmark = pytest.mark.tier("ci")  # like the other linters
 
@@ -46,6 +47,23 @@ KEY_PATTERN = re.compile(
     r"|(?<![\w/]):[a-z]{3,}\b(?! in the dashboard| and :)"
 )
 COMMAND_PATTERN = re.compile(rf"\betcdtui (?:{'|'.join(set(COMMANDS) - {'help', 'lab', 'demo'})})\b")
+COMMAND_HOLDER_PATTERN = re.compile(
+    r"(?:\.hint|step\.message|\.instruction|\.next_step)\b|^(?:\w+\.)*format_(?:cli|help)_command\("
+    r"|format_key\(\w+\.(?:RESUME|RESTORE|BACKUP|SPACE|LOGS)\)"
+)
+# These name a command without advising it, build one, or write a document.
+MAY_MENTION_COMMANDS = (
+    "lab/",
+    "drill/",
+    "cli/completion.py",
+    "cli/manual.py",
+    "monitoring/saved/",
+    "monitoring/logs/saved_file.py",
+    "openshift/ovn.py",
+    "procedures/journal/migration.py",
+    "procedures/reports/",
+    "procedures/typed_command.py",
+)
 
 
 class Source:
@@ -142,6 +160,44 @@ def test_printed_messages_do_not_hard_code_suggested_commands(printed_messages):
     """Otherwise the suggested command would act on the default cluster."""
     script_heading = "etcdtui restore"
     assert set(filter(COMMAND_PATTERN.search, printed_messages)) == {script_heading}
+
+
+def test_sentences_contain_no_shell_commands(sources):
+    """Use ``Advice`` and ``ShellCommand``, so that the command is in the JSON and can be copied."""
+    found = []
+    for name, source in sources.items():
+        options = [
+            node
+            for word in source.nodes[ast.keyword]
+            if word.arg in ("help", "description")
+            for node in ast.walk(word)
+        ]
+        for text in (
+            () if name.startswith(MAY_MENTION_COMMANDS) else source.list_strings(lambda _: "X", options)
+        ):
+            match = SHELL_COMMAND_PATTERN.search(text)
+            if match and "\n" not in text and re.search(r"\w+ [\w']+[:,]? [(“`]?$", text[: match.start()]):
+                found.append(f"{name}: {text}")
+    assert not found, "\n".join(found)
+
+
+def test_texts_that_hold_commands_are_not_flattened_by_f_strings(sources):
+    """Combine them with ``Advice`` instead."""
+    found = [
+        f"{name}:{part.lineno}: {ast.unparse(part.value)}"
+        for name, source in sources.items()
+        for part in source.nodes[ast.FormattedValue]
+        if not name.startswith(MAY_MENTION_COMMANDS)
+        and COMMAND_HOLDER_PATTERN.search(ast.unparse(part.value))
+    ]
+    assert not found, "\n".join(found)
+
+
+def test_msgspec_encoders_accept_texts_that_hold_commands(sources):
+    for name, source in sources.items():
+        for call in source.list_calls("to_builtins", "encode"):
+            if ast.unparse(call.func).startswith("msgspec."):
+                assert "enc_hook" in [word.arg for word in call.keywords], f"{name}:{call.lineno}"
 
 
 def test_suggested_commands_have_their_required_arguments(sources):

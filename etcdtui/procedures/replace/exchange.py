@@ -167,7 +167,7 @@ def check_deletion_is_orderly(context: StepContext, decision: ReplaceDecision) -
     obstacle = ""
     if refusal := refuse_unless_hook_holds(machine, decision.target):
         is_failed = machine.phase is MachinePhase.FAILED  # a new plan does without the hook
-        obstacle = f"{refusal.message} {advise_new_plan() if is_failed else refusal.hint}"
+        obstacle = Advice(refusal.message, advise_new_plan() if is_failed else refusal.hint)
     view = context.view()
     if unread := list_unknown(view.platform.nodes, view.platform.machines):
         return refuse_as_unknown(describe_api_wait(*unread), Refusal.NO_API)
