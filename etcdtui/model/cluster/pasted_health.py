@@ -8,10 +8,11 @@ from dataclasses import replace
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberState
 from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.sources.pasted_output import OutputKind, PastedEndpoint, PastedOutput, PastedRow
-from etcdtui.text import format_count, join_with_and
+from etcdtui.text import format_count, join_with_and, sanitize
 
 USUAL_VOTERS = 3
 MAX_VOTERS = 5  # in OpenShift; a cluster whose member list is not shown may have this many
+_LOOPBACK_HOSTS = ("127.0.0.1:", "localhost:", "[::1]:")
 
 
 def apply_pasted_output(health: ClusterHealth, pasted: PastedOutput) -> ClusterHealth:
@@ -31,7 +32,7 @@ def apply_pasted_output(health: ClusterHealth, pasted: PastedOutput) -> ClusterH
     quorum = Quorum(len(voters), sum(voter.has_passed for voter in voters))
     if not is_counted or (level is HealthLevel.DEGRADED and not quorum.has_majority):
         quorum = Quorum(0, 0)
-    summary = " ".join(filter(None, (*(faults or _list_good_signs(pasted)), conclusion)))
+    summary = " ".join(map(sanitize, filter(None, (*(faults or _list_good_signs(pasted)), conclusion))))
     return replace(health, level=level, quorum=quorum, summary=summary, source="output", is_electing=False)
 
 
@@ -86,19 +87,29 @@ def _judge_failures(pasted: PastedOutput) -> tuple[HealthLevel, str]:
         return HealthLevel.DEGRADED, "Quorum holds, because another member passed its health check."
     if any(voter.is_leader or voter.errors == "" for voter in working):
         return HealthLevel.DEGRADED, "The cluster still has a leader."
-    # A member that is merely silent may be voting on the other side of a partition.
-    lost_count = sum(
-        voter.is_leaderless or voter.is_started is False or voter.dial_error == "connection refused"
-        for voter in voters
-    )
+    # Rows with masked addresses are not merged, and may repeat one member.
+    lost_count = len({voter.hex_id or voter.label for voter in voters if _is_vote_lost(pasted, voter)})
     size = len(voters) if _is_fully_matched(pasted) else max(len(voters), MAX_VOTERS)
     if any(voter.is_leaderless for voter in voters):
         if not Quorum(size, size - lost_count).has_majority:
             return HealthLevel.NO_QUORUM, ""
         return HealthLevel.DEGRADED, "Quorum is lost, unless the other members have a leader."
-    if any(voter.is_started is False for voter in voters):
+    if unstarted := [voter for voter in voters if voter.is_started is False]:
+        if any(voter.is_learner is None for voter in unstarted):
+            return HealthLevel.DEGRADED, "Unless it is a learner, it counts toward quorum already."
         return HealthLevel.DEGRADED, "It counts toward quorum already."
     return HealthLevel.UNKNOWN, "Quorum may be lost, or etcdctl may lack the right address or certificate."
+
+
+def _is_vote_lost(pasted: PastedOutput, voter: PastedEndpoint) -> bool:
+    if voter.is_leaderless or voter.is_started is False:
+        return True
+    # A member that is merely silent may be voting on the other side of a partition.
+    if voter.dial_error != "connection refused":
+        return False
+    # A wrong address refuses connections too.
+    is_loopback = any(host in voter.label for host in _LOOPBACK_HOSTS)
+    return voter.is_listed or not (pasted.has_all_members or is_loopback)
 
 
 def _list_voters(pasted: PastedOutput) -> list[PastedEndpoint]:

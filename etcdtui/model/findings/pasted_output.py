@@ -165,8 +165,11 @@ def _check_rows(view: ClusterView, pasted: PastedOutput) -> Iterator[Finding]:
         step = _make_step("Approve only those of your own nodes. To see whose one is, run", command)
         yield Finding(FindingCode.CSRS_PENDING, "pasted-csrs", Severity.WARNING, summary, step=step)
     voters = [x for x in pasted.endpoints if x.is_listed and not x.is_learner]
-    if pasted.has_all_members and len(voters) == 2:
-        summary = "The member list has only 2 voters, so one failure loses quorum."
+    node_count = sum(row.kind is OutputKind.NODES and row.concerns_etcd for row in pasted.rows)
+    if pasted.has_all_members and (len(voters) == 2 or (len(voters) == 1 and node_count > 1)):
+        summary = (
+            f"The member list has only {format_count(len(voters), 'voter')}, so one failure loses quorum."
+        )
         step = _make_diagnosis_step(view, "To see whether a member is missing, run")
         yield Finding(FindingCode.NO_TOLERANCE, "pasted-voters", Severity.WARNING, summary, step=step)
 

@@ -22,7 +22,7 @@ _NODE_PATTERN = re.compile(
     rf"{_NAME} (?P<state>(?:Ready|NotReady|Unknown)(?:,SchedulingDisabled)?) (?P<roles>\S+) \d\w*[smhdy]\b"
 )
 _TAINT_PATTERN = re.compile(
-    rf"{_NAME} (?P<roles>(?:\S+/\S+ )*?)node\.kubernetes\.io/(?P<state>unreachable|not-ready)(?: |$)"
+    rf"{_NAME} (?P<roles>(?:[^\s/]+/\S+ )*?)node\.kubernetes\.io/(?P<state>unreachable|not-ready)(?: |$)"
 )
 _ROLE_PATTERN = re.compile("master|control-?plane|etcd|arbiter")
 _STOPPED = "(?i:stopped|stopping|terminated|deallocated|poweredoff|shutoff)"

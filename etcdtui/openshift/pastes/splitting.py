@@ -21,9 +21,11 @@ _QUOTE_PATTERN = re.compile(r"^ *(?:>(?: |$))+")
 _FENCE_PATTERN = re.compile(r"(?:```+|~~~+)[\w -]*|\{(?:code|noformat)[^}]*\}|</?(?:pre|code)>|-{3,}")
 _BORDER_PATTERN = re.compile(r"[+|┌├└] ?[-─][-+|: ─┬┼┴┐┤┘]*")
 _PROMPT_PATTERN = re.compile(
-    r"(?:\(\S+\) )?(?:\[[^\]]*\] ?|\S+@\S+(?: \S+)? ?|(?:ba)?sh-[\d.]+|[/~]\S* ?)?[$#%❯➜]|PS \S+>"
-    r"|(?:sudo |\w+=\S+ )*(?:\S*/)?(?:etcdctl|oc|kubectl) "
+    r"(?:\(\S+\) )?(?:\[[^\]]*\] ?|[^\s@]+@\S+(?: \S+)? ?|(?:ba)?sh-[\d.]+|[/~]\S* ?)?[$#%❯➜]|PS \S+>"
 )
+_BARE_COMMAND_PATTERN = re.compile(r"(?:sudo |\w+=\S+ )*(?:\S*/)?(?:etcdctl|oc|kubectl) ")
+_OMISSION_PATTERN = re.compile(r"# ?[\[<(]?(?:\.\.\.|…|snip\b)")  # It looks like root's prompt.
+_URL_CREDENTIALS_PATTERN = re.compile(r"(?<=://)[^\s/]+@")
 _CHANGE_PATTERN = re.compile(
     r"etcdctl.* (?:member (?:add|remove|promote|update)|alarm disarm|snapshot restore)\b"
     r"|\b(?:oc|kubectl) .*\b(?:delete|certificate approve) |systemctl (?:stop|start|restart) |-restore\.sh"
@@ -60,6 +62,8 @@ def split_paste(text: str) -> Paste:
     text = _ESCAPE_PATTERN.sub("", text).replace("\xa0", " ")
     for number, line in enumerate(re.split(r"\r++\n?|\n", text), 1):
         splitter.add_line(number, _QUOTE_PATTERN.sub("", line).rstrip())
+    splitter.finish_command()
+    splitter.paste.unread_lines.sort()
     return splitter.paste
 
 
@@ -77,8 +81,14 @@ class _Splitter:
         self._header: list[str] = []
         self._cells: list[str] = []  # of the previous row, which may continue
         self._dial_errors: dict[str, str] = {}
-        self._has_printed = self._has_client_warning = self._has_json_failure = False
+        self._warning_lines: list[int] = []
+        self._has_printed = self._has_failure = self._has_json_failure = False
         self._is_unbroken = bool(command)  # Every line since the command or the header was read.
+
+    def finish_command(self) -> None:
+        """Count the client's warnings as unread if the failure that they explain is not shown."""
+        if not self._has_failure and not self._has_json_failure:
+            self.paste.unread_lines += self._warning_lines
 
     def add_line(self, number: int, raw: str) -> None:
         self._number = number
@@ -117,22 +127,25 @@ class _Splitter:
         was_in_stack, self._is_in_stack = self._is_in_stack, False
         if _FENCE_PATTERN.fullmatch(line):
             return True
-        line = line.strip("` ").replace("│", "|")
+        if _OMISSION_PATTERN.match(line):
+            self._has_printed = True
+            return False
+        line = _URL_CREDENTIALS_PATTERN.sub("", line.strip("` ").replace("│", "|"))
         if self._read_output(line.removeprefix("# ")):
             self._has_printed = True
             return True
-        if self._command.endswith("\\") or _PROMPT_PATTERN.match(line):
+        if self._command.endswith("\\") or _PROMPT_PATTERN.match(line) or _BARE_COMMAND_PATTERN.match(line):
             self._read_command(line)
             return True
         self._has_printed = True
         is_dated = _is_log_line(raw.lstrip())
-        self._is_in_stack = line.startswith(PANIC_PREFIXES) or (was_in_stack and not is_dated)
+        report = None if is_dated or _KLOG_PATTERN.match(line) else oc_lines.parse_member_report(line)
+        self._is_in_stack = line.startswith(PANIC_PREFIXES) or (was_in_stack and not is_dated and not report)
         if is_dated or self._is_in_stack:
             self.paste.is_log_indented |= raw[0].isspace() and not self.paste.log_lines
             is_frame = was_in_stack and not is_dated and ".go:" in line
             self.paste.log_lines.append("\t" * is_frame + raw.strip().strip("`"))
             return True
-        report = None if _KLOG_PATTERN.match(line) else oc_lines.parse_member_report(line)
         if report:
             self._output = None
         return report is not None and self._add_row(report)
@@ -141,9 +154,11 @@ class _Splitter:
         if self._command.endswith("\\"):
             line = self._command[-_MAX_ROW_CHARS:-1] + line
         elif self._command.endswith("alarm list") and not self._has_printed:
-            self._open_output(OutputKind.ALARMS)
+            if _PROMPT_PATTERN.match(line):  # Without prompts, this may be a list of commands to run.
+                self._open_output(OutputKind.ALARMS)
         elif not self._header:
             self._close_output()
+        self.finish_command()
         self._start_command(line)
         self.paste.has_commands |= "etcdctl" in line
         if _CHANGE_PATTERN.search(line):
@@ -195,15 +210,16 @@ class _Splitter:
             return False
         if match := _DIAL_PATTERN.search(line) or _HANDSHAKE_PATTERN.search(line):
             self._dial_errors[match[1]] = match[2]
-        self._has_client_warning = True
+        self._warning_lines.append(self._number)
         return True
 
     def _read_error(self, line: str) -> bool:
         is_of_etcdctl = line.startswith("Error: ") and (
-            "etcdctl" in self._command or self._has_client_warning
+            "etcdctl" in self._command or bool(self._warning_lines)
         )
         if not is_of_etcdctl and not _ERROR_PATTERN.match(line):
             return False
+        self._has_failure = True
         checks = self._output.endpoints if self._output else []
         is_explained = self._has_json_failure or any(not x.has_passed or x.errors for x in checks)
         if "unhealthy cluster" in line and is_explained:
@@ -223,10 +239,12 @@ class _Splitter:
         if any(known.urls == endpoint.urls and is_same_member(known, endpoint) for known in earlier):
             self._output = None  # The command was repeated.
         if endpoint.status_failure or endpoint.health_failure:
+            self._has_failure = True
             endpoint = replace(endpoint, dial_error=self._dial_errors.get(get_address(endpoint.urls[0])))
         if output := self._open_output(kind):
             output.endpoints.append(endpoint)
             output.is_whole = False
+        self._has_failure |= kind is OutputKind.HEALTH and bool(endpoint.is_learner)  # It refuses the check.
         self._cells = []
         return output is not None
 

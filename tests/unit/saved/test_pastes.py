@@ -48,7 +48,9 @@ MEMBER_ROWS = "".join(f"{n * 16}, started, cp-{n}, {url[:-2]}80, {url}, false\n"
 MEMBERS = make_table("ID, STATUS, NAME, PEER ADDRS, CLIENT ADDRS, IS LEARNER", MEMBER_ROWS)
 STATUS = make_table(STATUS_HEADER, make_status())
 ONE_SILENT = make_silence("c") + make_table(STATUS_HEADER, make_status("ab"))
-NO_LEADER = make_silence("bc") + make_status("a", "", "etcdserver: no leader")
+LEADERLESS = make_status("a", "", "etcdserver: no leader")
+NO_LEADER = make_silence("bc") + LEADERLESS
+ONE_MEMBER = f"$ etcdctl member list\n{MEMBER_ROWS.splitlines()[0]}\n"
 REFUSALS = "".join(
     '{"level":"warn","msg":"retrying of unary invoker failed",'
     f'"error":"dial tcp 192.0.2.{number}:2379: connect: connection refused"}}\n'
@@ -90,6 +92,20 @@ CASES = {
     "none reached": (make_health("abc"), "UNKNOWN", "Quorum may be lost"),
     "partition": (NO_LEADER, "DEGRADED", "unless the other members"),
     "no quorum": (REFUSALS + NO_LEADER, "NO QUORUM", "Do not restore yet"),
+    "wrong port": (
+        MEMBERS + (REFUSALS + make_silence("bc")).replace("2379", "4001") + LEADERLESS,
+        "DEGRADED",
+        "unless the other",
+    ),
+    "loopback": ((REFUSALS + NO_LEADER).replace("192.0.2.2", "127.0.0.1"), "DEGRADED", "unless the other"),
+    "masked repeats": (re.sub(r"192[\d.]+|a{16}", "xxx", LEADERLESS) * 3, "DEGRADED", "unless the other"),
+    "omitted members": (f"{ONE_MEMBER}# ...\n{LEADERLESS}", "DEGRADED", "not read in line 3."),
+    "one voter": (f"{ONE_MEMBER}$\na Ready master 9d\nb Ready master 9d\n", "DEGRADED", "only 1 voter,"),
+    "only warnings": (MEMBERS + STATUS + make_health() + REFUSALS, "UNKNOWN", "not read in lines 19-20"),
+    "planned commands": (f"{ALARM}etcdctl alarm list\netcdctl defrag\n", "NO WRITES", "NOSPACE"),
+    "report after panic": (PANIC + REPORT, "DEGRADED", "cp-c is down"),
+    "cut role": (MEMBER_ROWS + "d1, unstarted, , https://d:2380\n", "DEGRADED", "Unless it is a learner"),
+    "many paths": (f"{REPORT}ls {'a/b/c/d ' * 40}\n", "DEGRADED", "not read in line 2."),
     "learner": (make_health("c", "etcdserver: rpc not supported for learner"), "UNKNOWN", "2379: learner"),
     "unstarted": (MEMBER_ROWS + "d1, unstarted, , https://d:2380, , false\n", "DEGRADED", "has not started"),
     "3.6": (
@@ -201,6 +217,12 @@ def test_json_has_what_the_tables_show_and_no_stand_ins(assess):
 def test_degraded_operator_without_a_time_is_not_waited_for(assess):
     steps = assess("etcd   4.18.1   True   True   True   9d   NodeControllerDegraded: not ready\n").next_steps
     assert [step.kind for step in steps] == ["by-hand"]
+
+
+def test_summary_of_an_endpoint_has_no_password_or_control_character(assess):
+    assessment = assess("https://root:hunter2@a\x9b:2379 is unhealthy: timeout\n")
+    assert "hunter2" not in json.dumps(status_to_json(assessment))
+    assert assessment.health.summary.isprintable()
 
 
 def test_files_that_contradict_each_other_are_refused(assess):
