@@ -203,7 +203,7 @@ def make_approval_step(view: ClusterView) -> NextStep:
         message = Advice("Review and approve the CSRs:", view.hints.format_write_key(key, view.read_only))
         return NextStep(NextStepKind.APPROVE, message, command=key.command, problem=Cause.CSR_PENDING)
     message = Advice(
-        "Review the CSRs:", ShellCommand("oc get csr"), "Then approve them:", ShellCommand(key.manual_command)
+        "Review the CSRs:", ShellCommand("oc get csr"), "To approve:", ShellCommand(key.manual_command)
     )
     return NextStep(NextStepKind.MANUAL, message, command="oc get csr", problem=Cause.CSR_PENDING)
 

@@ -107,7 +107,8 @@ def _explain_machine_set_blockers(context: StepContext) -> dict[str, str]:
     api = context.get_api_client()
     machines = _list_live_machines(api)
     node_names = {node.name for node in fetch_control_plane_nodes(api.get_list)}
-    member_list, advice = context.view().members.value, {}
+    member_list = context.view().members.value
+    advice: dict[str, str] = {}
     for machine in machines:
         if member_list is None or not machine.node or machine.node in node_names:
             continue

@@ -853,7 +853,7 @@ def test_exception_in_a_rule_is_reported_and_hides_no_other_finding(monkeypatch)
         (
             make_healthy_view(api=make_api_reading(csr_nodes=("worker1", "worker2"))),
             "csrs",
-            "Review the CSRs: oc get csr. Then approve them: oc adm certificate approve NAME",
+            "Review the CSRs: oc get csr. To approve: oc adm certificate approve NAME",
         ),
         (
             make_healthy_view(api=make_api_reading(quorum_guard_off=True)),
