@@ -25,7 +25,7 @@ from etcdtui.guidance.current_hints import format_cli_command, get_hint_style
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.local_files import PartialFile, make_file_exists_error
 from etcdtui.stores.search import open_backup
-from etcdtui.terminal_output import print_error, print_line
+from etcdtui.terminal_output import print_error, print_wrapped
 from etcdtui.text import format_large_count, format_number, sanitize
 
 if TYPE_CHECKING:
@@ -102,7 +102,7 @@ def _run_extract_command(options: argparse.Namespace) -> int:
                 _write_standard_output(extraction, snapshot)
     report = extraction.report
     for note in _list_notes(report, options):
-        print_line(f"etcdtui: {sanitize(note, 2000)}", sys.stderr)
+        print_wrapped(Advice("etcdtui:", sanitize(note, 2000)), sys.stderr)
     return EXIT_COMPLETE if report.document_count and not report.omissions else EXIT_INCOMPLETE
 
 

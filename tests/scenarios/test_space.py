@@ -229,7 +229,7 @@ def test_defrag_during_a_rollout_or_update_needs_a_typed_phrase_even_with_the_ye
     plan = etcdtui.plan(DefragmentRequest())
     assert [risk.key for risk in plan.decision.accept] == [code]
     assert (etcdtui.run(plan, YesFlag(plan)).ending, cluster.changes) == (Ending.CANCELLED, [])
-    assert etcdtui.user.last_line.endswith("type :defrag in the dashboard.")
+    assert etcdtui.user.last_line.endswith("type :defrag in the dashboard: etcdtui")
     assert rebuild_for_resume(etcdtui.journal.read_run(plan.id)).decision.accept == plan.decision.accept
     etcdtui.complete(etcdtui.plan(DefragmentRequest()))
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import shlex
 from typing import TextIO
 
-from etcdtui.advice_text import Advice
+from etcdtui.advice_text import Advice, ShellCommand, list_parts
 from etcdtui.procedures.engine.events import Event, Finished, Output, Progress, StepChanged
 from etcdtui.procedures.engine.gate_commands import list_confirmed_steps
 from etcdtui.procedures.engine.item_groups import ItemGroup
@@ -82,7 +82,9 @@ class RunPrinter:
                 status = event.ending.value, _ENDING_TONES.get(event.ending, Tone.WARN)
                 if event.incomplete:
                     status = "partly", Tone.WARN
-                self._print_line(status, self._omit_repeated_failure(event.message))
+                result = self._omit_repeated_failure(event.message)
+                # A script reads the ending from the result's one line, which a pipe never wraps.
+                self._print_line(status, result if self._is_terminal else str(result))
                 for task in event.tasks:
                     status = ("later", Tone.MUTED) if task.is_later else ("next", Tone.ACTION)
                     self._print_line(_NO_STATUS if task.is_subtask else status, task.message)
@@ -96,7 +98,11 @@ class RunPrinter:
         """Replace the text of a failure that was just printed with a reference to it."""
         last = self._last_step_event
         if self._brief and last and last.state is StepState.FAILED and last.message:
-            return message.replace(last.message, "See the failure above.")
+            shortened = message.replace(last.message, "See the failure above.")
+            *_, end = list_parts(message) or ("",)
+            if isinstance(end, ShellCommand) and shortened.endswith(end):
+                return Advice(shortened.removesuffix(end).rstrip(), end)
+            return shortened
         return message
 
     def _show_step(self, step: Step, event: StepChanged) -> None:

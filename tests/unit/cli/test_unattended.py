@@ -39,7 +39,7 @@ from tests.support.procedures.fakes import (
 from tests.support.procedures.work_steps import make_work_step
 from tests.support.waiting import WAIT_TIMEOUT, poll_until
 
-USE_DASHBOARD_HINT = "This needs your decision. Start etcdtui and continue there:"
+USE_DASHBOARD_HINT = "This needs your decision. Start etcdtui and continue there: etcdtui"
 
 
 def run_unattended(plan: Procedure, path: Path, **options: object) -> tuple[Finished, Console, str]:
@@ -174,7 +174,7 @@ def test_unattended_restore_never_skips_a_failed_verification(tmp_path, as_json)
     )
     finished, console, output = run_unattended(plan, tmp_path, yes=True, as_json=as_json)
     assert finished.ending is Ending.FAILED and console.skipped == []
-    assert "The other checks passed" not in output and USE_DASHBOARD_HINT in "".join(output.splitlines()[-2:])
+    assert "The other checks passed" not in output and USE_DASHBOARD_HINT in output.splitlines()[-1]
 
 
 def test_unattended_restore_without_confirmations_runs_to_completion(tmp_path):
