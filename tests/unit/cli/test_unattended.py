@@ -156,9 +156,7 @@ def test_unattended_restore_stops_at_its_first_confirmation(tmp_path, yes_, opti
     plan = as_restore(make_procedure(make_work_step(succeed, gate=gate), make_check_step()))
     finished, console, output = run_unattended(plan, tmp_path, yes=yes_)
     assert finished.ending is Ending.CANCELLED and console.skipped == []
-    assert "Are all nodes Ready?" in output and output.endswith(
-        f"{USE_DASHBOARD_HINT}\n          $ etcdtui\n"
-    )
+    assert "Are all nodes Ready?" in output and output.rstrip().endswith(USE_DASHBOARD_HINT)
 
 
 @pytest.mark.parametrize("as_json", [False, True], ids=["lines", "json"])
