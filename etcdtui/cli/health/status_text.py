@@ -201,7 +201,7 @@ def format_status(
             continue
         step = finding.step.message if finding.step and finding.is_step_shown else ""
         is_new_step = bool(step) and not any(shown.endswith(step) for shown in shown_steps)
-        if is_new_step and finding.step in assessment.next_steps:
+        if is_new_step and (finding.step in assessment.next_steps or health.source == "output"):
             shown_steps.append(step)
         evidence = tuple(
             row for row in finding.evidence if row.value != health.summary and row not in repeated_rows

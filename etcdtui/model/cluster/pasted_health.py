@@ -84,15 +84,27 @@ def _judge_failures(pasted: PastedOutput) -> tuple[HealthLevel, str]:
     if _is_fully_listed_without_fault(pasted):
         return HealthLevel.UNKNOWN, "That address is not in the member list, and may be outdated."
     if any(voter.has_passed for voter in working):
-        return HealthLevel.DEGRADED, "Quorum holds, because another member passed its health check."
-    if any(voter.is_leader or voter.errors == "" for voter in working):
-        return HealthLevel.DEGRADED, "The cluster still has a leader."
+        return HealthLevel.DEGRADED, "Quorum holds, because another endpoint passed its health check."
+    if led := [voter for voter in working if voter.is_leader or voter.errors == ""]:
+        if Quorum(len(voters), sum(voter.status_failure == "" for voter in working)).has_majority:
+            return HealthLevel.DEGRADED, "The cluster still has a leader."
+        claim = "claims to lead" if any(voter.is_leader for voter in led) else "reports a leader"
+        return HealthLevel.DEGRADED, f"One endpoint {claim}, but no majority is shown, so quorum is in doubt."
     # Rows with masked addresses are not merged, and may repeat one member.
     lost_count = len({voter.hex_id or voter.label for voter in voters if _is_vote_lost(pasted, voter)})
     size = len(voters) if _is_fully_matched(pasted) else max(len(voters), MAX_VOTERS)
     if any(voter.is_leaderless for voter in voters):
         if not Quorum(size, size - lost_count).has_majority:
             return HealthLevel.NO_QUORUM, ""
+        if (
+            not working
+            and len({voter.label for voter in voters}) >= USUAL_VOTERS
+            and not pasted.has_all_members
+        ):
+            condition = "these are all the members"
+            if Quorum(len(voters), len(voters) - lost_count).has_majority:
+                condition += ", and the silent ones are down"
+            return HealthLevel.DEGRADED, f"Quorum is lost if {condition}."
         return HealthLevel.DEGRADED, "Quorum is lost, unless the other members have a leader."
     if unstarted := [voter for voter in voters if voter.is_started is False]:
         if any(voter.is_learner is None for voter in unstarted):

@@ -8,6 +8,7 @@ from collections.abc import Iterator, Sequence
 from etcdtui.guidance.next_step import NextStep, make_manual_step
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.pasted_health import is_crashing
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.finding import (
@@ -50,6 +51,7 @@ def check_pasted_output(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
             step = _make_diagnosis_step(view, "To check it on the live cluster, run")
             yield Finding(code, f"pasted-{code}-{index}", Severity.WARNING, summary, step=step)
     yield from _check_rows(view, pasted)
+    yield from _check_contradicted_operators(view, pasted)
 
 
 def _summarize_output(view: ClusterView, health: ClusterHealth, pasted: PastedOutput) -> Finding:
@@ -172,6 +174,26 @@ def _check_rows(view: ClusterView, pasted: PastedOutput) -> Iterator[Finding]:
         )
         step = _make_diagnosis_step(view, "To see whether a member is missing, run")
         yield Finding(FindingCode.NO_TOLERANCE, "pasted-voters", Severity.WARNING, summary, step=step)
+    elif pasted.has_all_members and len(voters) < node_count:
+        summary = f"The member list has {len(voters)} voters for {node_count} control plane nodes."
+        step = _make_diagnosis_step(view, "To see whether a member is missing, run")
+        yield Finding(FindingCode.MEMBERS_MISSING, "pasted-voters", Severity.WARNING, summary, step=step)
+
+
+def _check_contradicted_operators(view: ClusterView, pasted: PastedOutput) -> Iterator[Finding]:
+    """The other rules see only an operator's saved object, which may be older than its row."""
+    working = {operator.name for operator in view.platform.seen_operators if not operator.is_failing}
+    working.intersection_update(CONTROL_PLANE_OPERATORS)
+    for row in pasted.rows:
+        if row.kind is OutputKind.OPERATORS and row.is_failing and row.name in working:
+            yield Finding(
+                FindingCode.OPERATOR_DEGRADED,
+                f"pasted-operator-{row.name}",
+                Severity.WARNING,
+                f"Operator {row.name} is failing in the table, but not in its YAML or JSON.",
+                make_rows("Message", row.detail),
+                _make_step("To see which is current, run", f"oc get clusteroperator {row.name}"),
+            )
 
 
 def _explain_row(view: ClusterView, row: PastedRow) -> tuple[FindingCode, str, NextStep]:

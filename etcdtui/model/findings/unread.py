@@ -93,6 +93,9 @@ def _report_unsaved_sources(view: ClusterView, sources: Sequence[UnreadSource]) 
         subjects.append(format_count(len(minor), "minor part") + " of the API")
         evidence += make_rows("Minor parts", join_with_and([source.unknown.subject for source in minor]))
     summary = f"Not in {view.origin_label}: {join_with_and(list(dict.fromkeys(subjects)))}."
+    if view.origin and view.origin.pasted:
+        # A table shows a part of a source, and the finding on the paste says what to add.
+        summary, evidence = f"Nothing was checked beyond what is in {view.origin_label}.", ()
     step = Advice("To check the rest, run this on the live cluster:", view.hints.format_cli_command("status"))
     return Finding(
         FindingCode.NOT_READ, "not-read", Severity.ADVICE, summary, evidence, make_manual_step(step)

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gzip
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from itertools import combinations
 from pathlib import Path
 
@@ -47,7 +48,8 @@ def split_pastes(files: SavedFiles, paths: Iterable[Path]) -> None:
 def _record_paste(files: SavedFiles, path: Path, paste: Paste) -> None:
     # etcd's container runs etcdctl member list before it starts etcd.
     is_start_script = {output.kind for output in paste.outputs} <= {OutputKind.MEMBERS, OutputKind.ERROR}
-    if is_start_script and paste.log_lines and not paste.has_commands:
+    if paste.outputs and is_start_script and paste.log_lines and not paste.has_commands:
+        paste.start_script_line = paste.outputs[0].first_line
         paste.outputs.clear()
     kind = files.loose[path]
     has_yaml = any(line.startswith("apiVersion: ") for line in paste.document_lines)
@@ -55,6 +57,8 @@ def _record_paste(files: SavedFiles, path: Path, paste: Paste) -> None:
         files.loose[path], files.pastes[path] = FileKind.DOCUMENTS, paste
     elif paste.log_lines and (kind is not FileKind.LOG or paste.is_log_indented):
         files.pastes[path] = paste
+    elif paste.start_script_line:
+        files.pastes[path] = replace(paste, is_whole_log=True, unread_lines=[])
 
 
 def select_log_content(files: SavedFiles, path: Path, *, keeps_text: bool) -> PackedFile | None:
@@ -63,7 +67,12 @@ def select_log_content(files: SavedFiles, path: Path, *, keeps_text: bool) -> Pa
     ``keeps_text`` is for the log view, which also shows the lines that it does not know.
     """
     paste = files.pastes.get(path)
-    if paste is None or not paste.log_lines or (keeps_text and not paste.is_log_indented):
+    if (
+        paste is None
+        or paste.is_whole_log
+        or not paste.log_lines
+        or (keeps_text and not paste.is_log_indented)
+    ):
         return files.packed[path]
     content = "\n".join(paste.log_lines).encode()
     return PackedFile(gzip.compress(content, 1), len(content), files.get_modification_time(path))
@@ -85,7 +94,8 @@ def load_pasted_output(files: SavedFiles, api: SavedApi, answers: EtcdInfo) -> P
             files.left_out[path] = " It ".join(filter(None, (files.left_out.get(path), *notes)))
     chosen = [output for group in outputs.values() for output in group]
     is_only_json = len(chosen) == len(outputs["the JSON"])
-    if not chosen or (is_only_json and answers.members and answers.statuses and answers.health):
+    is_complete = is_only_json and answers.members and answers.statuses and answers.health
+    if not chosen or (is_complete and not any(paste.has_unread_fault for paste in files.pastes.values())):
         return None
     _require_one_moment([(name, output) for name, group in outputs.items() for output in group], is_only_json)
     pasted = combine_outputs(chosen, has_gaps=has_gaps or bool(files.problems))
@@ -110,11 +120,20 @@ def _require_one_moment(outputs: Sequence[tuple[str, Output]], is_only_json: boo
 def _describe_gaps(paste: Paste, start: int) -> Iterator[str]:
     """Yield predicates of the file. They quote no unread line, which could be a secret."""
     if start:
-        faults = list(dict.fromkeys(x for output in paste.outputs[:start] for x in output.list_faults()))
+        faults = [fault for output in paste.outputs[:start] for fault in output.list_faults()]
+        alarms = (f"alarm {kind}" for kind in combine_outputs(paste.outputs[:start], has_gaps=True).alarms)
+        faults = list(dict.fromkeys((*alarms, *faults)))  # Alarms come first, because the list is cut.
         shown = f" ({sanitize('; '.join(faults), 120)})" if faults else ""
         yield f"has output of another moment or cluster before line {paste.outputs[start].first_line}{shown}."
     if paste.outputs and paste.last_change_line:
         yield f"changes the cluster in line {paste.last_change_line}, and shows only the state before that."
+    if paste.disarmed_alarms:
+        yield f"shows that {join_with_and(sorted(paste.disarmed_alarms))} had been raised and disarmed."
+    if paste.start_script_line:
+        yield (
+            f"has output from line {paste.start_script_line} on that may date from etcd's start."
+            " If it is current, pass it without the log."
+        )
     if paste.unread_lines:
         yield f"has text that was not read in {_format_line_ranges(paste.unread_lines)}."
 

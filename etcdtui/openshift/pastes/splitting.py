@@ -40,6 +40,14 @@ _ERROR_PATTERN = re.compile(
     r"(?i:error)\b.*(?:etcdserver: |unhealthy cluster)|Unable to connect to the server"
     r"|The connection to the server \S+ was refused"
 )
+# Output or a remark may stand where a command is expected.
+_FAULT_PATTERN = re.compile(
+    r"(?<![\w/.=-])(?:unhealthy|unstarted|unreachable|unavailable|degraded|down|dead|lost|refused|panic|fatal"
+    r"|error|fail\w*|crash\w*|corrupt\w*|nospace|exceeded|notready|not|unable|no leader|\d of \d)(?![\w/-])"
+    r"|\| false \||(?: (?:true|false)){3}",
+    re.IGNORECASE,
+)
+_SEARCH_PATTERN = re.compile(r"""grep(?: -\S+)* (?:'[^']*'|"[^"]*"|\S+)""")
 _DIAL_PATTERN = re.compile(r"dial tcp (\S+): (?:connect: )?([a-z/ ]+)")
 _HANDSHAKE_PATTERN = re.compile(r'/([^/"]+)","(?:attempt|method|peer).*?((?:x509|tls): [^"\\]+)')
 
@@ -54,6 +62,10 @@ class Paste:
     is_log_indented: bool = False
     has_commands: bool = False
     unread_lines: list[int] = field(default_factory=list)  # their numbers
+    has_unread_fault: bool = False
+    is_whole_log: bool = False  # The log reader takes all of its lines.
+    start_script_line: int = 0  # of output that was taken for that of etcd's start script
+    disarmed_alarms: set[str] = field(default_factory=set)
     last_change_line: int = 0  # of a command that changes the cluster, if no output follows it
 
 
@@ -95,12 +107,20 @@ class _Splitter:
         if self._continue_document(raw) or self._start_document(raw):
             self.paste.document_lines.append(raw.removeprefix(self._indent))
             self._has_printed = True
+            if raw.startswith(f"{self._indent}#"):
+                self._note_unread_fault(raw[:_MAX_ROW_CHARS])
             self._has_json_failure |= '"health":false' in raw.replace(" ", "")
             return
         is_read = not raw or self._read_line(raw)
         self.paste.document_lines.append("$" if is_read else raw.removeprefix(self._indent))
         if not is_read:
             self.paste.unread_lines.append(number)
+            self._is_unbroken = False
+
+    def _note_unread_fault(self, line: str) -> None:
+        if _FAULT_PATTERN.search(_SEARCH_PATTERN.sub("", line)):
+            self.paste.unread_lines.append(self._number)
+            self.paste.has_unread_fault = self._has_printed = True
             self._is_unbroken = False
 
     def _continue_document(self, raw: str) -> bool:
@@ -134,7 +154,9 @@ class _Splitter:
         if self._read_output(line.removeprefix("# ")):
             self._has_printed = True
             return True
-        if self._command.endswith("\\") or _PROMPT_PATTERN.match(line) or _BARE_COMMAND_PATTERN.match(line):
+        is_continued = self._command.endswith("\\") and not self._has_printed and not _is_log_line(line)
+        if is_continued or _PROMPT_PATTERN.match(line) or _BARE_COMMAND_PATTERN.match(line):
+            self._note_unread_fault(line)
             self._read_command(line)
             return True
         self._has_printed = True
@@ -151,7 +173,7 @@ class _Splitter:
         return report is not None and self._add_row(report)
 
     def _read_command(self, line: str) -> None:
-        if self._command.endswith("\\"):
+        if self._command.endswith("\\") and not self._has_printed:
             line = self._command[-_MAX_ROW_CHARS:-1] + line
         elif self._command.endswith("alarm list") and not self._has_printed:
             if _PROMPT_PATTERN.match(line):  # Without prompts, this may be a list of commands to run.
@@ -175,7 +197,10 @@ class _Splitter:
         if parsed := etcdctl_lines.parse_plain_line(line):
             return self._add_endpoint(*parsed)
         if alarm := _ALARM_PATTERN.search(line):  # alarm disarm prints those that it has cleared.
-            return "disarm" in self._command or self._add_row(make_alarm_row(alarm[1]))
+            if "disarm" not in self._command:
+                return self._add_row(make_alarm_row(alarm[1]))
+            self.paste.disarmed_alarms.add(alarm[1])
+            return True
         if _CHANGE_RESULT_PATTERN.match(line):
             self.paste.last_change_line, self._output = self._number, None
             return True

@@ -74,6 +74,7 @@ QUOTA_LOG = (
     'May 06 11:00:10 cp-a etcd[7]: {"level":"warn","ts":"2022-05-06T11:00:10.000+0200",'
     '"msg":"failed to apply request","error":"etcdserver: no space"}\n'
 )
+HEALTHY = MEMBERS + STATUS + make_health()
 # The paste, its headline, and what the answer must say
 CASES = {
     "all three": (MEMBERS + STATUS + make_health(), "HEALTHY", "3/3 healthy, tolerates 1"),
@@ -88,16 +89,16 @@ CASES = {
         "DEGRADED",
         "a:1 took 1.5 s",
     ),
-    "masked": (re.sub(r"192\S+:", "x.x.x.x:", make_health("a")), "DEGRADED", "Quorum holds"),
+    "masked": (re.sub(r"192\S+:", "x.x.x.x:", make_health("a")), "DEGRADED", "another endpoint"),
     "none reached": (make_health("abc"), "UNKNOWN", "Quorum may be lost"),
-    "partition": (NO_LEADER, "DEGRADED", "unless the other members"),
+    "partition": (NO_LEADER, "DEGRADED", "lost if these are all the members, and the silent ones are down"),
     "no quorum": (REFUSALS + NO_LEADER, "NO QUORUM", "Do not restore yet"),
     "wrong port": (
         MEMBERS + (REFUSALS + make_silence("bc")).replace("2379", "4001") + LEADERLESS,
         "DEGRADED",
         "unless the other",
     ),
-    "loopback": ((REFUSALS + NO_LEADER).replace("192.0.2.2", "127.0.0.1"), "DEGRADED", "unless the other"),
+    "loopback": ((REFUSALS + NO_LEADER).replace("192.0.2.2", "127.0.0.1"), "DEGRADED", "Quorum is lost if"),
     "masked repeats": (re.sub(r"192[\d.]+|a{16}", "xxx", LEADERLESS) * 3, "DEGRADED", "unless the other"),
     "omitted members": (f"{ONE_MEMBER}# ...\n{LEADERLESS}", "DEGRADED", "not read in line 3."),
     "one voter": (f"{ONE_MEMBER}$\na Ready master 9d\nb Ready master 9d\n", "DEGRADED", "only 1 voter,"),
@@ -161,6 +162,18 @@ CASES = {
     "outdated YAML": (OPERATOR + ONE_SILENT, "DEGRADED", f"{URLS['c']} did not answer"),
     "remark": (f"Please help\n{REPORT}", "DEGRADED", "not read in line 1."),
     "pods and log": (f"{PODS}$ oc logs etcd-cp-c\n{PANIC}", "DEGRADED", "database corrupt"),
+    "lone leader": (make_silence("bc") + make_status("a"), "DEGRADED", "claims to lead, but no majority"),
+    "followed leader": (ONE_SILENT, "DEGRADED", "still has a leader"),
+    "fault at prompt": (f"{HEALTHY}sh-5.1# {ALARM}", "UNKNOWN", "not read in line 19."),
+    "fault after backslash": (f"{HEALTHY}$ oc logs \\\n{PANIC}", "UNKNOWN", "not read in line 20."),
+    "fault in comment": (f"{HEALTHY}# {REPORT}", "UNKNOWN", "not read in line 19."),
+    "comment after YAML": (f"{HEALTHY}{OPERATOR}# {REPORT}", "UNKNOWN", "not read in line 28."),
+    "search for fault": (f"{HEALTHY}$ oc get nodes | grep NotReady\n", "HEALTHY", "3/3"),
+    "list before log": (MEMBER_ROWS + QUOTA_LOG, "UNKNOWN", "output from line 1 on"),
+    "table after log": (QUOTA_LOG + MEMBERS, "UNKNOWN", "output from line 5 on"),
+    "four nodes": (HEALTHY + "".join(f"{n} Ready master 9d\n" for n in "abcd"), "DEGRADED", "3 voters for 4"),
+    "earlier alarm": (make_health("abc") + ALARM + HEALTHY, "UNKNOWN", "(alarm NOSPACE;"),
+    "only disarmed": (f"$ etcdctl alarm disarm\n{ALARM}{STATUS}", "UNKNOWN", "NOSPACE had been raised"),
     "bare panic": (PANIC, "UNKNOWN", "replace the member, if"),
     "journal": (QUOTA_LOG, "UNKNOWN", "2022-05-06 09:00"),
     "start script": (MEMBER_ROWS + "Error: unhealthy cluster\n" + QUOTA_LOG, "UNKNOWN", "disarm the NOSPACE"),
@@ -223,6 +236,17 @@ def test_summary_of_an_endpoint_has_no_password_or_control_character(assess):
     assessment = assess("https://root:hunter2@a\x9b:2379 is unhealthy: timeout\n")
     assert "hunter2" not in json.dumps(status_to_json(assessment))
     assert assessment.health.summary.isprintable()
+
+
+def test_failing_operator_row_beside_healthy_yaml_keeps_its_message(assess):
+    assessment = assess(f"{OPERATOR}$ oc get co\netcd 4.18.1 True False True 9d the disk is slow\n")
+    assert "the disk is slow" in "".join(format_status(assessment))
+
+
+def test_status_of_a_paste_repeats_no_step_and_calls_no_table_missing(assess):
+    text = "".join(format_status(assess(f"{NO_LEADER}cp-a Ready master 9d\n")))
+    assert text.count("Do not reboot") == 1
+    assert "the nodes" not in text
 
 
 def test_files_that_contradict_each_other_are_refused(assess):
