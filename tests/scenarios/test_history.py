@@ -1,7 +1,10 @@
 """The history of whole incidents, as the owner of the runs and a colleague see it."""
 
+import zlib
+from dataclasses import replace
 from unittest.mock import patch
 
+import msgspec
 import pytest
 
 from etcdtui.config.operator_process import OperatorProcess
@@ -12,6 +15,7 @@ from etcdtui.procedures.engine import finished_runs
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.reports.history.build import build_cluster_history
 from etcdtui.procedures.reports.history.entry import Outcome, Rank
+from etcdtui.procedures.reports.history.run_entries import list_run_entries
 from etcdtui.procedures.reports.timeline import Timeline
 from etcdtui.procedures.states import StepState
 from tests.sim.cluster import NODE_2, NODE_3
@@ -105,3 +109,16 @@ def test_colleague_sees_an_unfinished_run_from_its_lock(simulate, tmp_path):
     cluster.advance(400)
     (run,) = (entry for entry in read_history(colleague) if entry.rank is Rank.RUN)
     assert run.text.endswith(": interrupted") and not run.expects
+
+
+def test_removal_is_no_replacement_and_explains_nothing_during_a_long_pause(simulate):
+    _, etcdtui = simulate(size=5, installed_size=3)
+    etcdtui.complete(etcdtui.plan(ReplaceRequest(0xA3, retire=True)))
+    (run,) = finished_runs.read_finished_runs(etcdtui.monitor)
+    record, day = msgspec.json.decode(zlib.decompress(run.record)), 86400
+    record["entries"][-1]["at"] += day
+    run = replace(run, finished_at=run.finished_at + day, record=zlib.compress(msgspec.json.encode(record)))
+    (entry,) = list_run_entries((), (run,), run.finished_at)
+    assert entry.text == "Remove masternode3 in prod: done"
+    (_, paused_at), (resumed_at, _) = entry.active_periods
+    assert resumed_at - paused_at >= day

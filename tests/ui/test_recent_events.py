@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from unittest.mock import Mock
 
 import pytest
 
 from etcdtui.model.cluster.disruption import Disruption
+from etcdtui.model.cluster.lock import Lock, RunProgress
 from etcdtui.model.cluster.measurements.log_review import LoggedEvent, LogReview
 from etcdtui.procedures.reports.history.entry import HistoryEntry, Rank
 from etcdtui.ui.dashboard.events import describe_log_verdict, list_recent_events
+from etcdtui.ui.dashboard.past import _RunReader
 from tests.support.ui import fakes
 from tests.support.ui.driver import drive_app
 
@@ -47,3 +50,36 @@ async def test_enter_opens_a_run_and_then_the_log_at_its_effect() -> None:
         assert "06:59:51 └ ● m3: start" in driver.text
         await driver.press("down", "enter")
         assert driver.screen_name == "ClusterLogScreen"
+
+
+def make_locked_view(run, count):
+    """The first ``count`` hosts have the lock."""
+    view = fakes.make_healthy_view()
+    progress = RunProgress(nodes=tuple(host.node for host in view.hosts))
+    lock = Lock(run, "ann@desk", "A run", "prod", 600, 20, progress=progress)
+    locked = (
+        replace(host, facts=replace(host.facts, value=replace(host.facts.value, lock=lock)))
+        for host in view.hosts[:count]
+    )
+    return replace(view, hosts=(*locked, *view.hosts[count:]))
+
+
+def are_records_read_again(*views):
+    reader = _RunReader()
+    for view in views:
+        reader.poll(Mock(), view, False)
+    return reader.are_hosts_due
+
+
+@pytest.mark.parametrize(
+    ("run", "locks_left", "is_read"),
+    [("replace-1", 0, True), ("replace-1", 1, True), ("replace-1", 3, False), ("defragment-1", 0, False)],
+)
+def test_hosts_are_read_only_after_a_run_that_leaves_a_record(run, locks_left, is_read) -> None:
+    assert are_records_read_again(make_locked_view(run, 3), make_locked_view(run, locks_left)) is is_read
+
+
+def test_records_are_read_when_a_host_first_answers() -> None:
+    silent, reached = fakes.make_startup_view(), fakes.make_healthy_view()
+    assert are_records_read_again(silent, reached)
+    assert not are_records_read_again(reached, silent, reached)

@@ -63,24 +63,30 @@ class PastReader:
 
 
 class _RunReader:
-    """Reads the journal while runs are active, and the hosts' records when a lock has gone."""
+    """Reads the journal while runs are active, and the hosts' records when there may be new ones."""
 
     def __init__(self) -> None:
         self.entries: tuple[HistoryEntry, ...] = ()
         self.gaps: tuple[str, ...] = ()
         self.are_hosts_due = True
-        self._locked_runs: set[str] = set()
+        self._awaited_records: set[str] = set()  # the IDs of open runs that will leave one
+        self._reached_hosts: set[str] = set()
         self._activity: object = None  # when the last read began
         self._finished_at: float | None = 0.0  # None during a read
 
     def poll(self, app: BaseApp, view: ClusterView, is_running: bool) -> None:
-        locked_runs = {lock.main.run for lock in list_known_locks(view)}
-        self.are_hosts_due |= bool(self._locked_runs - locked_runs)
-        self._locked_runs = locked_runs
+        locks = [lock.main for lock in list_known_locks(view) if not view.has_run_ended(lock.main)]
+        awaited = {lock.run for lock in locks if lock.is_restore or lock.is_replacement}
+        reached = {
+            host.name for host in view.hosts if host.access_method.has_host_access and host.facts.value
+        }
+        self.are_hosts_due |= bool(self._awaited_records - awaited or reached - self._reached_hosts)
+        self._awaited_records = awaited
+        self._reached_hosts |= reached
         if self._finished_at is None:
             return
         starts = [event for event in view.history.events if not event.is_election]
-        activity = (locked_runs, starts, is_running)
+        activity = ({lock.run for lock in locks}, starts, is_running)
         is_active = is_running or any(math.isinf(entry.end) for entry in self.entries)
         is_outdated = is_active and app.clock() - self._finished_at >= OPEN_RUN_INTERVAL
         if self.are_hosts_due or is_outdated or activity != self._activity:

@@ -89,8 +89,9 @@ def _explain_outage(outage: HistoryEntry, entries: Sequence[HistoryEntry]) -> Hi
     simultaneous = [
         entry
         for entry in entries
-        if _was_brief(outage)
-        and max(abs(entry.start - outage.start), abs(entry.end - outage.end)) <= SAME_EVENT_SECONDS
+        if abs(entry.start - outage.start) <= SAME_EVENT_SECONDS
+        and abs(entry.end - outage.end) <= SAME_EVENT_SECONDS
+        and _was_brief(outage)
     ]
     if any(entry.kind in (Disruption.STOP, Disruption.RESTART) for entry in simultaneous):
         return replace(outage, text="Quorum lost while a member restarted", key="outage by restart")

@@ -10,6 +10,7 @@ from itertools import pairwise
 
 from etcdtui.config.operator_process import OperatorProcess, get_current_process
 from etcdtui.errors import EtcdTuiError
+from etcdtui.model.cluster.lock import LONG_PAUSE_SECONDS
 from etcdtui.model.cluster.measurements.log_review import RECENT_SECONDS
 from etcdtui.model.findings.finding import Severity
 from etcdtui.procedures.engine.cluster_changes import changes_cluster, list_changed_hosts
@@ -20,6 +21,7 @@ from etcdtui.procedures.engine.procedure import Procedure
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS, build_from_parameters, rebuild_procedure
+from etcdtui.procedures.replace.decision import Replacement
 from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
 from etcdtui.procedures.reports.history.expectations import EFFECTS_BY_RUN_KIND
 from etcdtui.procedures.states import Ending
@@ -95,7 +97,7 @@ def _add_changes(
     hosts: Mapping[str, tuple[str, str]],
 ) -> HistoryEntry:
     """A run explains nothing before its first change, or while it is interrupted."""
-    if entry.outcome is Outcome.ENDED and procedure.replaced_nodes:
+    if entry.outcome is Outcome.ENDED and _adds_successors(procedure):
         entry = replace(entry, text=f"{join_with_and(procedure.replaced_nodes)} replaced")
     changing_keys = {step.key for step in procedure.steps if changes_cluster(procedure, step)}
     changed_hosts = list_changed_hosts(procedure, build_history(journal))
@@ -104,7 +106,9 @@ def _add_changes(
         return entry
     periods = []
     for previous, line in pairwise(journal):
-        if line.kind in ("resumed", "takeover") and line.at > start:
+        # The records on the hosts do not say when a run was resumed.
+        was_paused = line.kind in ("resumed", "takeover") or line.at - previous.at > LONG_PAUSE_SECONDS
+        if was_paused and line.at > start:
             periods.append((start, previous.at))
             start = line.at
     return replace(
@@ -113,6 +117,11 @@ def _add_changes(
         expects=EFFECTS_BY_RUN_KIND[procedure.kind],
         active_periods=(*periods, (start, entry.end)),
     )
+
+
+def _adds_successors(procedure: Procedure) -> bool:
+    decision = procedure.decision
+    return isinstance(decision, Replacement) and all(member.needs_successor for member in decision.members)
 
 
 def _name_owner(entry: HistoryEntry, who: OperatorProcess) -> HistoryEntry:
