@@ -197,9 +197,9 @@ def assess_survivor_loss(
 
 
 def describe_usual_loss(survey: Survey, survivor: Survivor, drops_log: bool) -> str:
-    """Say how much a loss that cannot be counted usually is. Return "" if none or a larger one is known."""
+    """Say how much a loss that cannot be counted usually is. Return "" if data may show a larger one."""
     loss = survey.data.measure_loss(survivor)
-    if loss.revisions or loss.later_backup or loss.foreign or survivor.is_moved:
+    if loss.revisions or loss.later_backup or loss.unknown_backups or loss.foreign or survivor.is_moved:
         return ""
     amount = "that is usually the last few seconds of acknowledged writes."
     if loss.unread or loss.gone:  # they may have gone on without it
