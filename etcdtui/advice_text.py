@@ -12,13 +12,18 @@ from typing import Self
 
 
 class ShellCommand(str):
-    """A command that the user may run. ``host`` is where, unless that can be anywhere."""
+    """A command that the user may run. ``host`` is where, unless that can be anywhere.
+
+    One that ``is_held`` is unsafe until a person has checked what its sentence says, so scripts are not given
+    it as the command to run.
+    """
 
     host: str
+    is_held: bool
 
-    def __new__(cls, text: str, host: str = "") -> Self:
+    def __new__(cls, text: str, host: str = "", *, is_held: bool = False) -> Self:
         command = super().__new__(cls, text)
-        command.host = host
+        command.host, command.is_held = host, is_held
         return command
 
 
@@ -58,6 +63,12 @@ def list_commands(*texts: str) -> list[ShellCommand]:
     return list(dict.fromkeys(part for part in parts if part and isinstance(part, ShellCommand)))
 
 
+def find_runnable_command(*texts: str) -> ShellCommand | None:
+    """Return the first command, unless it is held."""
+    commands = list_commands(*texts)
+    return commands[0] if commands and not commands[0].is_held else None
+
+
 def attach_command(sentence: str, command: str, host: str = "") -> str:
     """Return a sentence, which has no final punctuation yet, followed by its command if there is one."""
     if not command:
@@ -93,7 +104,7 @@ def fill_template(template: str, **values: str) -> str:
     """Like ``str.format``, for both sentences and commands."""
     return Advice(
         *(
-            ShellCommand(part.format(**values), part.host)
+            ShellCommand(part.format(**values), part.host, is_held=part.is_held)
             if isinstance(part, ShellCommand)
             else part.format(**values)
             for part in list_parts(template)

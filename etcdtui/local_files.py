@@ -9,6 +9,7 @@ import errno
 import fcntl
 import hashlib
 import os
+import shlex
 import stat
 import sys
 import time
@@ -260,7 +261,9 @@ def ensure_private_directory(directory: Path) -> None:
         raise NotAllowed(
             f"{directory} is accessible to others (mode {mode:o}), "
             "but a backup contains all of the cluster's secrets.",
-            Advice("Choose another directory, or run:", ShellCommand(f"chmod 700 {directory}")),
+            Advice(
+                "Choose another directory, or run:", ShellCommand(f"chmod 700 {shlex.quote(str(directory))}")
+            ),
             code=Refusal.UNSAFE_FILE,
         )
 

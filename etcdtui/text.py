@@ -28,7 +28,9 @@ def sanitize(text: str, limit: int = MAX_TEXT_LENGTH) -> str:
     if isinstance(text, Advice):
         return Advice(*(sanitize(part, limit) for part in text.parts))
     if isinstance(text, ShellCommand):
-        return ShellCommand(sanitize(str(text), MAX_COMMAND_LENGTH), sanitize(text.host))
+        return ShellCommand(
+            sanitize(str(text), MAX_COMMAND_LENGTH), sanitize(text.host), is_held=text.is_held
+        )
     if len(text) <= limit and text.isprintable():  # nearly all text, and every redraw has a lot of it
         return str(text)
     sanitized = text[: limit + 1]

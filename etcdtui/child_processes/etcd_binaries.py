@@ -5,6 +5,7 @@ from __future__ import annotations
 import importlib.util
 import os
 import re
+import shlex
 import shutil
 import stat
 import subprocess
@@ -155,7 +156,8 @@ def _make_executable(path: Path, copy_directory: Path | None) -> Path:
     except OSError as exc:
         if copy_directory is None:
             raise ConfigError(
-                f"{path} is not executable.", Advice("Run:", ShellCommand(f"chmod +x {path}"))
+                f"{path} is not executable.",
+                Advice("Run:", ShellCommand(f"chmod +x {shlex.quote(str(path))}")),
             ) from exc
     copy_directory.mkdir(parents=True, exist_ok=True)
     copy = copy_directory / path.name

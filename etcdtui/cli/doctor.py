@@ -11,7 +11,7 @@ from collections.abc import Collection, Iterator, Sequence
 from dataclasses import replace
 from typing import Any
 
-from etcdtui.advice_text import list_commands
+from etcdtui.advice_text import find_runnable_command
 from etcdtui.cli.cluster import load_cluster_config, make_cluster, require_valid_kubeconfig_flags
 from etcdtui.cli.name_fields import names_to_json
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions, list_cluster_options
@@ -134,5 +134,5 @@ def _result_to_json(result: DoctorResult) -> dict[str, Any]:
         "details": result.details,
         "cure": result.remedy or None,
         "commands": [shlex.join(command) for command in result.commands],
-        "command": next(iter(list_commands(result.remedy)), None),
+        "command": find_runnable_command(result.remedy),
     }

@@ -42,7 +42,6 @@ class NextStep:
     fallback: NextStep | None = None  # if a manual step turns out to be impossible
     is_due: bool = True  # if not, it is shown with its finding, but is not yet a step for the cluster
     changes_nothing: bool = False  # a manual step that is safe beside a running procedure
-    is_command_held: bool = False  # the message's command is unsafe until the user has done the rest
 
     @property
     def instruction(self) -> str:

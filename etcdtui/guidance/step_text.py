@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from etcdtui.advice_text import Advice, list_commands
+from etcdtui.advice_text import Advice, find_runnable_command, list_commands
 from etcdtui.guidance.next_step import NextStep
 
 
@@ -13,8 +13,7 @@ def format_manual_command(command: str, host: str) -> str:
 
 def commands_to_json(*texts: str) -> dict[str, object]:
     """Return the JSON fields for the commands that the texts hold."""
-    commands = list_commands(*texts)
-    return {"command": commands[0] if commands else None, "commands": commands}
+    return {"command": find_runnable_command(*texts), "commands": list_commands(*texts)}
 
 
 def list_step_details(step: NextStep | None, shown_text: str) -> list[str]:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import secrets
+import shlex
 import socket
 import socketserver
 import threading
@@ -75,7 +76,7 @@ def read_lab_file(directory: Path) -> dict[str, Any]:
     except (OSError, ValueError) as exc:
         raise ConfigError(
             f"There is no running lab in {directory}.",
-            Advice("Start one with:", ShellCommand(f"etcdtui lab up {directory}")),
+            Advice("Start one with:", ShellCommand(f"etcdtui lab up {shlex.quote(str(directory))}")),
         ) from exc
 
 

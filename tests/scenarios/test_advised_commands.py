@@ -45,11 +45,20 @@ def check_commands(view):
     output = "\n".join(wrap_for_terminal(line, Terminal()) for line in format_status(assessment))
     lines = [line.partition("   # on ")[0].strip() for line in output.splitlines()]
     document = status_to_json(assessment)
+    held = {command for command in list_commands(*texts) if command.is_held}
     for step in document["next_steps"]:
-        assert step["command"] or not SHELL_COMMAND_PATTERN.search(step["sentence"])
+        assert (
+            step["command"]
+            or held & set(step["commands"])
+            or not SHELL_COMMAND_PATTERN.search(step["sentence"])
+        )
         assert all(f"$ {command}" in lines for command in step["commands"]), output
     for finding in document["findings"]:
-        assert finding["command"] or not SHELL_COMMAND_PATTERN.search(finding["next_step"])
+        assert (
+            finding["command"]
+            or held & set(finding["commands"])
+            or not SHELL_COMMAND_PATTERN.search(finding["next_step"])
+        )
     for finding in assessment.findings:
         copied = join_commands(make_finding_entry(finding).paragraphs)
         assert copied.splitlines() == list_commands(finding.next_step)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 
@@ -62,7 +63,7 @@ def _find_departure(
         return _describe_update(node, _find_update_progress_time(node, nodes, pools), pools, now)
     if node.cordoned:
         step = make_manual_step(
-            Advice("Finish its maintenance, then run:", ShellCommand(f"oc adm uncordon {name}"))
+            Advice("Finish its maintenance, then run:", ShellCommand(f"oc adm uncordon {shlex.quote(name)}"))
         )
         return Departure(node.name, f"{name} is cordoned.", step)
     return None
@@ -79,7 +80,9 @@ def _describe_update(node: NodeFacts, since: float, pools: Sequence[PoolFacts], 
     if node.count_unready_seconds(now) > REBOOT_OVERDUE_SECONDS:
         fault = explain_unready_node(node)
         return describe_stuck(
-            fault.step if fault else Advice("To see why, run:", ShellCommand(f"oc describe node {name}"))
+            fault.step
+            if fault
+            else Advice("To see why, run:", ShellCommand(f"oc describe node {shlex.quote(name)}"))
         )
     if node.update is NodeUpdate.FAILED:
         if fault := explain_failed_update(node, message):

@@ -40,7 +40,10 @@ def check_leftover_data(view: ClusterView, health: ClusterHealth) -> Iterator[Fi
         if facts.data_is_mount_point:
             # Moving files off a separate mount would copy them to the system disk.
             step = make_manual_step(
-                Advice("Delete what you no longer need:", ShellCommand(sanitize(delete_command)))
+                Advice(
+                    "Delete what you no longer need:",
+                    sanitize(ShellCommand(delete_command, host.name, is_held=True)),
+                )
             )
         else:
             key = view.hints.format_write_key(WriteKey.LEFTOVERS, view.read_only)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import shlex
 from collections.abc import Iterator
 
 from etcdtui import text
@@ -111,7 +112,9 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
     for node in nodes:
         if not node.ready:
             member = members.get(node.name)
-            step = Advice("To see why, run:", ShellCommand(f"oc describe node {text.sanitize(node.name)}"))
+            step = Advice(
+                "To see why, run:", ShellCommand(f"oc describe node {shlex.quote(text.sanitize(node.name))}")
+            )
             if node.is_kubelet_silent and any(
                 row.member == member and row.is_voting for row in health.members
             ):
@@ -192,7 +195,9 @@ def check_nodes(view: ClusterView, health: ClusterHealth) -> Iterator[Finding]:
                 make_manual_step(
                     Advice(
                         "To see why, run:",
-                        ShellCommand(f"oc describe pod -n openshift-etcd {text.sanitize(pod.name)}"),
+                        ShellCommand(
+                            f"oc describe pod -n openshift-etcd {shlex.quote(text.sanitize(pod.name))}"
+                        ),
                     )
                 ),
                 pod.node,
@@ -233,7 +238,7 @@ def _advise_ssh_fallback(view: ClusterView) -> str:
         return ""
     return Advice(
         f"No other access to {text.join_with_and(api_only_hosts)}. Get SSH working:",
-        ShellCommand(f"ssh core@{api_only_hosts[0]}"),
+        ShellCommand(f"ssh core@{shlex.quote(api_only_hosts[0])}"),
     )
 
 

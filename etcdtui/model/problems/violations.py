@@ -24,7 +24,7 @@ def advise_on_violation(view: ClusterView, health: ClusterHealth, violation: Inv
         case Invariant.NO_ALARM if list_removed_alarm_members(health.members):
             return Advice(
                 f"Compare the members ({hashes}). If they agree, disarm the alarm:",
-                ShellCommand(DISARM_COMMAND),
+                ShellCommand(DISARM_COMMAND, is_held=True),
             )
         case Invariant.NO_ALARM:
             return "Clear it first (see the findings)."

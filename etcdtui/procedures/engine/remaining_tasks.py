@@ -43,7 +43,9 @@ def read_tasks(facts: Mapping[str, Any]) -> tuple[RemainingTask, ...]:
 
 def _encode_task(task: RemainingTask) -> dict[str, Any]:
     parts = [
-        {"command": str(part), "host": part.host} if isinstance(part, ShellCommand) else part
+        {"command": str(part), "host": part.host, "held": part.is_held}
+        if isinstance(part, ShellCommand)
+        else part
         for part in list_parts(task.message)
     ]
     kinds = [kind.value for kind in task.covered_by]
@@ -52,7 +54,9 @@ def _encode_task(task: RemainingTask) -> dict[str, Any]:
 
 def _decode_task(stored: Mapping[str, Any]) -> RemainingTask:
     parts = (
-        part if isinstance(part, str) else ShellCommand(part["command"], part["host"])
+        part
+        if isinstance(part, str)
+        else ShellCommand(part["command"], part["host"], is_held=bool(part.get("held")))
         for part in stored["parts"]
     )
     kinds = tuple(map(NextStepKind, stored["covered_by"]))

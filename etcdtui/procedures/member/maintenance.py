@@ -371,7 +371,7 @@ class _OutageTracker:
         return CheckResult(
             True,
             Advice(
-                back_check.reason, f"It was down for {format_duration(self.outage_seconds)}. {others_warning}"
+                back_check.reason, f"It was down for {format_duration(self.outage_seconds)}.", others_warning
             ),
         )
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, field
 
-from etcdtui.advice_text import Advice, attach_command
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.etcd import stderr_causes
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, format_key_hint
@@ -105,7 +105,8 @@ def check_below_quota(context: StepContext, left_out: Collection[int]) -> CheckR
         False,
         Advice(
             f"Not enough space was freed: {full_members}.",
-            attach_command("Delete objects that you do not need, such as events", delete_command),
+            "Delete objects that you do not need, such as events:",
+            ShellCommand(delete_command, is_held=True),
             explain_hint(format_key(ReadKey.SPACE), "shows what is largest"),
             cite_hint(
                 "Then repair again",

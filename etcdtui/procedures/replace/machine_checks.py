@@ -115,7 +115,7 @@ def _explain_machine_set_blockers(context: StepContext) -> dict[str, str]:
         name, node = sanitize(machine.name), sanitize(machine.node)
         step: str = Advice(
             "If its host is gone for good, run:",
-            ShellCommand(f"oc delete machine -n {machine_api.NAMESPACE} {name}"),
+            ShellCommand(f"oc delete machine -n {machine_api.NAMESPACE} {name}", is_held=True),
         )
         if any(member.name == machine.node for member in member_list.members):
             step = f"Restart the kubelet on {node}, which registers it again."

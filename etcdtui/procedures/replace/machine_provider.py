@@ -108,7 +108,7 @@ def _retire_node_without_machine(
             reason,
             Advice(
                 f"Power off {name}, then delete its Node and plan again:",
-                ShellCommand(f"oc delete node {name}"),
+                ShellCommand(f"oc delete node {name}", is_held=True),
             ),
             code=Refusal.NO_REPAIR,
         )

@@ -5,7 +5,7 @@ from __future__ import annotations
 import shlex
 from collections.abc import Iterator, Sequence
 
-from etcdtui.advice_text import Advice, attach_command
+from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key, get_hint_style
 from etcdtui.guidance.hints import ReadKey, cite_hint
@@ -138,7 +138,7 @@ def _advise_on_kept_secrets(decisions: Sequence[ReplaceDecision]) -> Iterator[Re
         if names := decision.platform.kept_secrets:
             message = f"The secrets of {decision.name} were kept. Once all members are healthy, delete them"
             command = shlex.join(build_secret_deletion_command(names))
-            yield RemainingTask(attach_command(message, command), is_later=True)
+            yield RemainingTask(Advice(f"{message}:", ShellCommand(command, is_held=True)), is_later=True)
 
 
 def _list_shared_host_warnings(context: StepContext) -> list[str]:

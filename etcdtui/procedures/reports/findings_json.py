@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Any
 
-from etcdtui.advice_text import list_commands
+from etcdtui.advice_text import find_runnable_command, list_commands
 from etcdtui.guidance.next_step import NextStep
 from etcdtui.guidance.step_text import commands_to_json
 from etcdtui.model.findings.finding import Finding
@@ -12,13 +12,11 @@ from etcdtui.model.sources.evidence_rows import EvidenceRows
 
 
 def step_to_json(step: NextStep) -> dict[str, Any]:
-    commands = list_commands(step.instruction)
-    first_command = commands[0] if commands and not step.is_command_held else None
     return {
         "action": step.kind,
         "node": step.node or None,
-        "command": step.command or first_command,
-        "commands": commands,
+        "command": step.command or find_runnable_command(step.instruction),
+        "commands": list_commands(step.instruction),
         "run_on": step.host or None,
         "sentence": step.message,
         "problem": step.problem or None,

@@ -14,6 +14,7 @@ import hashlib
 import hmac
 import os
 import re
+import shlex
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -155,7 +156,7 @@ class KnownHosts:
             f"line {known_entry.line}).",
             Advice(
                 "If the machine was rebuilt, compare the fingerprint on its console, then run:",
-                ShellCommand(f"ssh-keygen -R '{name}' -f {known_entry.file}"),
+                ShellCommand(f"ssh-keygen -R '{name}' -f {shlex.quote(str(known_entry.file))}", is_held=True),
                 "If it was not rebuilt, do not connect: the connection may be intercepted.",
             ),
         )

@@ -14,7 +14,7 @@ import shlex
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from etcdtui.advice_text import Advice, ShellCommand, attach_command, lower_first, upper_first
+from etcdtui.advice_text import Advice, ShellCommand, lower_first, upper_first
 from etcdtui.guidance.hints import HintStyle, cite_hint
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
@@ -146,7 +146,9 @@ def advise_on_unready_node(view: ClusterView, name: str) -> str:
             f"Bring {node_name} back, or replace its member", replace_key, ": it still counts toward quorum."
         )
     command = format_node_deletion_command(name)
-    return Advice(f"If you are rebuilding {node_name}, keep it off and delete it:", ShellCommand(command))
+    return Advice(
+        f"If you are rebuilding {node_name}, keep it off and delete it:", ShellCommand(command, is_held=True)
+    )
 
 
 def describe_blocked_rollout(view: ClusterView) -> OpenItem | None:
@@ -243,13 +245,8 @@ def _advise_new_revision(view: ClusterView, operator: str, state: str, *first_st
     if not is_safe:
         first_steps = (*first_steps, "make sure that all members are healthy")
     step = ", then ".join((*first_steps, "force a new revision"))
-    message = attach_command(upper_first(step), command)
-    return OpenItem(
-        state,
-        NextStep(
-            NextStepKind.MANUAL, message, command=command if is_safe else "", is_command_held=not is_safe
-        ),
-    )
+    message = Advice(f"{upper_first(step)}:", ShellCommand(command, is_held=not is_safe))
+    return OpenItem(state, NextStep(NextStepKind.MANUAL, message, command=command if is_safe else ""))
 
 
 def list_open_items(view: ClusterView) -> tuple[OpenItem, ...]:

@@ -119,7 +119,9 @@ class LockConflict:
             layout = self.cluster.get_layout(busy_host)
             pid_file = shlex.quote(sanitize(f"{layout.resolve(layout.jobs)}/{job_id}/pid"))
             command = f"sudo kill -- -$(sudo cut -d ' ' -f 1 {pid_file})"
-            return Advice(f"{running}Wait for it to finish, or end it there:", ShellCommand(command))
+            return Advice(
+                f"{running}Wait for it to finish, or end it there:", ShellCommand(command, is_held=True)
+            )
         if other_lock.may_be_broken:
             return "Two procedures at once can break quorum. Break the lock only if no other one is running."
         if other_lock.awaits_user or other_lock.is_interrupted:

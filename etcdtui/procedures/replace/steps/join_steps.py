@@ -173,7 +173,7 @@ def _advise_on_unready_node(decision: ReplaceDecision, context: StepContext, nod
     return Advice(
         "A node object that is older than its rebuilt host never becomes Ready. In that case delete "
         "it, then restart the host's kubelet:",
-        ShellCommand(f"oc delete node {node.name}"),
+        ShellCommand(f"oc delete node {node.name}", is_held=True),
     )
 
 

@@ -139,7 +139,7 @@ def _advise_on_ready_node(decision: ReplaceDecision) -> str:
         return ""
     return Advice(
         "If you rebuild its host, power it off first and run:",
-        ShellCommand(f"oc delete node {decision.target.name}"),
+        ShellCommand(f"oc delete node {decision.target.name}", is_held=True),
     )
 
 

@@ -265,7 +265,7 @@ def _advise_on_old_disk(decision: ReplaceDecision) -> str:
     return Advice(
         f"If {decision.name} came back with its old disk, the old data keeps it from joining. On "
         "that host, run:",
-        ShellCommand(f"sudo mv -T {decision.data_path} {decision.moved_data_path}"),
+        ShellCommand(f"sudo mv -T {decision.data_path} {decision.moved_data_path}", is_held=True),
     )
 
 

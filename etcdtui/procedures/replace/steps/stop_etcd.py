@@ -277,7 +277,7 @@ def _check_data_moved(context: StepContext, decision: ReplaceDecision) -> CheckR
             False,
             Advice(
                 f"{decision.data_path} is still on {decision.host}. Stop etcd there, then run:",
-                ShellCommand(f"sudo mv -T {decision.data_path} {decision.moved_data_path}"),
+                ShellCommand(f"sudo mv -T {decision.data_path} {decision.moved_data_path}", is_held=True),
             ),
         )
     if "data-kept" in state:
