@@ -7,8 +7,9 @@ import pytest
 
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.diagnosis.causes import Cause
+from etcdtui.model.obstacles import removal_rules
 from etcdtui.monitoring.diagnoses import diagnose_members
-from etcdtui.procedures.replace import conditions, survey
+from etcdtui.procedures.replace import conditions
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
 from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_3
@@ -76,7 +77,7 @@ def test_replacement_that_took_openshift_for_plain_etcd_stops_and_the_advice_fin
     cluster, etcdtui = simulate(release="4.19", delays=SHORT_DELAYS, api=False, host_api=False)
     inject(cluster, fault, NODE_3)
     with (
-        patch.object(survey, "shows_etcd_operator", return_value=False),
+        patch.object(removal_rules, "shows_etcd_operator", return_value=False),
         patch.object(conditions, "shows_etcd_operator", return_value=False),
     ):
         plan = etcdtui.plan(REQUEST)
