@@ -63,7 +63,7 @@ _LOGIN_ONLY = {
 }
 _NO_PROGRESS = {"step": "", "keep_off": [], "voters": 0, "nodes": [], "can_be_taken_over": False}
 
-# What leads to each format from the one before. 0.5.0 wrote format 1, and 0.6.0 format 2.
+# What leads to each format from the one before. 0.5.0 wrote format 1, 0.6.0 format 2, and 0.7.0 format 3.
 CHANGES_BY_FORMAT: dict[int, tuple[Added | Renamed | Removed, ...]] = {
     2: (
         Removed(ClusterView, "planned_size"),

@@ -17,11 +17,11 @@ from etcdtui.procedures.kinds import KINDS
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.reports.run_text import format_journal, format_run_details
 from tests.support.procedures.released_records import RELEASED_HEADERS, read_run_from_header
-from tests.support.records import read_released_headers, record_plan
-from tests.support.releases import COMMIT_BY_RELEASE
+from tests.support.records import RELEASED, read_released_headers, record_plan
 
 ADDED_SINCE = {"recover"}
-RELEASES_OF_CURRENT_SCHEMA = [release for release in COMMIT_BY_RELEASE if not release.startswith("0.1.")]
+RELEASES = sorted(path.stem.removeprefix("journal-") for path in RELEASED.glob("journal-*.jsonl"))
+RELEASES_OF_CURRENT_SCHEMA = [release for release in RELEASES if not release.startswith("0.1.")]
 HEADERS_WITHOUT_API = [
     header
     for header in read_released_headers("0.5.0")
