@@ -437,3 +437,5 @@ def test_removal_without_a_backup_says_that_the_unreachable_host_may_have_one(si
     user = User(takes_backup=False).leave_at("remove", StepState.WAITING)
     etcdtui.run(etcdtui.plan(ReplaceRequest(0xA3)), user)
     assert f"{NODE_3} could not be searched" in format_gate(user.questions[-1].gate)
+    offer = next(question for question in user.questions if question.step == "take")
+    assert f"{NODE_3} could not be searched" in format_gate(offer.gate)

@@ -19,7 +19,6 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.advice.member_removal import assess_member_removal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.backups.locations import Location, LocationKind
 from etcdtui.model.cluster.control_plane_size import count_node_members
 from etcdtui.model.cluster.failure_evidence import (
     OPERATOR_LAG_REASON,
@@ -33,9 +32,7 @@ from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.storage.backup_inventory import (
     find_latest_current_backup,
-    find_newest_backup_if_only_on,
 )
-from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
 from etcdtui.model.cluster.view import ETCDCTL_MAX_AGE_SECONDS, ClusterView
@@ -64,6 +61,7 @@ from etcdtui.procedures.obstacle_checks import (
     refuse_for,
 )
 from etcdtui.procedures.replace.decision import ReplaceDecision
+from etcdtui.procedures.replace.sole_backup import list_sole_copy_warnings
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_duration, join_with_and, sanitize
@@ -437,6 +435,7 @@ def build_name_gate(context: StepContext, decision: ReplaceDecision) -> Gate:
 def _build_removal_gate(decision: ReplaceDecision, view: ClusterView, now: float) -> Gate:
     """Build the removal's confirmation, with the evidence, the effect on quorum and the newest backup."""
     target = decision.target
+    backup_notes = (_describe_newest_backup(view, now), *list_sole_copy_warnings(view, target.name))
     return Gate(
         GateKind.PHRASE,
         decision.confirmation_phrase,
@@ -445,7 +444,7 @@ def _build_removal_gate(decision: ReplaceDecision, view: ClusterView, now: float
             ("Member", f"{decision.name} · ID {target.hex_id} · {join_with_and(target.peer_urls)}"),
             ("Down", summarize_evidence(collect_view_evidence(view, target)) or "checked"),
             ("Quorum", describe_quorum_after_removal(view, target.id)),
-            ("Backup", _describe_newest_backup(view, now) + _describe_sole_copy(view, decision)),
+            ("Backup", " · ".join(backup_notes)),
         ),
         command=f"etcdctl member remove {target.hex_id}",
         action="Remove",
@@ -470,17 +469,6 @@ def _describe_newest_backup(view: ClusterView, now: float) -> str:
         return "NONE verified off the cluster"
     age_text = f", {format_duration(now - backup.taken_at)} old" if backup.taken_at is not None else ""
     return f"verified, off the cluster{age_text}"
-
-
-def _describe_sole_copy(view: ClusterView, decision: ReplaceDecision) -> str:
-    host = decision.target.name
-    backup = find_newest_backup_if_only_on(view, (host,))
-    if backup:
-        return f" · the newest, {backup.stamp}, is only on {host}"
-    is_unlisted = Location(LocationKind.HOST, host) in find_unlisted_locations(view)
-    if is_unlisted and find_latest_current_backup(view, off_cluster=True) is None:
-        return f" · {host} could not be searched, and may have the only one"
-    return ""
 
 
 def make_removal_error_explainer(decision: ReplaceDecision) -> Callable[[int, str], str]:

@@ -33,6 +33,7 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.replace.decision import Replacement
+from etcdtui.procedures.replace.sole_backup import list_sole_copy_warnings
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration, join_with_and
 
@@ -85,8 +86,10 @@ def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement)
     prompt = "Take a backup first? Without one, a failed replacement cannot be undone."
     optional_steps: tuple[Step, ...] = ()
     if decision:
+        # A member that is already removed gets no later question that would warn of its host's backups.
+        hosts = [member.target.name for member in replacement.members]
         optional_steps = make_optional_backup_steps(
-            procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup
+            procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup, replaced_hosts=hosts
         )
     last_step = _make_fresh_backup_step(is_possible=decision is not None)
     return (
@@ -99,7 +102,13 @@ def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement)
 
 
 def make_optional_backup_steps(
-    procedure_id: str, cluster: str, decision: BackupDecision, prompt: str, *, has_backup: Check | None
+    procedure_id: str,
+    cluster: str,
+    decision: BackupDecision,
+    prompt: str,
+    *,
+    has_backup: Check | None,
+    replaced_hosts: Sequence[str] = (),
 ) -> tuple[Step, ...]:
     """Build the steps of a backup that the user may decline.
 
@@ -110,14 +119,16 @@ def make_optional_backup_steps(
         step for step in procedure.steps if step.key in _BACKUP_STEP_KEYS or step.key.startswith("store ")
     ]
     return tuple(
-        _make_offer_step(procedure, step, prompt, has_backup)
+        _make_offer_step(procedure, step, prompt, has_backup, replaced_hosts)
         if step.key == "take"
         else _skip_unless_backup_taken(step)
         for step in selected
     )
 
 
-def _make_offer_step(backup: Procedure, step: Step, offer: str, has_backup: Check | None) -> Step:
+def _make_offer_step(
+    backup: Procedure, step: Step, offer: str, has_backup: Check | None, replaced_hosts: Sequence[str]
+) -> Step:
     """Turn the step into an offer to take a backup.
 
     If no backup is possible now, the prompt says so instead of blocking the procedure. If that changes
@@ -130,9 +141,11 @@ def _make_offer_step(backup: Procedure, step: Step, offer: str, has_backup: Chec
         refusals = [result.reason for result in results if not result.allowed]
         step_prompt = step.make_gate(context).prompt if step.make_gate else ""
         preamble = " ".join(("A backup is not possible now:", *refusals)) if refusals else step_prompt
+        warnings = list_sole_copy_warnings(context.view(), *replaced_hosts)
         return Gate(
             GateKind.CONFIRM,
             prompt=f"{preamble} {offer}".strip(),
+            facts=tuple(("Backup", warning) for warning in warnings),
             optional=True,
             action="Take it",
             accepts={"is_backup_possible": not refusals},
