@@ -21,3 +21,4 @@ class Disruption(StrEnum):
     ELECTION = "election"  # known to be unplanned
     NO_SERVICE = "no-service"  # what the members and the API suffer without quorum
     MEMBERSHIP = "membership"  # the passing states of a change of members
+    NEW_CLUSTER = "new-cluster"  # for a moment, sources disagree about the cluster's ID

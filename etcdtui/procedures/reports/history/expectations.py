@@ -11,7 +11,7 @@ _RESTARTS = frozenset({Disruption.STOP, Disruption.START, Disruption.RESTART, Di
 _PAUSE = frozenset({Disruption.MEMBER_AWAY, Disruption.LEADER_CHANGE})
 _DEFRAGMENTATION = _PAUSE | {Disruption.DEFRAGMENTATION, Disruption.HANDOVER}
 _NEW_MEMBERS = _RESTARTS | _PAUSE | {Disruption.ROLLOUT, Disruption.MEMBERSHIP, Disruption.MEMBER_RESET}
-_RESTORE = _NEW_MEMBERS | {Disruption.NO_SERVICE, Disruption.ELECTION}
+_RESTORE = _NEW_MEMBERS | {Disruption.NO_SERVICE, Disruption.ELECTION, Disruption.NEW_CLUSTER}
 _ROUTINE_EFFECTS = {
     Disruption.RESTART: _PAUSE | {Disruption.STOP},
     Disruption.DEFRAGMENTATION: _PAUSE,

@@ -21,6 +21,7 @@ from etcdtui.procedures.reports.timeline import FindingEvent
 
 STARTUP_SECONDS = 20.0  # what is found this early may have been there before
 DIAGNOSIS_SECONDS = 30.0  # a cause that is found this early is that of the first symptom
+CATCH_UP_SECONDS = 10.0  # until every source has seen the new IDs of a restored etcd
 _MEMBER_CODES = (FindingCode.MEMBER_FAILED, FindingCode.WORK_IN_PROGRESS)
 _UNREAD_CODES = (FindingCode.API_INCOMPLETE, FindingCode.NOT_READ, FindingCode.LOGIN_PENDING)
 _SYMPTOMS = (Disruption.MEMBER_AWAY, Disruption.STOP)
@@ -133,6 +134,9 @@ def _make_entry(
         text = _name_cause(finding) if kind is Disruption.OTHER else text
     elif is_visible:
         text = _name_cause(finding)
+    has_new_ids = finding.code is FindingCode.CLUSTER_IDS_DIFFER or finding.cause is Cause.ADDRESS_REUSED
+    if has_new_ids and end - start <= CATCH_UP_SECONDS:
+        kind = Disruption.NEW_CLUSTER
     nodes = (finding.subject,) if finding.subject else ()
     key = f"{finding.key} {finding.code} {finding.cause if kind is Disruption.OTHER else kind}"
     entry = HistoryEntry(start, end, text, finding.severity, outcome, kind, nodes, key)

@@ -59,7 +59,7 @@ def _is_effect(entry: HistoryEntry, cause: HistoryEntry) -> bool:
     is_local = entry.kind in _ABSENCES or (
         entry.kind in (*_VERBS, Disruption.STOP) and cause.rank > Rank.ROLLOUT
     )
-    if is_local and not _is_on_nodes(entry, cause):
+    if is_local and not (_is_on_nodes(entry, cause) or _is_reconnection(entry, cause)):
         return False
     if entry.is_fault and not _may_hold_fault(cause, entry):
         return False
@@ -68,6 +68,13 @@ def _is_effect(entry: HistoryEntry, cause: HistoryEntry) -> bool:
         periods = ((cause.start - SAME_EVENT_SECONDS, cause.end),)
     has_begun_within = any(start <= entry.start <= end + SAME_EVENT_SECONDS for start, end in periods)
     return has_begun_within and entry.end <= periods[-1][1] + AFTERMATH_SECONDS
+
+
+def _is_reconnection(entry: HistoryEntry, cause: HistoryEntry) -> bool:
+    """A member that a run adds or restarts logs for a moment that it cannot reach its healthy peers."""
+    is_logged_loss = entry.kind is Disruption.MEMBER_AWAY and entry.outcome is Outcome.RECORDED
+    is_brief = entry.end - entry.start <= SAME_EVENT_SECONDS
+    return is_logged_loss and is_brief and Disruption.MEMBERSHIP in cause.expects
 
 
 def _may_hold_fault(cause: HistoryEntry, fault: HistoryEntry) -> bool:

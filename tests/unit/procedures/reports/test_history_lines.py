@@ -156,3 +156,22 @@ def test_brief_outage_holds_only_an_undiagnosed_absence(cause, line_count):
     assert (
         len(list_lines(report(QUORUM_LOST, 100, 103) + report(make_failure(cause), 100, 103))) == line_count
     )
+
+
+@pytest.mark.parametrize(("seconds", "line_count"), [(1, 1), (60, 2)])
+def test_run_holds_a_lost_peer_from_the_log_only_if_it_was_brief(seconds, line_count):
+    lost = HistoryEntry(
+        200, 200 + seconds, "lost", Severity.WARNING, kind=Disruption.MEMBER_AWAY, nodes=("m1",)
+    )
+    assert len(list_lines([], RUN, lost)) == line_count
+
+
+@pytest.mark.parametrize(
+    ("kind", "seconds", "line_count"), [("restore", 1, 1), ("restore", 60, 3), ("replace", 1, 3)]
+)
+def test_new_cluster_id_is_expected_only_for_a_moment_of_a_restore(kind, seconds, line_count):
+    split = Finding(FindingCode.CLUSTER_IDS_DIFFER, "cluster-ids", Severity.CRITICAL, "Split.")
+    changes = report(split, 200, 200 + seconds) + report(
+        make_failure(Cause.ADDRESS_REUSED), 200, 200 + seconds
+    )
+    assert len(list_lines(changes, replace(RUN, expects=EFFECTS_BY_RUN_KIND[kind]))) == line_count
