@@ -45,7 +45,7 @@ async def test_old_help_topic_opens_the_manual_at_the_matching_section() -> None
 
 @pytest.mark.tier("ci")
 async def test_manual_opens_from_the_help_screen_and_escape_goes_back_after_following_a_link() -> None:
-    async with drive_app(size=(80, 50)) as driver:
+    async with drive_app(size=(80, 60)) as driver:
         await driver.press("question_mark", "m", *["j"] * TOPICS.index("keys"), "enter")
         await driver.wait_for_text("Keys and commands")
         await driver.click_text("repair")

@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from etcdtui.advice_text import Advice, ShellCommand, attach_command
 from etcdtui.guidance.hints import cite_hint
 from etcdtui.guidance.refusals import Refusal
+from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.cluster.control_plane_size import count_node_members, decide_size
 from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.operators.operator_presence import advise_on_missing_api
@@ -81,6 +82,7 @@ def require_minimum_without_target(situation: Situation) -> Iterator[Obstacle]:
 
 
 def format_exchange_command(view: ClusterView, name: str) -> str:
-    return view.hints.choose_wording(
-        f":exchange {name}", view.hints.format_cli_command("replace", name, "--dry-run", "--exchange")
-    )
+    dry_run = view.hints.format_cli_command("replace", name, "--dry-run", "--exchange")
+    if view.read_only:
+        return dry_run
+    return view.hints.choose_wording(f"{WriteKey.EXCHANGE.command} {name}", dry_run)

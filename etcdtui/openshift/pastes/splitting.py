@@ -21,7 +21,8 @@ _QUOTE_PATTERN = re.compile(r"^ *(?:>(?: |$))+")
 _FENCE_PATTERN = re.compile(r"(?:```+|~~~+)[\w -]*|\{(?:code|noformat)[^}]*\}|</?(?:pre|code)>|-{3,}")
 _BORDER_PATTERN = re.compile(r"[+|┌├└] ?[-─][-+|: ─┬┼┴┐┤┘]*")
 _PROMPT_PATTERN = re.compile(
-    r"(?:\(\S+\) )?(?:\[[^\]]*\] ?|[^\s@]+@\S+(?: \S+)? ?|(?:ba)?sh-[\d.]+|[/~]\S* ?)?[$#%❯➜]|PS \S+>"
+    r"(?:\(\S+\) )?(?:\[[^\]]*\] ?|[^\s@]+@\S+(?: \S+)? ?|(?:ba)?sh-[\d.]+|[/~]\S* ?)?[$#%\u276f\u279c]"
+    r"|PS \S+>"
 )
 _BARE_COMMAND_PATTERN = re.compile(r"(?:sudo |\w+=\S+ )*(?:\S*/)?(?:etcdctl|oc|kubectl) ")
 _OMISSION_PATTERN = re.compile(r"# ?[\[<(]?(?:\.\.\.|…|snip\b)")  # It looks like root's prompt.
@@ -42,7 +43,7 @@ _ERROR_PATTERN = re.compile(
 )
 # Output or a remark may stand where a command is expected.
 _FAULT_PATTERN = re.compile(
-    r"(?<![\w/.=-])(?:unhealthy|unstarted|unreachable|unavailable|degraded|down|dead|lost|refused|panic|fatal"
+    r"(?<![\w/.=-])(?:unhealthy|unstarted|unreachable|unavailable|degraded|down|lost|refused|panic|fatal"
     r"|error|fail\w*|crash\w*|corrupt\w*|nospace|exceeded|notready|not|unable|no leader|\d of \d)(?![\w/-])"
     r"|\| false \||(?: (?:true|false)){3}",
     re.IGNORECASE,

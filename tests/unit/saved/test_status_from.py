@@ -113,7 +113,7 @@ def test_lost_node_is_the_cause_although_its_pod_was_last_reported_running(gathe
 def test_silent_member_without_a_visible_cause_is_referred_to_the_live_cluster(gather, tmp_path, capsys):
     gather.silence("cp-b")
     assert main(["diagnose", "--from", str(gather.save(tmp_path))]) == 3
-    assert "Run etcdtui diagnose on the live cluster" in capsys.readouterr().out
+    assert "on the live cluster:\n     $ etcdtui diagnose" in capsys.readouterr().out
 
 
 def test_alarm_is_a_write_outage_although_etcdctl_calls_every_member_unhealthy(gather, tmp_path, read_status):

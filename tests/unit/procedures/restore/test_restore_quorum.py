@@ -277,4 +277,6 @@ def test_loss_is_called_small_without_a_condition_only_if_no_database_can_be_new
     assert describe_usual_loss(survey, behind, drops_log=True) == ""
     unread = Survivor("masternode3", "masternode3", error="It does not answer.")
     survey = make_quorum_survey(surviving=(behind, newest, unread))
+    assert survey.data.unknown_backups and describe_usual_loss(survey, newest, drops_log=True) == ""
+    survey = make_restore_survey(make_backup_copy(), surviving=(behind, newest, unread))
     assert "If the survivor was up to date" in describe_usual_loss(survey, newest, drops_log=True)
