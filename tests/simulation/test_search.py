@@ -31,6 +31,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "exchange closed without the API": "exchange-metal-new,4.22,3,ssh,resume,8710052,"
+    "backups=on-host,saved=none,faults=lasting,leaves=killed,at=888,hours=72,"
+    "kubeconfig=other-at-resume,skips,long-names,late-bmc-error",
     "restore by hand before a planned undo": "undo-half-done,4.16,3,ssh,undo,8470295,login=none,"
     "saved=none,faults=lasting,lagging,learner,slow-link,clock-drifts:3:0:planning:running:0,"
     "members-return:0:456:decision:running:0,restored-by-hand:3:466:decision:running:0",

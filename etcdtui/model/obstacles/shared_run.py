@@ -40,6 +40,9 @@ class SharedRun:
             return False
         if operator is not None and operator.quorum_guard_off and not self.has_changed_nothing:
             return False  # its remaining steps turn the guard on
+        are_nodes_unread = self.view.api_configured and isinstance(self.view.platform.nodes, Unknown)
+        if lock.is_replacement and are_nodes_unread and not self.has_changed_nothing:
+            return False  # the old Node and its Machine may still be there
         if lock.idle_seconds + lock.progress.earlier_pause_seconds > LONG_PAUSE_SECONDS:
             return True
         return lock.progress.awaits_members and operator is not None
