@@ -368,6 +368,7 @@ class HostRetirement:
                     "Check that Metal3 is running:", ShellCommand(f"oc get pods -n {NAMESPACE}")
                 ),
             ),
+            list_write_permissions("patch", self._path),
         )
         gate = Gate() if old.bmc_address or not old.may_run else self._build_off_gate()
         return replace(step, gate=gate, make_gate=self._ask_to_delete)
