@@ -1,4 +1,4 @@
-"""Parses single lines of oc get. grep drops the header, so a row is told by the form of its cells."""
+"""Parses single lines of oc get. grep drops the header, so the form of its cells identifies a row."""
 
 from __future__ import annotations
 
