@@ -123,7 +123,7 @@ def require_diagnosis(situation: Situation) -> Iterator[Obstacle]:
             Refusal.STALE_DATA, reason, hint, kind=ObstacleKind.UNKNOWN, unprobed_name=situation.label
         )
     elif not view.is_name_owner(row.member) and diagnosis.advice is not RecommendedAction.REMOVE:
-        yield Obstacle(Refusal.MEMBER_ALIVE, diagnosis.summary.removeprefix(f"{diagnosis.name} "), hint)
+        yield Obstacle(Refusal.MEMBER_ALIVE, diagnosis.summary, hint)
 
 
 def warn_of_needed_unstarted_member(situation: Situation) -> Iterator[Obstacle]:

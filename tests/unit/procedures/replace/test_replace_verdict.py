@@ -11,6 +11,7 @@ from etcdtui.model.cluster.failure_evidence import (
     collect_probe_evidence,
     collect_view_evidence,
 )
+from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.platform import NodeFacts, OperatorMemberReport, PodFacts
 from etcdtui.model.cluster.probes.probe import (
     ConnectionAttempt,
@@ -20,7 +21,10 @@ from etcdtui.model.cluster.probes.probe import (
     Port,
 )
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.diagnosis.member_rules import diagnose_member
 from etcdtui.model.membership.members import Member, MemberList
+from etcdtui.model.obstacles.obstacle import Action, RemovalFacts
+from etcdtui.model.obstacles.table import list_obstacles
 from etcdtui.model.sources.problems import Fault, Problem
 from etcdtui.model.sources.readings import Reading
 from etcdtui.procedures.replace.checks import weigh_evidence
@@ -81,6 +85,16 @@ def test_surplus_member_must_be_removed_before_another_is_replaced() -> None:
     )
     assert "remove the surplus member etcd-bootstrap first" in judge_removal(view, 0xA5, (0xA5,)).message
     assert judge_removal(view, SURPLUS_ID, (SURPLUS_ID,)).is_removal_only
+
+
+def test_refusal_for_a_reused_name_quotes_the_whole_diagnosis() -> None:
+    endpoints = (make_endpoint(1), make_endpoint(2), make_down_endpoint(3), make_down_endpoint(9))
+    view = replace(make_view_with_surplus(FORMER), endpoints=endpoints)
+    diagnosis = diagnose_member(view, SURPLUS_ID, probe_from("masternode1"))
+    diagnosis = replace(diagnosis, summary=f"{diagnosis.name} is not responding")
+    node, facts = find_member_node(view, SURPLUS_ID), RemovalFacts((), diagnosis)
+    obstacles = list_obstacles(view, Action.REPLACE, node, removal=facts)
+    assert diagnosis.summary in [obstacle.reason for obstacle in obstacles]
 
 
 def test_former_member_with_a_reused_name_is_removable_only_after_a_probe() -> None:
