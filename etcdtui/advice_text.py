@@ -6,7 +6,7 @@ one-line form that logs and records store. An f-string keeps only that form, so 
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from itertools import pairwise
 from typing import Self
 
@@ -67,6 +67,18 @@ def find_runnable_command(*texts: str) -> ShellCommand | None:
     """Return the first command, unless it is held."""
     commands = list_commands(*texts)
     return commands[0] if commands and not commands[0].is_held else None
+
+
+def format_commands_to_paste(*texts: str, later: Iterable[str] = ()) -> str:
+    """Return the commands on separate lines, with all but the runnable one of ``texts`` commented out.
+
+    The others may be alternatives, belong on another host, or depend on its result.
+    """
+    runnable = find_runnable_command(*texts)
+    return "\n".join(
+        command if command == runnable else "# " + command.replace("\n", "\n# ")
+        for command in list_commands(*texts, *later)
+    )
 
 
 def attach_command(sentence: str, command: str, host: str = "") -> str:

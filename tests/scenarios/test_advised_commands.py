@@ -61,7 +61,10 @@ def check_commands(view):
         )
     for finding in assessment.findings:
         copied = join_commands(make_finding_entry(finding).paragraphs)
-        assert copied.splitlines() == list_commands(finding.next_step)
+        assert copied.splitlines() == [
+            f"# {command}" if index or command.is_held else command
+            for index, command in enumerate(list_commands(finding.next_step))
+        ]
     for command in list_commands(*texts):
         shown = "\n".join(map(to_plain_text, wrap_line(plain_line(command), 76, 4)))
         if max(map(len, shlex.split(command))) < 64:  # A wider word is whole only in the clipboard.

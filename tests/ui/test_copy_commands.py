@@ -4,9 +4,10 @@ import subprocess
 
 import pytest
 
-from etcdtui.advice_text import attach_command
+from etcdtui.advice_text import Advice, ShellCommand, attach_command
 from etcdtui.errors import NotAllowed
 from etcdtui.ui.rendering.command_lines import break_command
+from etcdtui.ui.rendering.styled_text import Paragraph, join_commands, plain_line
 from tests.support.ui import fakes
 from tests.support.ui.driver import drive_app
 
@@ -26,3 +27,11 @@ async def test_refusal_shows_its_command_on_separate_lines_and_copies_it_whole()
         await driver.wait_for_text("$ oc get pods -A")
         await driver.press("y")
         assert " \\ " in driver.text and driver.app.clipboard == command
+
+
+@pytest.mark.parametrize(("is_held", "expected"), [(False, "a\n"), (True, "")])
+def test_pasting_runs_no_alternative_and_no_held_command(is_held: bool, expected: str) -> None:
+    advice = Advice("Run:", ShellCommand("echo a", is_held=is_held), "Or:", ShellCommand("echo b\necho c"))
+    copied = join_commands([Paragraph(plain_line(advice))])
+    assert subprocess.check_output(["sh", "-c", copied], text=True) == expected
+    assert copied.endswith("echo a\n# echo b\n# echo c")

@@ -9,7 +9,7 @@ from etcdtui.advice_text import attach_command, list_commands
 from etcdtui.cli.runs.run_lines import RunPrinter
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.procedures.engine.events import Finished, StepChanged
-from etcdtui.procedures.engine.procedure import Gate, Goal, ManualTask, Step
+from etcdtui.procedures.engine.procedure import Gate, Goal, ManualCommand, ManualTask, Step
 from etcdtui.procedures.engine.remaining_tasks import RemainingTask, build_task_facts, read_tasks
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.ui.lab_app import LabTui
@@ -78,6 +78,19 @@ def test_result_separates_now_from_later_and_omits_only_what_enter_covers():
     text = join_lines(render_facts(run, 78, 20, next_kind=NextStepKind.REPLACE))
     assert text == "Now 1 Check it: $ uptime # on node1 Later · Clean up."
     assert get_commands_to_copy(run, PLAN.steps) == "uptime"
+
+
+def test_copy_comments_out_a_later_task_and_the_second_command_of_a_manual_step():
+    task = RemainingTask(attach_command("Clean up", "rm old"), is_later=True)
+    run = replay_events(
+        PLAN, [StepChanged(STEP.key, StepState.DONE), Finished(Ending.DONE, "", tasks=(task,))]
+    )
+    assert get_commands_to_copy(run, PLAN.steps) == "# rm old"
+    commands = ManualCommand("oc adm drain node1"), ManualCommand("poweroff", "node1")
+    plan = replace(PLAN, steps=(replace(STEP, action=ManualTask(commands)),))
+    assert (
+        get_commands_to_copy(replay_events(plan, [WAITING]), plan.steps) == "oc adm drain node1\n# poweroff"
+    )
 
 
 def test_stored_tasks_keep_their_commands_and_those_of_older_runs_are_for_now():

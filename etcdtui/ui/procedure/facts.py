@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from rich.cells import cell_len
 
-from etcdtui.advice_text import change_sentences, list_commands
+from etcdtui.advice_text import ShellCommand, change_sentences, format_commands_to_paste
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.procedures.engine.item_groups import ItemGroup
 from etcdtui.procedures.engine.procedure import (
@@ -322,13 +322,12 @@ def get_commands_to_copy(run: DisplayedRun, steps: tuple[Step, ...]) -> str:
     """Return the text for the clipboard: the commands for the user to run, or else the exact ones."""
     if not run.has_started and run.procedure.alternative_command is not None:
         return run.procedure.alternative_command.command
-    if (
-        run.finished is not None
-        and run.current_step in steps
-        and (commands := list_commands(*run.finished.next_steps))
-    ):
-        return "\n".join(commands)
-    manual_commands = [manual.command for step in steps for manual in list_user_commands(step)]
-    unfinished = [run.records[step.key] for step in steps if step is run.current_step]
-    manual_commands = manual_commands or [*list_commands(*(record.message for record in unfinished))]
-    return "\n".join(manual_commands or [format_exact_command(step) for step in steps if step.argv])
+    tasks = run.finished.tasks if run.finished is not None and run.current_step in steps else ()
+    due = [task.message for task in tasks if not task.is_later]
+    manual_commands = [ShellCommand(manual.command) for step in steps for manual in list_user_commands(step)]
+    messages = [run.records[step.key].message for step in steps if step is run.current_step]
+    return (
+        format_commands_to_paste(*due, later=(task.message for task in tasks if task.is_later))
+        or format_commands_to_paste(*(manual_commands or messages))
+        or "\n".join(format_exact_command(step) for step in steps if step.argv)
+    )

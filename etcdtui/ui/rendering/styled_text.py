@@ -20,7 +20,7 @@ from textual.color import Color, ColorParseError
 from textual.strip import Strip
 from textual.widget import Widget
 
-from etcdtui.advice_text import Advice, ShellCommand, list_commands, list_parts
+from etcdtui.advice_text import Advice, ShellCommand, format_commands_to_paste, list_parts
 from etcdtui.ui.rendering.command_lines import break_command
 from etcdtui.ui.rendering.host_roots import are_host_roots_hidden, strip_host_roots
 
@@ -252,7 +252,7 @@ def wrap_command(command: ShellCommand, width: int, indent: int) -> list[Line]:
 
 def join_commands(paragraphs: Iterable[Paragraph]) -> str:
     """Return the commands that the paragraphs hold, one on each line, for the clipboard."""
-    return "\n".join(list_commands(*(text for paragraph in paragraphs for text, _ in paragraph.line)))
+    return format_commands_to_paste(*(text for paragraph in paragraphs for text, _ in paragraph.line))
 
 
 def _wrap_sentences(line: Line, width: int, indent: int) -> list[Line]:
