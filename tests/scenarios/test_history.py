@@ -10,6 +10,7 @@ import pytest
 from etcdtui.config.operator_process import OperatorProcess
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.disruption import Disruption
+from etcdtui.model.findings.finding import Severity
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine import finished_runs
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest
@@ -62,11 +63,18 @@ def test_lost_quorum_and_its_cure_take_about_ten_lines(simulate, tmp_path):
             etcdtui.complete(etcdtui.plan(ReplaceRequest(node=node)), user)
     history = read_history(etcdtui, timeline)
     colleague = read_history(Etcdtui(cluster, tmp_path / "colleague"))
-    runs = ["Restore the quorum of prod on masternode1: done", "masternode2 replaced", "masternode3 replaced"]
+    runs = [
+        "Restore the quorum of prod on masternode1: partly done",
+        "Replace masternode2 in prod: partly done",
+        "masternode3 replaced",
+    ]
     assert [entry.text for entry in history if entry.rank is Rank.RUN] == runs
     assert [entry.text for entry in colleague if entry.rank is Rank.RUN] == [
         f"{run}, by ann@desk" for run in runs
     ]
+    for entries in (history, colleague):
+        severities = [entry.severity for entry in entries if entry.rank is Rank.RUN]
+        assert severities == [Severity.ADVICE, Severity.ADVICE, Severity.GOOD]
     loss, restarts = (entry for entry in history if entry.rank is Rank.OUTAGE)
     restore = next(entry for entry in history if entry.rank is Rank.RUN)
     assert loss.start < restore.start < loss.end < restore.end and loss.outcome is Outcome.ENDED

@@ -17,13 +17,14 @@ from etcdtui.procedures.engine.cluster_changes import changes_cluster, list_chan
 from etcdtui.procedures.engine.finished_runs import FinishedRun
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.locking.shared_record import unpack_record
-from etcdtui.procedures.engine.procedure import Procedure
+from etcdtui.procedures.engine.procedure import Procedure, describe_remaining_work
 from etcdtui.procedures.journal.reader import JournalEntry, RunRecord
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.registry import DAMAGED_RECORD_ERRORS, build_from_parameters, rebuild_procedure
 from etcdtui.procedures.replace.decision import Replacement
 from etcdtui.procedures.reports.history.entry import HistoryEntry, Outcome, Rank
 from etcdtui.procedures.reports.history.expectations import EFFECTS_BY_RUN_KIND
+from etcdtui.procedures.reports.run_steps import describe_incompleteness
 from etcdtui.procedures.states import Ending
 from etcdtui.text import join_with_and
 
@@ -55,7 +56,9 @@ def _convert_own_run(run: RunRecord) -> HistoryEntry:
     # Abandoning a run or tidying up after it may come days later.
     end = max((x.at for x in run.entries if x.kind == "finished" or x.step), default=run.started_at)
     entry = HistoryEntry(run.started_at, end, run.title, key=run.id, rank=Rank.RUN)
-    if run.ending is Ending.DONE:
+    if describe_incompleteness(run):
+        entry = _mark_partly_done(entry, run.title)
+    elif run.ending is Ending.DONE:
         entry = replace(entry, text=f"{run.title}: done", severity=Severity.GOOD, outcome=Outcome.ENDED)
     elif run.is_alive:
         entry = replace(entry, end=math.inf, outcome=Outcome.ONGOING)
@@ -86,8 +89,15 @@ def _convert_finished_run(run: FinishedRun) -> HistoryEntry:
     if record := unpack_record(run.record):
         with suppress(EtcdTuiError, *DAMAGED_RECORD_ERRORS):
             procedure = build_from_parameters(run.kind, run.id, "cluster", record.parameters)
+            step_keys = [step.key for step in procedure.steps]
+            if describe_remaining_work(build_history(record.entries), step_keys, procedure.incomplete):
+                entry = _mark_partly_done(entry, run.title)
             entry = _add_changes(entry, procedure, record.entries, record.hosts)
     return _name_owner(entry, run.who)
+
+
+def _mark_partly_done(entry: HistoryEntry, title: str) -> HistoryEntry:
+    return replace(entry, text=f"{title}: partly done", severity=Severity.ADVICE, outcome=Outcome.ENDED)
 
 
 def _add_changes(
@@ -97,7 +107,7 @@ def _add_changes(
     hosts: Mapping[str, tuple[str, str]],
 ) -> HistoryEntry:
     """A run explains nothing before its first change, or while it is interrupted."""
-    if entry.outcome is Outcome.ENDED and _adds_successors(procedure):
+    if entry.severity is Severity.GOOD and _adds_successors(procedure):
         entry = replace(entry, text=f"{join_with_and(procedure.replaced_nodes)} replaced")
     changing_keys = {step.key for step in procedure.steps if changes_cluster(procedure, step)}
     changed_hosts = list_changed_hosts(procedure, build_history(journal))
