@@ -1,6 +1,7 @@
 """A run that stays open hides no emergency, locks nobody out, and changes nothing that was not confirmed."""
 
 import json
+from dataclasses import replace
 
 import pytest
 
@@ -8,7 +9,7 @@ from etcdtui.errors import NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, RunState
+from etcdtui.model.cluster.lock import LOCK_STALE_SECONDS, Lock, RunProgress, RunState
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.monitoring.diagnoses import diagnose_members
 from etcdtui.procedures.engine.events import UserAnswer
@@ -345,3 +346,29 @@ def test_members_that_a_restore_has_stopped_are_described_as_its_work(simulate):
     assert [finding.summary for finding in findings if finding.code == "member-failed"] == [
         f"etcd on {name} is out of service during the restore." for name in (NODE_1, NODE_2, NODE_3)
     ]
+
+
+@pytest.mark.parametrize(
+    ("state", "changed_nodes", "is_advised"),
+    [
+        (RunState.CHANGING, (NODE_1,), False),
+        (RunState.FAILED, (NODE_1,), True),
+        (RunState.PREPARING, (), True),
+    ],
+)
+def test_repair_without_quorum_is_held_back_only_while_a_restore_changes_nodes(
+    simulate, state, changed_nodes, is_advised
+):
+    cluster, etcdtui = simulate(**OPTIONS)
+    for name in (NODE_1, NODE_2):
+        inject(cluster, "frozen", name)
+    etcdtui.wait(30)
+    view = diagnose_members(etcdtui.monitor)
+    progress = RunProgress(can_be_taken_over=True, state=state, changed_nodes=changed_nodes)
+    lock = Lock("restore-1", "root@vm", "Restore prod", "prod", 40.0, 1.0, progress=progress)
+    hosts = tuple(
+        replace(host, facts=host.facts.with_value(replace(host.facts.value, lock=lock), view.now))
+        for host in view.hosts
+    )
+    steps = assess_cluster(replace(view, hosts=hosts)).next_steps
+    assert ((NextStepKind.REPAIR, NODE_2) in [(step.kind, step.node) for step in steps]) is is_advised

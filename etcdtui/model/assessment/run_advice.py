@@ -113,8 +113,10 @@ class RunAdvice:
         if has_trait(step.problem, Trait.CHANGES_MEMBERS) or step.problem in _EFFECT_CODES:
             return True
         if run.lock.is_restore and run.held_nodes:
+            # While it is at work, it lends its lock to no repair, and may stop the repaired member next.
+            can_repair = step.kind is NextStepKind.REPAIR and (run.lock.is_idle or run.has_changed_nothing)
             # Its stopped members explain the API's faults, and what the other members suffer without quorum.
-            is_own_fault = step.kind is NextStepKind.REPAIR or has_trait(step.problem, Trait.CURE_LEAVES_ETCD)
+            is_own_fault = can_repair or has_trait(step.problem, Trait.CURE_LEAVES_ETCD)
             if has_trait(step.problem, Trait.AFFECTS_API) or not (
                 self.health.quorum.has_majority or is_own_fault
             ):
