@@ -4,7 +4,7 @@ Healthy means that all voters respond and that no invariant is violated.
 
 Quorum is reported as lost only if enough voters are known not to be voting: they report it themselves, their
 process is down, or two independent checks fail to reach them. A member that merely could not be queried is
-not evidence.
+not evidence. Neither is its silence towards other hosts, if the API has read from etcd since.
 """
 
 from __future__ import annotations
@@ -23,11 +23,14 @@ from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.invariants.checks import check_invariants
 from etcdtui.model.cluster.member_state import NO_QUORUM_STATES, MemberHealth, MemberState, build_member_rows
 from etcdtui.model.cluster.pasted_health import apply_pasted_output
+from etcdtui.model.cluster.platform_facts import ApiPart
 from etcdtui.model.cluster.quorum import Quorum, compute_quorum
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.sources.problems import Fault
 from etcdtui.model.sources.unknown import Unknown, get_seen
+
+API_TRANSIT_SECONDS = 5.0  # an answer that arrives this soon after a failure may be from before it
 
 
 @cache_per_view
@@ -105,8 +108,10 @@ def _assess_members(view: ClusterView, rows: tuple[MemberHealth, ...]) -> Cluste
     if _may_be_electing(view, voters, quorum):
         summary = f"The members may be electing a leader: {_describe_members(view, unhealthy)}."
         return replace(make_health(HealthLevel.DEGRADED, summary), is_electing=True)
-    non_voting_count = sum(1 for row in voters if _is_known_not_voting(view, row))
-    if voters and quorum.voters - non_voting_count < quorum.needed:
+    non_voting = [row for row in voters if _is_known_not_voting(view, row)]
+    if _has_api_read_etcd_since_failures(view, non_voting):
+        non_voting = [row for row in non_voting if not _may_be_cut_off(view, row)]
+    if voters and quorum.voters - len(non_voting) < quorum.needed:
         return make_health(
             HealthLevel.NO_QUORUM,
             f"{quorum.healthy} of {quorum.voters} members healthy, {quorum.needed} needed: "
@@ -168,6 +173,32 @@ def _is_known_not_voting(view: ClusterView, row: MemberHealth) -> bool:
     was_checked_from_two_hosts = len(view.checked_from) >= 2
     has_no_other_query_host = view.query_host_count <= 1 and view.query_host != ""
     return was_checked_from_two_hosts or has_no_other_query_host
+
+
+def _may_be_cut_off(view: ClusterView, row: MemberHealth) -> bool:
+    """Return whether a network fault between the query host and the member would explain its failure."""
+    is_local = row.host is not None and row.host.name == view.query_host
+    return not is_local and row.problem is not None and row.problem.fault in (Fault.SILENT, Fault.UNREACHABLE)
+
+
+def _has_api_read_etcd_since_failures(view: ClusterView, failed: list[MemberHealth]) -> bool:
+    """Return whether the API has made a quorum read after all of these members had failed.
+
+    A request for one object, without a resourceVersion, is such a read. A list may come from the API's cache.
+    """
+    platform = view.platform
+    reading = platform.readings.get(ApiPart.ETCD_OPERATOR)
+    if reading is None or reading.read_at is None or get_seen(platform.etcd_operator, None) is None:
+        return False
+    if view.host_gap is not None:  # such files do not say which answer came first
+        return False
+    if any(part.problem and part.problem.fault is Fault.SILENT for part in platform.readings.values()):
+        return False  # quorum may have been lost halfway through the poll
+    return all(
+        row.since is not None
+        and reading.read_at >= row.since + (0.0 if row.predates_monitoring else API_TRANSIT_SECONDS)
+        for row in failed
+    )
 
 
 def _is_query_host_reachable(view: ClusterView) -> bool:

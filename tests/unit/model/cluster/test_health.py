@@ -13,7 +13,7 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
 from etcdtui.model.cluster.member_state import MEDIAN_WINDOW_SAMPLES
 from etcdtui.model.cluster.platform import NodeFacts, OperatorCondition, OperatorMemberReport
-from etcdtui.model.cluster.platform_facts import PlatformFacts
+from etcdtui.model.cluster.platform_facts import ApiPart, PlatformFacts
 from etcdtui.model.cluster.view import ClusterView, EndpointView
 from etcdtui.model.membership.members import MemberList
 from etcdtui.model.sources.problems import Fault, Problem
@@ -508,3 +508,44 @@ def test_downtime_is_not_shortened_by_a_late_operator_report():
     degraded = OperatorCondition("EtcdMembersDegraded", "True", "UnhealthyMembers", "", NOW - 3)
     row = assess_cluster_health(replace(view, api=make_api_reading(conditions=(degraded,)))).members[2]
     assert (row.since, row.predates_monitoring) == (NOW - 14, True)
+
+
+class TestSilentMembersBesideAnsweringApi:
+    """Seen from masternode1, which has no leader, the other two members have failed for 14 seconds."""
+
+    RECENT = Reading(None, NOW - 1)
+
+    def assess(self, readings, fault=Fault.SILENT, api_problem=None, **changes):
+        view = make_view_with_endpoints(
+            make_leaderless_endpoint(1), make_down_endpoint(2, fault), make_down_endpoint(3, fault)
+        )
+        api = replace(view.api, value=replace(view.api.value, readings=readings), problem=api_problem)
+        return assess_cluster_health(replace(view, api=api, query_host_count=1, **changes)).level
+
+    @pytest.mark.parametrize("fault", [Fault.SILENT, Fault.UNREACHABLE])
+    def test_health_is_unknown_after_a_later_quorum_read(self, fault):
+        assert self.assess({ApiPart.ETCD_OPERATOR: self.RECENT}, fault) is HealthLevel.UNKNOWN
+
+    def test_health_is_unknown_at_once_if_the_members_never_answered(self):
+        silent = Reading(None, None, NO_ANSWER, NOW - 2)
+        endpoints = tuple(make_endpoint(n, status=silent, reads=silent) for n in (1, 2, 3))
+        assert self.assess({ApiPart.ETCD_OPERATOR: self.RECENT}, endpoints=endpoints) is HealthLevel.UNKNOWN
+
+    @pytest.mark.parametrize(
+        "readings",
+        [
+            {ApiPart.ETCD_OPERATOR: Reading(None, NOW - 15)},
+            {ApiPart.ETCD_OPERATOR: Reading(None, NOW - 11)},
+            {ApiPart.NODES: RECENT},
+            {ApiPart.ETCD_OPERATOR: RECENT, ApiPart.PODS: Reading(problem=NO_ANSWER)},
+        ],
+        ids=["earlier", "in-transit", "cached-list", "partly-timed-out"],
+    )
+    def test_quorum_is_lost_if_the_answer_proves_nothing(self, readings):
+        assert self.assess(readings) is HealthLevel.NO_QUORUM
+
+    @pytest.mark.parametrize(
+        "evidence", [{"fault": Fault.REFUSED}, {"query_host": "masternode2"}, {"api_problem": NO_ANSWER}]
+    )
+    def test_quorum_is_lost_if_there_is_more_evidence_than_silence(self, evidence):
+        assert self.assess({ApiPart.ETCD_OPERATOR: self.RECENT}, **evidence) is HealthLevel.NO_QUORUM
