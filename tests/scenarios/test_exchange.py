@@ -187,3 +187,23 @@ def test_removal_beside_a_failed_member_keeps_the_secrets_and_says_so(simulate):
     finished = etcdtui.run(plan, make_user())
     assert f"oc delete secret -n openshift-etcd etcd-peer-{NODE_3}" in " ".join(finished.next_steps)
     assert cluster.store.find(SECRETS, f"etcd-peer-{NODE_3}")
+
+
+@CI
+@pytest.mark.parametrize("size", [3, 4])
+def test_exchange_abandoned_after_days_gets_no_second_successor(simulate, size):
+    cluster, etcdtui = simulate(size=size, installed_size=3)
+    etcdtui.wait(60)
+    plan = etcdtui.plan(REQUEST)
+    etcdtui.run(plan, make_user().leave_at("settle", StepState.DONE))
+    cluster.hosts[NODE_3].power_off()
+    cluster.remove_member(NODE_3)
+    etcdtui.wait(400)
+    cluster.process.kill()  # only the clock matters
+    etcdtui.kill()
+    cluster.advance(3 * 24 * 3600)
+    etcdtui.start()
+    etcdtui.operations.abandon(etcdtui.operations.get_interruption(plan.id), "continued by hand")
+    etcdtui.wait(60)
+    plan = etcdtui.plan(ReplaceRequest(node=NODE_3))
+    assert "machine new" not in list_changing_keys(plan) and plan.planned_voters == size

@@ -43,13 +43,17 @@ class AbandonedExchange:
 
 
 def apply_abandoned_exchanges(view: ClusterView, exchanges: Sequence[AbandonedExchange]) -> ClusterView:
-    """Keep the node that such an exchange has added from counting as growth of the control plane."""
+    """Keep the node that such an exchange has added from counting as growth of the control plane.
+
+    That node counts as new for a day after the exchange was abandoned, however long the run was open.
+    """
     newest = max(join_nodes(view), key=lambda node: node.created_at, default=None) if exchanges else None
-    if newest is None or not _is_new(view, newest):
+    if newest is None:
         return view
     for exchange in exchanges:
-        if exchange.started_at <= newest.created_at <= exchange.ended_at:
-            return replace(view, planned_voters=exchange.voters)
+        is_recent = view.now - exchange.ended_at < NEW_OBJECT_SECONDS
+        if is_recent and exchange.started_at <= newest.created_at <= exchange.ended_at:
+            return replace(view, planned_voters=exchange.voters, planned_successor=newest.name)
     return view
 
 
@@ -130,4 +134,5 @@ def _is_newer_than_failure(node: ClusterNode, voters: Sequence[ClusterNode]) -> 
 
 
 def _is_new(view: ClusterView, node: ClusterNode) -> bool:
-    return view.now - node.created_at < NEW_OBJECT_SECONDS
+    is_successor = bool(node.name) and node.name == view.planned_successor
+    return is_successor or view.now - node.created_at < NEW_OBJECT_SECONDS

@@ -181,6 +181,7 @@ class ClusterView:
     log_review: LogReview | None = None  # only where the whole logs were read
     origin: Origin | None = None  # None for a live cluster
     planned_voters: int = 0  # the size that an abandoned run in this machine's journal aimed at
+    planned_successor: str = ""  # the node that such a run has added in exchange for another
     api_route: ApiRoute = field(default_factory=ApiRoute)
     former_name: str = ""  # derived from --ssh, once the cluster has its own name
 

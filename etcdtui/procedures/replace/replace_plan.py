@@ -105,7 +105,7 @@ class ReplaceRequest:
                 )
         request, context = self, add_probes(_wait_for_late_api(context))
         # The view's size may be a poll behind the journal, and a retirement gives that size up.
-        context = replace(context, view=replace(context.view, planned_voters=0))
+        context = replace(context, view=replace(context.view, planned_voters=0, planned_successor=""))
         if not self.retire:
             runs = [run for run in context.list_runs() if run.kind == KIND]
             if self.member_id is None and self.node:
