@@ -24,9 +24,9 @@ from etcdtui.monitoring.state_directory.verification_records import list_local_f
 from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 from etcdtui.procedures.backup.prune_steps import list_removable_backups
 from etcdtui.procedures.backup.verification import verify_backup
-from etcdtui.procedures.replace.replace_plan import ReplaceRequest
+from etcdtui.procedures.replace.replace_plan import ReplaceRequest, build
 from etcdtui.procedures.restore.change_report import NO_CHANGES_MESSAGE
-from etcdtui.procedures.states import Ending, StepState
+from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote import upload
 from etcdtui.stores.backup_locations import ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
@@ -425,17 +425,54 @@ def test_replacement_names_the_newest_backup_if_only_the_replaced_host_has_it(si
     etcdtui.complete(plan, user)
     questions = " ".join(format_gate(question.gate) for question in user.questions if question.gate)
     assert (f"the newest, {stamp}, is only on {NODE_3}" in questions) is is_named
+    offer = next(question for question in user.questions if question.step == "take")
+    assert (UserChoice.NO not in offer.choices) is is_named
 
 
-@CI
-def test_removal_without_a_backup_says_that_the_unreachable_host_may_have_one(simulate):
-    cluster, etcdtui = simulate()
+def lose_host_before_start(cluster, etcdtui):
     inject(cluster, "machine gone", NODE_3)
     etcdtui.kill()
     etcdtui.start()
     etcdtui.wait(400)
-    user = User(takes_backup=False).leave_at("remove", StepState.WAITING)
-    etcdtui.run(etcdtui.plan(ReplaceRequest(0xA3)), user)
-    assert f"{NODE_3} could not be searched" in format_gate(user.questions[-1].gate)
-    offer = next(question for question in user.questions if question.step == "take")
+
+
+def run_until_removal(etcdtui, plan, *answers):
+    """Return the questions about taking a backup, and the text of the removal's question."""
+    user = User(takes_backup=False).answers("take", *answers).leave_at("remove", StepState.WAITING)
+    etcdtui.run(plan, user)
+    offers = [question for question in user.questions if question.step == "take"]
+    return offers, format_gate(user.questions[-1].gate)
+
+
+@CI
+def test_backup_cannot_be_declined_if_the_replaced_host_was_never_searched(simulate):
+    _, etcdtui = simulate(lose_host_before_start)
+    plan = etcdtui.plan(ReplaceRequest(0xA3))
+    assert dict(plan.summary)["Backup"] == f"required, because {NODE_3} may have the only one"
+    (offer,), removal = run_until_removal(etcdtui, plan)
+    assert offer.choices == (UserChoice.PROCEED, UserChoice.STOP) and "It is required" in offer.message
     assert f"{NODE_3} could not be searched" in format_gate(offer.gate)
+    assert find_latest_verified_backup(etcdtui.wait(1), off_cluster=True)
+    assert "could not be searched" not in removal
+
+
+@CI
+@pytest.mark.parametrize("then", [[UserChoice.SKIP], [UserChoice.RETRY, UserChoice.NO]], ids=str)
+def test_removal_after_a_failed_backup_says_that_the_unreachable_host_may_have_one(simulate, then):
+    cluster, etcdtui = simulate(lose_host_before_start)
+    cluster.script_failures[""] = "the script is broken"
+    offers, removal = run_until_removal(
+        etcdtui, etcdtui.plan(ReplaceRequest(0xA3)), UserChoice.PROCEED, *then
+    )
+    assert then[-1] in offers[-1].choices and f"{NODE_3} could not be searched" in removal
+
+
+@CI
+def test_required_backup_can_be_declined_once_it_is_impossible(simulate):
+    _, etcdtui = simulate(lose_host_before_start)
+    plan = etcdtui.plan(ReplaceRequest(0xA3))
+    backup = replace(plan.decision.backup, host=NODE_3)
+    plan = build(plan.id, plan.cluster, replace(plan.decision, backup=backup))
+    (offer,), removal = run_until_removal(etcdtui, plan)
+    assert "A backup is not possible now" in offer.message and UserChoice.NO in offer.choices
+    assert f"{NODE_3} could not be searched" in removal

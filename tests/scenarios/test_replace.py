@@ -297,7 +297,7 @@ def test_no_backup_is_requested_when_a_recent_backup_exists(simulate):
 
 
 def test_continuing_without_a_backup_requires_a_reason(simulate):
-    _, etcdtui = simulate(planned(GONE))
+    _, etcdtui = simulate(planned(CRASHING))
     user = make_user().answers("backup", UserAnswer(UserChoice.SKIP, " "), UserChoice.STOP)
     assert etcdtui.run(etcdtui.prepared, user).ending is Ending.CANCELLED
     assert [question.step for question in user.questions] == ["take", "backup", "backup"]

@@ -272,7 +272,8 @@ def test_replacement_after_the_restore_asks_once_to_go_on_without_a_backup(simul
     (question,) = (asked for asked in etcdtui.user.questions if "backup" in asked.message.lower())
     assert question.gate.action == "Continue without"
     etcdtui.wait(60)
-    assert dict(etcdtui.plan(ReplaceRequest(node=NODE_3)).summary)["Backup"] == "offered first"
+    summary = dict(etcdtui.plan(ReplaceRequest(node=NODE_3)).summary)
+    assert summary["Backup"] == f"required, because {NODE_3} may have the only one"
 
 
 @CI

@@ -31,6 +31,11 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "only backup on an unsearched host": "replace-metal-same,4.19,3,api,resume,8450188,"
+    "backups=on-host,faults=lasting,any-fault,failing-installer,clock-drifts:1:0:planning:running:0",
+    "only backup on a half-replaced host": "replace-half-metal,4.22,3,api,resume,8700010,"
+    "login=new-token,backups=on-host,saved=none,faults=lasting,leaves=declines,at=985,hours=336,"
+    "later=stopped-majority,returns=colleague,ipv6,failing-installer,wrong-inspection",
     "exchange closed without the API": "exchange-metal-new,4.22,3,ssh,resume,8710052,"
     "backups=on-host,saved=none,faults=lasting,leaves=killed,at=888,hours=72,"
     "kubeconfig=other-at-resume,skips,long-names,late-bmc-error",

@@ -33,7 +33,11 @@ from etcdtui.procedures.engine.procedure import (
     StepContext,
 )
 from etcdtui.procedures.replace.decision import Replacement
-from etcdtui.procedures.replace.sole_backup import list_sole_copy_warnings
+from etcdtui.procedures.replace.sole_backup import (
+    explain_required_backup,
+    list_discarded_hosts,
+    list_sole_copy_warnings,
+)
 from etcdtui.procedures.states import GateKind
 from etcdtui.text import format_duration, join_with_and
 
@@ -41,6 +45,7 @@ BACKUP_PHASE = "Take a backup"
 BACKUP_OFFER_SUMMARY = "offered first"  # in the summary of a plan
 REMINDER_INTERVAL = 300.0  # seconds between reminders of a step that waits for the user
 _BACKUP_STEP_KEYS = ("take", "verify", "bring", "prove", "manifest")  # and every "store …"
+_REQUIRED_PROMPT = "Take a backup now? It is required, because the newest may be lost with the host."
 _SKIP_ADVICE = "None could be taken when this was planned. If that is still so, skip this step."
 
 
@@ -87,7 +92,7 @@ def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement)
     optional_steps: tuple[Step, ...] = ()
     if decision:
         # A member that is already removed gets no later question that would warn of its host's backups.
-        hosts = [member.target.name for member in replacement.members]
+        hosts = list_discarded_hosts(replacement)
         optional_steps = make_optional_backup_steps(
             procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup, replaced_hosts=hosts
         )
@@ -112,7 +117,8 @@ def make_optional_backup_steps(
 ) -> tuple[Step, ...]:
     """Build the steps of a backup that the user may decline.
 
-    ``prompt`` offers the backup, unless the check ``has_backup`` finds one.
+    ``prompt`` offers the backup, unless the check ``has_backup`` finds one. If one of ``replaced_hosts``
+    requires a backup, it can be declined only if it is impossible or has been tried.
     """
     procedure = backup_plan.build(procedure_id, cluster, decision)
     selected = [
@@ -141,12 +147,15 @@ def _make_offer_step(
         refusals = [result.reason for result in results if not result.allowed]
         step_prompt = step.make_gate(context).prompt if step.make_gate else ""
         preamble = " ".join(("A backup is not possible now:", *refusals)) if refusals else step_prompt
-        warnings = list_sole_copy_warnings(context.view(), *replaced_hosts)
+        view, history = context.view(), context.get_step_history(step.key)
+        warnings = list_sole_copy_warnings(view, *replaced_hosts)
+        was_tried = history.announced or history.attempt > 1
+        is_optional = bool(refusals) or was_tried or not explain_required_backup(view, *replaced_hosts)
         return Gate(
             GateKind.CONFIRM,
-            prompt=f"{preamble} {offer}".strip(),
+            prompt=f"{preamble} {offer if is_optional else _REQUIRED_PROMPT}".strip(),
             facts=tuple(("Backup", warning) for warning in warnings),
-            optional=True,
+            optional=is_optional,
             action="Take it",
             accepts={"is_backup_possible": not refusals},
         )
