@@ -11,7 +11,8 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.model.cluster.identity_key import cache_per_view
-from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME, USUAL_NODE_COUNT, ClusterNode, join_nodes
+from etcdtui.model.cluster.nodes import BOOTSTRAP_MEMBER_NAME, ClusterNode, join_nodes
+from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.unknown import Unknown, list_unknown

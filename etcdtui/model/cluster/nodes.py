@@ -9,12 +9,12 @@ from etcdtui.model.cluster.health_rules import assess_cluster_health
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.member_state import MemberHealth
 from etcdtui.model.cluster.platform import MachineFacts, NodeFacts
+from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.shared_hosts import find_shared_hosts
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.unknown import get_seen, is_absent
 
-USUAL_NODE_COUNT = 3
 BOOTSTRAP_MEMBER_NAME = "etcd-bootstrap"  # the installer's member, on a machine that is not a node
 
 

@@ -6,11 +6,10 @@ from collections.abc import Iterator
 from dataclasses import replace
 
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel, MemberState
-from etcdtui.model.cluster.quorum import Quorum
+from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT, Quorum
 from etcdtui.model.sources.pasted_output import OutputKind, PastedEndpoint, PastedOutput, PastedRow
 from etcdtui.text import format_count, join_with_and, sanitize
 
-USUAL_VOTERS = 3
 MAX_VOTERS = 5  # in OpenShift; a cluster whose member list is not shown may have this many
 _LOOPBACK_HOSTS = ("127.0.0.1:", "localhost:", "[::1]:")
 
@@ -68,7 +67,7 @@ def _judge_output(pasted: PastedOutput) -> tuple[HealthLevel, str]:
         return HealthLevel.DEGRADED, f"Only {len(voters)} of {node_count} control plane nodes have a voter."
     if (
         _is_fully_matched(pasted)
-        and len(voters) >= USUAL_VOTERS
+        and len(voters) >= USUAL_NODE_COUNT
         and all(voter.has_passed and voter.errors == "" for voter in voters)
         and any(voter.is_leader for voter in voters)
         and not pasted.has_gaps
@@ -98,7 +97,7 @@ def _judge_failures(pasted: PastedOutput) -> tuple[HealthLevel, str]:
             return HealthLevel.NO_QUORUM, ""
         if (
             not working
-            and len({voter.label for voter in voters}) >= USUAL_VOTERS
+            and len({voter.label for voter in voters}) >= USUAL_NODE_COUNT
             and not pasted.has_all_members
         ):
             condition = "these are all the members"
@@ -139,7 +138,7 @@ def _is_fully_listed_without_fault(pasted: PastedOutput) -> bool:
 
 def _list_faults(pasted: PastedOutput) -> Iterator[str]:
     failed = [f"{endpoint.label} {endpoint.fault}." for endpoint in pasted.endpoints if endpoint.fault]
-    yield from failed if len(failed) < USUAL_VOTERS else [f"{len(failed)} endpoints show a fault."]
+    yield from failed if len(failed) < USUAL_NODE_COUNT else [f"{len(failed)} endpoints show a fault."]
     if len(leaders := [endpoint.label for endpoint in pasted.endpoints if endpoint.is_leader]) > 1:
         yield f"{join_with_and(leaders)} each claim to be the leader."
     if failed:

@@ -13,6 +13,8 @@ from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.membership.members import Member
 
+USUAL_NODE_COUNT = 3
+
 
 @dataclass(frozen=True, slots=True)
 class Quorum:

@@ -7,7 +7,7 @@ from dataclasses import replace
 
 from etcdtui.model.cluster.access_method import AccessMethod
 from etcdtui.model.cluster.health import ClusterHealth
-from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode, join_nodes
+from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
 from etcdtui.model.cluster.operators.open_items import (
     GUARD_OFF_COMMAND,
     NODE_STARTUP_SECONDS,
@@ -18,6 +18,7 @@ from etcdtui.model.cluster.operators.open_items import (
     is_rollout_due,
 )
 from etcdtui.model.cluster.operators.operator_progress import count_quiet_seconds, list_condition_rows
+from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import (

@@ -23,8 +23,8 @@ from etcdtui.model.cluster.health import (
     is_local_clock_wrong,
 )
 from etcdtui.model.cluster.measurements.growth_rate import GrowthRate
-from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
 from etcdtui.model.cluster.platform import MAX_CLOCK_SKEW_SECONDS, DiskSpace, HostFacts
+from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.storage.disk_forecast import DiskForecast
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Cause, Trait, capitalize_summary, format_default_step, has_trait

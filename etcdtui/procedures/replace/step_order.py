@@ -8,7 +8,7 @@ from itertools import product
 
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.assessment.assessment import assess_cluster
-from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
+from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.procedures.accept_steps import make_accept_risk_step
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.conditions import StepSelector

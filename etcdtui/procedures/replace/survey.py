@@ -12,11 +12,12 @@ from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.control_plane_size import NEW_OBJECT_SECONDS, count_node_members, decide_size
 from etcdtui.model.cluster.failure_evidence import is_own_host_responding
-from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT, ClusterNode
+from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.operators.operator_presence import (
     API_WAIT_ADVICE,
 )
 from etcdtui.model.cluster.platform import NodeFacts
+from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.view import READING_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.membership.members import Member
 from etcdtui.model.obstacles.obstacle import Action, find_blocker

@@ -13,13 +13,13 @@ from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health import HealthLevel
-from etcdtui.model.cluster.nodes import USUAL_NODE_COUNT
 from etcdtui.model.cluster.operators.open_items import (
     describe_restore_pod,
     find_restore_pods,
     list_open_items,
 )
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
+from etcdtui.model.cluster.quorum import USUAL_NODE_COUNT
 from etcdtui.model.cluster.storage.key_hashes import HashVerdict
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown, describe_unknown, get_seen
