@@ -50,6 +50,7 @@ class DrillPlayer:
         self.operations = Operations(cluster, state)
         self.journal = Journal(state / "journal")
         self.observed_cluster = ObservedCluster(cluster, session.record_diagnosis)
+        self.has_declined_backup = False
 
     def wait_until(self, condition: Callable[[ClusterView], bool]) -> ClusterView:
         view = self.cluster.wait(condition, WAIT_TIMEOUT)
@@ -111,6 +112,8 @@ class DrillPlayer:
             user_answer = choose_answer(plan, event, next(tries) if UserChoice.RETRY in event.choices else 0)
             if user_answer.choice is UserChoice.NO and plan.kind != "replace":
                 user_answer = UserAnswer(UserChoice.PROCEED, (event.gate or step.gate).phrase, event.step)
+            if (event.step, user_answer.choice) == ("take", UserChoice.NO):
+                self.has_declined_backup = True
             if user_answer.choice is UserChoice.RETRY:
                 time.sleep(1)
             engine.answer(user_answer)
@@ -123,8 +126,8 @@ class DrillPlayer:
         facts = self.session.collect_facts()
         debrief = evaluate_drill(self.drill, facts)
         assert debrief.goal_reached, (debrief.outcome, facts)
-        # The replacement skipped its backup, which must be the only mistake reported.
-        expected_mistakes = {Mistake.NO_BACKUP} if "replace" in self.drill.expected_procedures else set()
+        # A replacement's backup is declined unless it is required. That must be the only mistake reported.
+        expected_mistakes = {Mistake.NO_BACKUP} if self.has_declined_backup else set()
         assert set(debrief.mistakes_made) == expected_mistakes and not debrief.unnecessary_steps, debrief
         assert facts.state.keys is not None and facts.state.keys.is_unchanged
 
