@@ -54,7 +54,10 @@ def _wrap_or_close(*args, _wrap=ssl.SSLContext.wrap_socket, **options):
 
 ssl.SSLContext.wrap_socket = _wrap_or_close
 
-FILES_WITH_LONG_LABS = tuple(f"tests/live/test_{name}" for name in ("drills", "released", "restore"))
+# Each of their tests has its own lab.
+FILES_WITH_LONG_LABS = tuple(
+    f"tests/live/test_{name}" for name in ("drills", "own_names", "released", "replace.py", "restore")
+)
 
 
 class LabAwareScheduling(LoadFileScheduling):
@@ -62,6 +65,10 @@ class LabAwareScheduling(LoadFileScheduling):
 
     Labs mostly wait, and no more of them run at once than there are cores (`tests/live/labs.py`).
     """
+
+    def _split_scope(self, nodeid):
+        """As a whole, one such file would keep a worker busy long after the others have finished."""
+        return nodeid if nodeid.startswith(FILES_WITH_LONG_LABS) else super()._split_scope(nodeid)
 
     def _assign_work_unit(self, node):
         others = [files for worker, files in self.assigned_work.items() if worker is not node]
@@ -82,7 +89,8 @@ class LabAwareScheduling(LoadFileScheduling):
 @functools.cache
 def _has_labs(name: str) -> bool:
     """Decide from the file's text, because the scheduling process imports no tests."""
-    return "/live/" in name and "tests.live.labs" in (Path(__file__).parents[1] / name).read_text()
+    path = Path(__file__).parents[1] / name.partition("::")[0]
+    return "/live/" in name and "tests.live.labs" in path.read_text()
 
 
 @pytest.hookimpl(optionalhook=True)

@@ -37,12 +37,13 @@ class Lab(demo.Lab):
                 Lab._slot.close()
 
 
-def acquire_lab_slot() -> IO[str]:
+def acquire_lab_slot(*, skips_queue: bool = False) -> IO[str]:
     """Wait until another lab may run. Closing the returned file frees the slot."""
     prefix = Path(tempfile.gettempdir()) / f"etcdtui-tests-{os.getuid()}"
     # Without a queue, a worker takes its slot again at once, and another one waits until the end of the run.
     with Path(f"{prefix}-queue").open("w") as queue:
-        fcntl.flock(queue, fcntl.LOCK_EX)
+        if not skips_queue:
+            fcntl.flock(queue, fcntl.LOCK_EX)
         while True:
             for number in range(MAX_CONCURRENT_LABS):
                 slot = Path(f"{prefix}-{number}").open("w")  # noqa: SIM115
@@ -51,4 +52,4 @@ def acquire_lab_slot() -> IO[str]:
                     return slot
                 except BlockingIOError:
                     slot.close()
-            time.sleep(0.2)
+            time.sleep(0.01 if skips_queue else 0.2)

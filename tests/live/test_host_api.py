@@ -1,4 +1,4 @@
-"""The API through the hosts' own oc, for a user whose login is absent, rolled back or cut off."""
+"""The API through the hosts' own oc, for a user whose login is absent, expired or cut off."""
 
 from __future__ import annotations
 
@@ -10,21 +10,14 @@ from pathlib import Path
 import pytest
 
 from etcdtui.config import clusters
-from etcdtui.errors import AuthFailed, NotAllowed
+from etcdtui.errors import NotAllowed
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.sources.problems import Fault
 from etcdtui.monitoring import Cluster
 from etcdtui.openshift.api_objects import ETCD_PATH
-from etcdtui.procedures.journal.writer import Journal
-from etcdtui.procedures.states import Ending
 from tests.live.lab_monitor import monitor_lab
 from tests.live.labs import Lab
 from tests.live.ssh_only import list_writers
-from tests.support.labs.restore_runs import (
-    PhraseTypingRun,
-    plan_lab_restore,
-    take_lab_backup,
-)
 
 pytestmark = pytest.mark.live
 
@@ -42,19 +35,6 @@ def open_without_login(lab: Lab, state: Path, **changes) -> Cluster:
     cluster = Cluster(config, state / "etcdtui")
     cluster.start()
     return cluster
-
-
-def test_restore_finishes_although_it_deletes_the_token(lab, tmp_path):
-    with monitor_lab(lab, tmp_path) as monitor:
-        take_lab_backup(monitor, tmp_path)
-        lab.run_action("log-in")
-        monitor.cluster.get_login_client().get(ETCD_PATH)
-        run = PhraseTypingRun(monitor, plan_lab_restore(monitor), Journal(tmp_path / "journal"))
-        finished = run.run()
-        assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.failures)
-        monitor.wait_until_healthy(lambda observed: bool(observed.view.api_route.host))
-        with pytest.raises(AuthFailed):
-            monitor.cluster.get_login_client().get(ETCD_PATH)
 
 
 @pytest.mark.tier("ci")

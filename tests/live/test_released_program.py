@@ -315,7 +315,7 @@ def take_over_once_silent(monitor: LabMonitor, state):
     return operations, operations.resume(operations.take_over(foreign, foreign.takeover_phrase))
 
 
-@with_release("0.6.0")
+@with_release("0.6.0")  # test_own_names.py resumes its restore, and then undoes it
 def test_earlier_release_and_this_one_keep_each_other_out_during_a_takeover_and_undo(
     released, monitor: LabMonitor, state, tmp_path
 ):
@@ -350,21 +350,6 @@ def test_earlier_release_and_this_one_keep_each_other_out_during_a_takeover_and_
     assert finished.ending is Ending.DONE and run.typed_phrases, (finished.message, run.failures)
     monitor.wait_until_healthy()
     assert read_wanted_keys(monitor) == {"/wanted/after"}
-
-
-@with_release("0.6.0")
-def test_restore_of_an_earlier_release_is_resumed_and_then_undone(released, state, tmp_path):
-    with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
-        assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
-        run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
-        run_released_program(released, monitor, state, "restore", until=("etcd", "done"))
-        restore = finish_restore(monitor, state)
-        assert read_wanted_keys(monitor) == set()
-        undo = Operations(monitor.cluster, state).plan(UndoRequest(restore.id))
-        run = PhraseTypingRun(monitor, undo, Journal(state / "journal"))
-        finished = run.run()
-        assert finished.ending is Ending.DONE, (finished.message, run.failures)
-        assert read_wanted_keys(monitor) == {"/wanted/after"}
 
 
 @with_release("0.6.0")

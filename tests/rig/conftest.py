@@ -23,5 +23,5 @@ def keep_labs_from_slowness_test(request):
     with ExitStack() as slots:
         if request.node.get_closest_marker("slowness"):
             for _ in range(MAX_CONCURRENT_LABS - 1):
-                slots.enter_context(acquire_lab_slot())
+                slots.enter_context(acquire_lab_slot(skips_queue=True))  # its own is idle meanwhile
         yield
