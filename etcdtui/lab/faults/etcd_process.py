@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import signal
 import time
 from pathlib import Path
@@ -112,6 +113,11 @@ def hang_start(lab: LabSupervisor, host: LabHost) -> str:
     if not host.node.local_path(paths.DATABASE_FILE).is_file():
         raise NotAllowed(f"{host.node.name} has no etcd data to lock.")
     host.delay_injector.stop()
+    # A manifest that is newer than the container would mean that the kubelet is about to replace it.
+    with contextlib.suppress(FileNotFoundError):
+        manifest = host.node.local_path(f"{paths.MANIFESTS_DIR}/etcd-pod.yaml")
+        written_at = min(manifest.stat().st_mtime, time.time() - 2 * APPARENT_HANG_SECONDS)
+        os.utime(manifest, (written_at, written_at))
     host.kubelet.restart(hang_seconds=APPARENT_HANG_SECONDS)
     # Wait until etcd itself is running. Before that, the container would look as if it had spent all that
     # time waiting for something else.
