@@ -21,9 +21,11 @@ from etcdtui.model.cluster.storage.backup_inventory import (
     is_from_other_cluster,
 )
 from etcdtui.monitoring.state_directory.verification_records import list_local_file, remove_record
+from etcdtui.procedures.backup.downloads import download
 from etcdtui.procedures.backup.downloads.fetch_plan import FetchRequest
 from etcdtui.procedures.backup.prune_steps import list_removable_backups
 from etcdtui.procedures.backup.verification import verify_backup
+from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest, build
 from etcdtui.procedures.restore.change_report import NO_CHANGES_MESSAGE
 from etcdtui.procedures.states import Ending, StepState, UserChoice
@@ -476,3 +478,20 @@ def test_required_backup_can_be_declined_once_it_is_impossible(simulate):
     (offer,), removal = run_until_removal(etcdtui, plan)
     assert "A backup is not possible now" in offer.message and UserChoice.NO in offer.choices
     assert f"{NODE_3} could not be searched" in removal
+
+
+@CI
+def test_slow_download_of_a_required_backup_can_be_skipped(simulate, monkeypatch):
+    cluster, etcdtui = simulate(lose_host_before_start)
+    plan, user = etcdtui.plan(ReplaceRequest(0xA3)), User(takes_backup=False)
+
+    def download_until_skipped(*args, cancelled, **options):
+        user.run.answer(UserAnswer(UserChoice.NO, step="bring"))
+        assert cancelled.wait(60)
+        return ()
+
+    monkeypatch.setattr(download, "download_from_host", download_until_skipped)
+    etcdtui.complete(plan, user)
+    assert [question.step for question in user.questions][:2] == ["take", "backup"]
+    (backup,) = etcdtui.wait(30).known_backups
+    assert list(backup.location_labels) == [plan.decision.backup.host] and len(cluster.voting_hosts) == 3

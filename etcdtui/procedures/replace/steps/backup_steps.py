@@ -99,7 +99,13 @@ def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement)
     last_step = _make_fresh_backup_step(is_possible=decision is not None)
     return (
         *(
-            replace(step, phase=BACKUP_PHASE, effects=Effect.WRITES_BACKUP if step.changes else Effect.NONE)
+            replace(
+                step,
+                phase=BACKUP_PHASE,
+                effects=Effect.WRITES_BACKUP if step.changes else Effect.NONE,
+                # A slow link must not keep the cluster without a spare vote. The host keeps its copy.
+                is_optional=step.is_optional or step.key == "bring",
+            )
             for step in optional_steps
         ),
         last_step,
@@ -165,9 +171,11 @@ def _make_offer_step(
 
 
 def _skip_unless_backup_taken(step: Step) -> Step:
-    """Return the step, changed so that it is skipped unless the step "take" has taken a backup."""
+    """Return the step, changed so that it is skipped unless it has a backup to work on."""
 
     def check_no_backup_taken(context: StepContext) -> CheckResult:
+        if context.get_fact("bring", "declined") is True:
+            return CheckResult(True, "the backup was not copied to this machine.")
         # A failed attempt also leaves output behind.
         refused = any(
             context.get_fact("take", name) is True for name in ("skipped", "declined", "not_needed")
