@@ -18,7 +18,7 @@ from etcdtui.stores.directory import DirectorySettings
 from etcdtui.stores.factory import BackupsConfig, Encryption, StoreConfig
 from etcdtui.stores.nexus import NexusSettings
 from etcdtui.stores.s3 import S3Settings
-from tests.support.tiers import parametrize_by_tier
+from tests.support.tiers import parametrize_by_tier, scale_examples
 
 FULL_CONFIG = """
 [clusters.prod]
@@ -276,6 +276,7 @@ INVALID_NUMBERS = st.one_of(
 
 
 @parametrize_by_tier("text", NUMBERS.values(), ids=NUMBERS.keys(), quick=[0, 2])
+@scale_examples(0.3)  # all settings share the code that checks a number
 @given(INVALID_NUMBERS)
 def test_out_of_range_number_gives_a_short_error(tmp_path_factory, text, number):
     test_invalid_configuration_error_names_the_file_and_the_problem(
