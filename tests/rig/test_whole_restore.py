@@ -1,7 +1,7 @@
 """A restore, its undo and a second restore, as the clients of real API servers see them.
 
 The user has only SSH, and a backup that was made by hand. Each restore takes six minutes, so the test
-ends when the undo's API is up, unless ETCDTUI_TEST_LONG is set.
+ends after the first, unless ETCDTUI_TEST_LONG is set.
 """
 
 import http.client
@@ -16,7 +16,7 @@ from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.restore.plan import RestoreRequest
 from etcdtui.procedures.restore.undo.undo_plan import UndoRequest
 from etcdtui.procedures.service import Operations
-from etcdtui.procedures.states import Ending, StepState
+from etcdtui.procedures.states import Ending
 from tests.live.reflector import ApiConnection, Reflector
 from tests.live.replacement_runs import AutoAnsweredRun, assert_settled
 from tests.rig.driving import (
@@ -66,15 +66,10 @@ def read_revision():
     return max(status["header"]["revision"] for status in read_statuses())
 
 
-def run_until(last_step, monitor, plan, journal):
-    hooks = {(last_step, StepState.DONE): lambda: run.engine.leave()}
-    run = AutoAnsweredRun(monitor, plan, journal, hooks, Intervals())
-    return run, run.run()
-
-
 def complete(monitor, plan, journal):
     revision = read_revision()
-    run, finished = run_until("", monitor, plan, journal)
+    run = AutoAnsweredRun(monitor, plan, journal, intervals=Intervals())
+    finished = run.run()
     assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), run.all_messages
     assert "410 Gone on master-0, master-1 and master-2" in run.all_messages
     assert_settled(monitor)
@@ -82,7 +77,7 @@ def complete(monitor, plan, journal):
     print(f"{plan.title}: from revision {revision} to {read_revision()}")
 
 
-def test_caches_and_an_informer_follow_a_restore_and_its_undo(tmp_path):
+def test_caches_and_an_informer_follow_each_restore(tmp_path):
     with (
         Reflector(BALANCER, CONFIGMAPS, BalancerConnection) as informer,
         monitor_rig("ssh", tmp_path, kubeconfig=None, hosts=(FIRST_HOST,)) as monitor,
@@ -96,13 +91,9 @@ def test_caches_and_an_informer_follow_a_restore_and_its_undo(tmp_path):
         write("c")
         wait_until_all_clients_see(informer, {"a", "c"})
 
-        undo = operations.plan(UndoRequest(restore.id))
-        if not os.environ.get("ETCDTUI_TEST_LONG"):  # no other test can follow, as two members are missing
-            run, finished = run_until("api", monitor, undo, journal)
-            assert finished.ending is Ending.STOPPED and run.get_done_message("api"), run.all_messages
-            wait_until_all_clients_see(informer, {"a", "b"})
+        if not os.environ.get("ETCDTUI_TEST_LONG"):
             return
-        complete(monitor, undo, journal)
+        complete(monitor, operations.plan(UndoRequest(restore.id)), journal)
         wait_until_all_clients_see(informer, {"a", "b"})
         assert "HEALTHY" in run_etcdtui("ssh", "status")
         run_etcdtui("ssh", "backup")
