@@ -113,7 +113,7 @@ def find_old_data(
         tuple(archive for archive in archives if archive.host in nodes),
         last_revision=max(restore.highest_revision, copied_revision, *(file.revision for file in files)),
         had_quorum=restore.had_quorum,
-        unread_hosts=_list_unread_hosts(restore, (*kept, *strays), databases),
+        unread_hosts=_list_unread_hosts(restore, kept, strays, databases),
         later_backup=_find_later_backup(survey, old_ids, files[0].revision),
         last_write_time=databases[0].last_write_time,
     )
@@ -169,11 +169,14 @@ def _is_from_old_cluster(database: Survivor, old_ids: Sequence[int], start_revis
 
 
 def _list_unread_hosts(
-    restore: RestoreTargets, entries: Sequence[Survivor], found: Sequence[Survivor]
+    restore: RestoreTargets, kept: Sequence[Survivor], strays: Sequence[Survivor], found: Sequence[Survivor]
 ) -> tuple[str, ...]:
     """List the hosts whose old data could not be read, and may be newer than what was found."""
     read_hosts = {entry.host for entry in found if entry.revision >= restore.highest_revision}
-    hosts = list_hosts(entry for entry in entries if entry.unreadable and entry.host not in read_hosts)
+    unread = [entry for entry in (*kept, *strays) if entry.unreadable]
+    if not restore.had_quorum:  # a member whose data is damaged may have been ahead
+        unread += [entry for entry in kept if entry.is_unread]
+    hosts = list_hosts(entry for entry in unread if entry.host not in read_hosts)
     # A quorum had every write of the hosts that were off.
     behind = [node.host for node in restore.powered_off_others] if restore.had_quorum else []
     return tuple(host for host in hosts if host not in behind)
