@@ -40,6 +40,8 @@ from tests.support.waiting import PROBE_INTERVAL, WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
+MARK_BY_DRILL = {"timeouts": pytest.mark.slowness, "power-cut": pytest.mark.long}
+
 
 class DrillPlayer:
     """A started drill, and a cluster that monitors its lab as the program would."""
@@ -197,7 +199,7 @@ def solve_from_survivor(player: DrillPlayer) -> None:
 @pytest.mark.parametrize(
     ("name", "solve"),
     [
-        pytest.param(name, solve, id=name, marks=pytest.mark.slowness if name == "timeouts" else ())
+        pytest.param(name, solve, id=name, marks=MARK_BY_DRILL.get(name, ()))
         for name, solve in {
             "silent-logs": solve_by_repair(M3),
             "timeouts": solve_by_hand(f"fast {M3}"),

@@ -32,7 +32,7 @@ NODES = ["masternode1", "masternode2", "masternode3"]
 def lab(tmp_path, monkeypatch):
     for variable in ("XDG_CONFIG_HOME", "XDG_STATE_HOME", "XDG_DATA_HOME"):
         monkeypatch.setenv(variable, str(tmp_path))
-    with Lab(keys=100, pace=0.2) as lab:
+    with Lab(keys=100, pace=0.2, release="newest") as lab:
         route_ssh_to_lab(lab.config, monkeypatch.setattr)
         yield lab
 

@@ -156,6 +156,7 @@ def test_restore_interrupted_in_an_earlier_release_resumes_without_rerunning_the
 
 
 @with_release("0.2.0")
+@pytest.mark.long
 def test_restore_blocked_by_the_quorum_guard_in_an_earlier_release_is_finished(released, state, tmp_path):
     with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
         run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
@@ -218,6 +219,7 @@ def test_restore_interrupted_in_an_earlier_release_can_be_undone(released, monit
 
 
 @with_release("0.4.0")
+@pytest.mark.long
 def test_undo_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
     run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
@@ -245,6 +247,7 @@ def finish_restore(monitor: LabMonitor, state):
 
 
 @with_release("0.5.0")
+@pytest.mark.long
 def test_restore_begun_without_a_kubeconfig_and_undo_begun_with_one_are_finished(
     released, monitor: LabMonitor, state, tmp_path
 ):
@@ -278,6 +281,7 @@ def test_quorum_restore_begun_without_a_kubeconfig_is_finished_with_one(released
 
 
 @with_release("0.5.0")
+@pytest.mark.long
 def test_replacement_that_took_openshift_for_plain_etcd_is_stopped_and_finished_by_a_new_plan(
     released, monitor: LabMonitor, state, tmp_path
 ):

@@ -61,6 +61,7 @@ def is_fragmented(row: MemberHealth) -> bool:
     return database is not None and database.is_worth_defragmenting
 
 
+@pytest.mark.long
 def test_nospace_repair_succeeds_only_after_the_oversized_keys_are_deleted(tmp_path: Path) -> None:
     """A rollout is in progress, and cannot finish while the alarm is raised."""
     with Lab(keys=300) as lab, monitor_lab(lab, tmp_path) as monitor:

@@ -84,6 +84,7 @@ def test_leftover_member_without_a_node_is_removed_and_not_replaced(
     assert not {"guard off", "secrets", "host"} & {step.key for step in run.plan.steps}
 
 
+@pytest.mark.long
 def test_replacement_that_was_left_after_a_manual_removal_is_finished_as_advised(monitor, tmp_path):
     client, operations = LabClient(monitor.lab), Operations(monitor.cluster, tmp_path)
     before = read_key_revisions(monitor)

@@ -44,7 +44,7 @@ def own_directories(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
 
 
-@pytest.mark.parametrize("release", ["4.5", "4.10"])
+@pytest.mark.parametrize("release", [pytest.param("4.5", marks=pytest.mark.long), "4.10"])
 def test_restore_with_two_of_three_nodes_off_recovers_etcd_on_the_remaining_node(
     release: str, tmp_path: Path
 ) -> None:

@@ -3,7 +3,6 @@
 The user has never run etcdtui, and has only an SSH key and the address of one node.
 """
 
-import os
 import threading
 import time
 from base64 import b64encode
@@ -36,7 +35,7 @@ from tests.rig.openshift import request_json, try_request
 pytestmark = [
     pytest.mark.rig,
     pytest.mark.usefixtures("rig"),
-    pytest.mark.skipif(not os.environ.get("ETCDTUI_TEST_LONG"), reason="ETCDTUI_TEST_LONG is not set"),
+    pytest.mark.long,
 ]
 
 SURVIVOR, *OTHERS = NODES

@@ -9,6 +9,7 @@ tier when pytest is given no path.
 from __future__ import annotations
 
 import functools
+import os
 import re
 from collections.abc import Container, Iterable
 from contextlib import suppress
@@ -94,6 +95,12 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
         (selected if is_wanted else deselected).append(item)
     config.hook.pytest_deselected(items=deselected)
     items[:] = selected
+
+
+@pytest.hookimpl(tryfirst=True)
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if item.get_closest_marker("long") and not os.environ.get("ETCDTUI_TEST_LONG"):
+        pytest.skip("ETCDTUI_TEST_LONG is not set")
 
 
 def get_last_tier(config: pytest.Config) -> str:
