@@ -31,6 +31,10 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "unstarted member with a stopped kubelet": "replace-plain-etcd,4.16,3,ssh,abandon,8811114,"
+    "login=none,backups=in-store,saved=outdated,faults=lasting,any-fault,skips,"
+    "fault-kubelet:3:0:planning:running:0,disk-space-freed:0:103:command:away:200,"
+    "host-reboots:1:310:question:left:20",
     "only backup on an unsearched host": "replace-metal-same,4.19,3,api,resume,8450188,"
     "backups=on-host,faults=lasting,any-fault,failing-installer,clock-drifts:1:0:planning:running:0",
     "only backup on a half-replaced host": "replace-half-metal,4.22,3,api,resume,8700010,"

@@ -47,7 +47,9 @@ class Evidence:
 
     @property
     def host_name(self) -> str:
-        return self.row.host.name if self.row.host else self.name
+        node = None if self.row.member.started else find_member_node(self.view, self.row.member.id)
+        host = node.host if node else self.row.host
+        return host.name if host else self.name
 
     @property
     def client_attempts(self) -> tuple[ConnectionAttempt, ...]:

@@ -178,6 +178,8 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
     if advice is RecommendedAction.REPLACE and evidence.health.level is HealthLevel.NO_QUORUM:
         restore = evidence.view.hints.format_write_key(WriteKey.RESTORE, evidence.view.read_only)
         step = Advice("It cannot be replaced without quorum. Start another member, or restore:", restore)
+    # A repair finds the host by the member's name, which an unstarted member lacks.
+    is_unstarted = not evidence.row.member.started
     return DiagnosisReport(
         evidence.name,
         check_layers(evidence),
@@ -191,7 +193,7 @@ def _build_report(evidence: Evidence, diagnosis: Diagnosis) -> DiagnosisReport:
         reasons=diagnosis.reasons,
         is_complete=evidence.probe.is_complete,
         needs_ssh=evidence.is_accessed_via_api and has_trait(diagnosis.cause, Trait.NEEDS_SSH),
-        is_manual=diagnosis.is_manual,
+        is_manual=diagnosis.is_manual or is_unstarted,
         member_id=evidence.row.member.id,
         culprits=diagnosis.culprits,
         alternative_causes=diagnosis.alternative_causes,

@@ -61,7 +61,7 @@ def diagnose_unstarted_member(evidence: Evidence) -> Diagnosis | None:
         and not has_trait(failure.cause, Trait.FATAL_DATA)
     ):
         summary = f"the new member on {node.name} cannot start: {failure.log_entries[0].description}"
-        return replace(failure, summary=summary, is_manual=True)  # a repair needs a member with a name
+        return replace(failure, summary=summary)
     summary = f"{evidence.name} was added, but never started"
     reasons = (
         EvidenceRow("Member list", "has no name for it"),
