@@ -31,6 +31,8 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "undo beside damaged data that is newer": "restore-survivor,4.16,3,ssh,undo,8810700,"
+    "login=new-token,backups=on-host,lagging,garbled,script-fails:0:562:decision:running:0",
     "unstarted member with a stopped kubelet": "replace-plain-etcd,4.16,3,ssh,abandon,8811114,"
     "login=none,backups=in-store,saved=outdated,faults=lasting,any-fault,skips,"
     "fault-kubelet:3:0:planning:running:0,disk-space-freed:0:103:command:away:200,"
