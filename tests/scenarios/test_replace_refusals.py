@@ -132,7 +132,7 @@ PLANNING_REFUSALS = [
     (None, None, 0xA3, Refusal.NOTHING_TO_DO, "is healthy: nothing to replace.*:exchange masternode3"),
     (None, add_unstarted_voter, 0xA1, Refusal.QUORUM_AT_RISK, "remove the surplus member unstarted .* first"),
     (None, give_fault("expired"), 0xA3, Refusal.MEMBER_ALIVE, "renew the certificate instead"),
-    (GONE, distortion(keep_only_failed_member), 0xA3, Refusal.NO_QUORUM, "the cluster has no quorum"),
+    (GONE, distortion(keep_only_failed_member), 0xA3, Refusal.QUORUM_AT_RISK, "is the last voting member"),
     (GONE, fail_second_member, 0xA3, Refusal.NO_QUORUM, "has no quorum. Regain quorum first"),
     (GONE, distortion(hide_second_member), 0xA3, Refusal.QUORUM_AT_RISK, "too few members are responding"),
     (GONE, distortion(age_member_list), 0xA3, Refusal.STALE_DATA, "the members is 9 s old"),
