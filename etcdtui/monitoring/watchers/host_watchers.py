@@ -211,8 +211,9 @@ class HostWatcher(Watcher):
     def _read_all_facts(self, layout: Layout) -> HostFacts:
         started_at = time.monotonic()
         node = self._access.node if self._access else ""
-        output, request_times = self._run_script(build_full_probe_script(layout, node))
-        self._full_facts = parse_full_probe(output, request_times, self._host.name)
+        last_facts = self._full_facts if layout == self._full_facts_layout else None
+        output, request_times = self._run_script(build_full_probe_script(layout, node, last_facts))
+        self._full_facts = parse_full_probe(output, request_times, self._host.name, last_facts)
         self._full_facts_at = started_at
         self._full_facts_layout = layout
         return self._full_facts

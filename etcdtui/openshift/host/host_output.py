@@ -140,9 +140,12 @@ def parse_access(stdout: bytes | str, host: str = "") -> HostAccess:
 
 
 def parse_full_probe(
-    stdout: bytes | str, request_times: host_clock.RequestTimes, host: str = ""
+    stdout: bytes | str,
+    request_times: host_clock.RequestTimes,
+    host: str = "",
+    last_facts: HostFacts | None = None,
 ) -> HostFacts:
-    """Parse the output of ``build_full_probe_script``.
+    """Parse the output of ``build_full_probe_script``, which was given the same ``last_facts``.
 
     Missing sections leave their fields empty. Raises UnexpectedOutput if there is no output.
     """
@@ -154,6 +157,9 @@ def parse_full_probe(
     offset, error = host_clock.measure_clock_offset(
         sections.get("date", ()), sections.get("ended", ()), request_times
     )
+    certificates = _parse_certificates(sections.get("certificate", ()))
+    if last_facts and "same-certificates" in sections:
+        certificates = last_facts.certificates
     return HostFacts(
         hostname=hostname,
         clock_offset=offset,
@@ -168,7 +174,7 @@ def parse_full_probe(
         backup_disk=_parse_disk(sections, "backups"),
         manifests=tuple(sorted(sections.get("manifest", ()))),
         pods_without_resources=tuple(sections.get("pruned", ())),
-        certificates=_parse_certificates(sections.get("certificate", ())),
+        certificates=certificates,
         backup_directory=backups,
         searched_directories=tuple(dict.fromkeys(filter(None, sections.get("searched", ())))),
         backups=_parse_files(sections.get("file", ()), host or hostname),

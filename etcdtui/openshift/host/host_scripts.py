@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import shlex
 
+from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.openshift import etcd_pod
 from etcdtui.openshift.paths import UPDATE_BACKUPS_PATH, Layout
 from etcdtui.shell import load_script
@@ -67,10 +68,13 @@ def build_access_script(layout: Layout) -> tuple[str, ...]:
     )
 
 
-def build_full_probe_script(layout: Layout, node: str = "") -> tuple[str, ...]:
+def build_full_probe_script(
+    layout: Layout, node: str = "", last_facts: HostFacts | None = None
+) -> tuple[str, ...]:
     """Return the command that reads the full state of a host.
 
-    ``node`` names the node whose certificates are read. It defaults to the host name.
+    ``node`` names the node whose certificates are read. It defaults to the host name. They take the longest
+    to read, and are left out if no file has changed since ``last_facts``.
     """
     return (
         *layout.sudo,
@@ -92,6 +96,7 @@ def build_full_probe_script(layout: Layout, node: str = "") -> tuple[str, ...]:
         layout.resolve(COROSYNC_CONFIG_PATH),
         layout.resolve(layout.resources),
         layout.resolve(UPDATE_BACKUPS_PATH),
+        last_facts.listing_digest if last_facts and last_facts.certificates else "",
     )
 
 

@@ -1,6 +1,6 @@
 """A quick probe of a host between two full probes. It reads changing values, and whether files have changed.
 
-It starts seven programs, while a full probe starts fifty (for example, OpenSSL for each certificate).
+It starts seven programs, while a full probe starts about thirty, and OpenSSL for each certificate.
 """
 
 from __future__ import annotations

@@ -1,7 +1,9 @@
-# shellcheck shell=sh disable=SC2010
+# shellcheck shell=sh
 # Arguments: data, backups, manifests, host certificates, backup script, jobs, client tools, node, maximum
 # number of certificates, maximum number of files, another directory of backups, the configuration of
-# corosync, static pod resources, the directory of OpenShift's own backups.
+# corosync, static pod resources, the directory of OpenShift's own backups, the digest at which the
+# certificates were last read.
+# A run repeats this on every host before each step, so it avoids starting programs where the shell can do.
 . ./common.sh
 . ../jobs/space.sh
 . ../jobs/state.sh
@@ -14,25 +16,38 @@
 
 data=$1 backups=$2 manifests=$3 host=$4 script=$5 jobs=$6 tools=$7 node=$8 most=$9
 shift; files=$9; shift; also=$9; shift; corosync=$9; shift; resources=$9; shift; updates=$9
+shift; last_digest=$9
+# report: prints each line of the text $2 after the keyword $1.
+report() {
+  rest=${2:+$2$nl}
+  while [ -n "$rest" ]; do printf '%s %s\n' "$1" "${rest%%"$nl"*}"; rest=${rest#*"$nl"}; done
+}
 printf 'etcdtui look\n'
-changes | told changes
-{ date +%s.%N; date +%s; } | told date
-date +%z | told zone
-cut -d ' ' -f 1 /proc/uptime 2>/dev/null | told uptime
+digest=$(changes)
+report changes "$digest"
+date '+date %s.%N%ndate %s%nzone %z'
+read -r uptime _ 2>/dev/null </proc/uptime && report uptime "$uptime"
 chrony 2
-name | head -n 1 | told hostname
+hostname=$(name); hostname=${hostname%%"$nl"*}
+report hostname "$hostname"
 for one in data backups; do
   case $one in data) folder=$(near "$data");; *) folder=$(near "$backups");; esac
-  df -Pk "$folder" 2>/dev/null | tail -n 1 | told "df-$one"
-  df -Pi "$folder" 2>/dev/null | tail -n 1 | told "di-$one"
+  blocks=$(exec df -Pk "$folder" 2>/dev/null) inodes=$(exec df -Pi "$folder" 2>/dev/null)
+  report "df-$one" "${blocks##*"$nl"}"
+  report "di-$one" "${inodes##*"$nl"}"
 done
-printf '%s\n' "$data" | told data
+report data "$data"
 if [ -d "$data" ]; then
   [ "$(mount_of "$data")" = "$(mount_of "${data%/*}")" ] || printf 'mounted\n'
   # A restore moves revision.json itself, and deletes files left by a disk test. The operator creates
   # revision.json.tmp briefly every 10 s.
-  ls -A "$data" 2>/dev/null | grep -vx -e member -e revision.json -e revision.json.tmp -e 'etcd_perf.*' |
-    head -n 50 | told leftover
+  room=50
+  for file in "$data"/.* "$data"/*; do
+    case ${file##*/} in .|..|member|revision.json|revision.json.tmp|etcd_perf*) continue;; esac
+    [ -e "$file" ] || [ -L "$file" ] || continue
+    report leftover "${file##*/}"
+    [ $((room -= 1)) -gt 0 ] || break
+  done
 fi
 for file in "$manifests"/*; do
   case $file in *"$nl"*) continue;; esac
@@ -41,20 +56,20 @@ done
 # The kubelet recreates a pruned revision's directory, but leaves it empty.
 for pod in etcd kube-apiserver kube-controller-manager kube-scheduler; do
   [ -f "$manifests/$pod-pod.yaml" ] || continue
-  revision=$(grep -o "static-pod-resources/$pod-pod-[0-9][0-9]*" "$manifests/$pod-pod.yaml" 2>/dev/null)
+  revision=$(exec grep -o "static-pod-resources/$pod-pod-[0-9][0-9]*" "$manifests/$pod-pod.yaml" 2>/dev/null)
   revision=${revision%%"$nl"*}
   [ -z "$revision" ] || [ -f "$resources/${revision#*/}/$pod-pod.yaml" ] || printf 'pruned %s\n' "$pod"
 done
-grep -o -e 'snapshot restore' -e --force-new-cluster "$manifests/etcd-pod.yaml" 2>/dev/null | head -n 1 |
-  told restore-pod
+restores=$(exec grep -o -e 'snapshot restore' -e --force-new-cluster "$manifests/etcd-pod.yaml" 2>/dev/null)
+report restore-pod "${restores%%"$nl"*}"
 if stat -c %s / >/dev/null 2>&1; then gnu=y; else gnu=; fi
 list() {
   [ $# -gt 0 ] || return 0
-  if [ -n "$gnu" ]; then stat -L -c '%s %Y %a %n' "$@" 2>/dev/null
-  else stat -L -f '%z %m %Lp %N' "$@" 2>/dev/null; fi
+  if [ -n "$gnu" ]; then stat -L -c 'file %s %Y %a %n' "$@" 2>/dev/null
+  else stat -L -f 'file %z %m %Lp %N' "$@" 2>/dev/null; fi
 }
-printf '%s\n' "$backups" | told backups
-printf '%s\n' "$backups" "$also" "$updates" | told searched
+report backups "$backups"
+report searched "$backups$nl$also$nl$updates"
 # Names start with the time. If there are too many, files in subdirectories are skipped first, then the
 # oldest.
 for pattern in snapshot_ static_kuberesources_; do
@@ -74,7 +89,7 @@ for pattern in snapshot_ static_kuberesources_; do
     printf 'cut %s\n' $(($# - files))
     shift $(($# - files))
   fi
-  list "$@" | told file
+  list "$@"
 done
 if [ -f "$script" ] && [ -x "$script" ]; then printf 'script\n'; fi
 if [ -f "$corosync" ]; then printf 'pacemaker\n'; fi
@@ -89,9 +104,11 @@ ends() {
     *) openssl x509 -noout -enddate -in "$1" 2>/dev/null;;
   esac
 }
-if have openssl; then
+if have openssl && [ -n "$last_digest" ] && [ "$last_digest" = "$digest" ]; then
+  printf 'openssl\nsame-certificates\n'
+elif have openssl; then
   printf 'openssl\n'
-  [ -n "$node" ] || node=$(name | head -n 1)
+  [ -n "$node" ] || node=$hostname
   set --
   for file in "$host"/secrets/etcd-all-*/*-"$node".crt; do [ -f "$file" ] && set -- "$@" "$file"; done
   if [ $# -eq 0 ]; then
@@ -115,5 +132,5 @@ if have etcdctl; then printf 'etcdctl path\n'
 elif have crictl && [ -n "$(crictl ps -q --state Running --label io.kubernetes.pod.namespace=openshift-etcd \
   --label io.kubernetes.container.name=etcdctl 2>/dev/null)" ]; then printf 'etcdctl container\n'
 fi
-{ date +%s.%N; date +%s; } | told ended
+date '+ended %s.%N%nended %s'
 printf 'end\n'

@@ -286,10 +286,10 @@ def test_node_name_is_derived_from_the_certificate_or_hostname(certificate, host
 
 
 class TestProbes:
-    def run_full_probe(self, host: FakeHost, now: float = 0.0) -> Any:
-        result = host.run(host_scripts.build_full_probe_script(host.layout))
+    def run_full_probe(self, host: FakeHost, now: float = 0.0, last_facts=None) -> Any:
+        result = host.run(host_scripts.build_full_probe_script(host.layout, last_facts=last_facts))
         assert result.returncode == 0, result
-        return host_output.parse_full_probe(result.stdout, RequestTimes(now, now), "master-1")
+        return host_output.parse_full_probe(result.stdout, RequestTimes(now, now), "master-1", last_facts)
 
     def test_full_probe_reports_clock_disks_backups_and_jobs(self, fake_host):
         layout = fake_host.layout
@@ -303,7 +303,7 @@ class TestProbes:
         fake_host.write(f"{layout.jobs}/backup-1/start", "1789999999\n")  # without a pid yet
         fake_host.write(f"{layout.jobs}/backup-2/start", "1789999999\n")
         fake_host.write(f"{layout.jobs}/backup-2/rc", "0 1\n")
-        fake_host.add_stub("date", '[ "$1" = +%s.%N ] && echo 1790000000.250000000 || echo 1790000000')
+        fake_host.add_stub("date", '/bin/date -d @1790000000.25 "$@"')
         facts = self.run_full_probe(fake_host, 1_789_999_998.0)
         assert facts.hostname == "master-1.example.com"
         assert facts.clock_offset == pytest.approx(2.25)
@@ -502,7 +502,7 @@ class TestProbes:
         assert not marker.exists() and facts.running_jobs == () and facts.etcdctl is not None
 
     def test_clock_offset_is_measured_when_date_has_no_fractions(self, fake_host):
-        fake_host.add_stub("date", '[ "$1" = +%s ] && echo 1790000000 || echo 1790000000.N')
+        fake_host.add_stub("date", '/bin/date -d @1790000000 "$@" | sed s/000000000$/N/')
         assert self.run_full_probe(fake_host, 1_790_000_000.0).clock_offset == 0.5
 
     def test_newest_backups_of_the_main_directory_are_listed_when_there_are_too_many_files(
@@ -533,6 +533,24 @@ class TestProbes:
         (certificate,) = self.run_full_probe(fake_host, now).certificates
         assert certificate.path == str(certs / "etcd-peer-master-1.example.com.crt")
         assert certificate.not_after == pytest.approx(now + 30 * 86400, abs=60)
+
+    def test_certificate_is_read_again_only_after_its_file_has_changed(self, fake_host):
+        certs = f"{fake_host.layout.host_certificates}/secrets/etcd-all-certs"
+        path = fake_host.write(
+            f"{certs}/etcd-peer-master-1.example.com.crt", make_certificate_pem(30).ljust(4000)
+        )
+        first, old = self.run_full_probe(fake_host), path.stat()
+        fake_host.add_stub("openssl", "exit 1")
+        assert self.run_full_probe(fake_host, last_facts=first).certificates == first.certificates != ()
+
+        # Like cp -p: the same inode, size and modification time.
+        path.write_bytes(make_certificate_pem(-3).ljust(4000))
+        os.utime(path, ns=(old.st_atime_ns, old.st_mtime_ns))
+        unread = self.run_full_probe(fake_host, last_facts=first)
+        assert unread.certificates == ()
+        (fake_host.bin / "openssl").unlink()
+        (certificate,) = self.run_full_probe(fake_host, last_facts=unread).certificates
+        assert certificate.not_after < time.time()
 
     @parametrize_by_tier("days", [(-3, 300), (300, -3), (20, 300), (300,), (-3, -1)], quick=[0, 1])
     def test_ca_bundle_expires_with_its_longest_lived_certificate(self, fake_host, days):
