@@ -21,6 +21,7 @@ def write_logins(key, host_key):
     write_private_file(PLAN.operator_key, key)
     PLAN.known_hosts.write_text("".join(f"{node.name},{node.address} {host_key}\n" for node in NODES))
     lines = ["User core", f"IdentityFile {PLAN.operator_key}", f"UserKnownHostsFile {PLAN.known_hosts}"]
+    lines += ["KexAlgorithms curve25519-sha256"]  # the default takes 0.2 s of CPU for each command
     lines += [f"Host {node.name}\nHostName {node.address}" for node in NODES]
     (UP / "ssh_config").write_text("\n".join(lines) + "\n")
     write_private_file(UP / "bin/rig-ssh", f'#!/bin/sh\nexec ssh -F "{UP}/ssh_config" "$@"\n'.encode(), 0o755)

@@ -105,7 +105,8 @@ def make_image():
     config = {
         "os": "linux",
         "architecture": run_command("dpkg", "--print-architecture").strip(),
-        "config": {"Cmd": IDLE, "Env": ["PATH=/usr/local/bin:/usr/sbin:/usr/bin"]},
+        # The machine is short of CPU, not of memory.
+        "config": {"Cmd": IDLE, "Env": ["PATH=/usr/local/bin:/usr/sbin:/usr/bin", "GOGC=400"]},
         "rootfs": {"type": "layers", "diff_ids": digests},
     }
     (directory / "config").write_text(json.dumps(config))

@@ -25,8 +25,7 @@ def write_history(is_enough):
     """A refused write does not show that etcd is full: it may be slow."""
 
     def write():
-        run_etcdctl("put", "/filler", stdin="x" * MIB, check=False)
-        return is_enough()
+        return run_etcdctl("put", "/filler", stdin="x" * MIB, check=False) is None and is_enough()
 
     poll_until(write, timeout=PROCEDURE_TIMEOUT, interval=0)
 

@@ -2,6 +2,9 @@
 /etc/systemd/system/rig.target: |
   [Unit]
   Wants=basic.target dbus.service ssh.service systemd-user-sessions.service kubelet.service
+/etc/systemd/system.conf: |
+  [Manager]
+  DefaultEnvironment=GOGC=400
 /etc/systemd/system/containerd.service: |
   [Service]
   Type=notify
