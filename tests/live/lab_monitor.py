@@ -38,7 +38,7 @@ OBSERVE_INTERVAL = 0.05  # seconds; each observation assesses the cluster, and h
 REFRESH_INTERVAL = 3.0  # seconds; each refresh probes all hosts in full
 
 # A lab's rollouts take seconds, so the pauses that suit a real cluster would be a large part of a test.
-LAB_INTERVALS = Intervals(goal_poll_interval=0.5, max_goal_poll_interval=1.0, max_host_api_poll_interval=2.0)
+LAB_INTERVALS = Intervals(goal_poll_interval=0.5, max_goal_poll_interval=2.0, max_host_api_poll_interval=3.0)
 
 
 @dataclass(frozen=True)

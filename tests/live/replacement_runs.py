@@ -236,7 +236,7 @@ def assert_settled(monitor: LabMonitor) -> None:
         renewals.add(api.get(LEASE_PATH)["spec"]["renewTime"])
         return len(renewals)
 
-    poll_until(lambda: count_renewals() > STEADY_RENEWALS)
+    poll_until(lambda: count_renewals() > STEADY_RENEWALS, interval=0.2)
     rollout = parse_rollout(api.get(ETCD_PATH))
     assert rollout.is_complete and rollout.latest == revision, rollout
     monitor.cluster.refresh_view(WAIT_TIMEOUT)

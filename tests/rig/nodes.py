@@ -41,7 +41,7 @@ MASKED = "sysctl", "binfmt", "modules-load", "random-seed", "remount-fs", "pstor
 TIMING = {"ETCD_HEARTBEAT_INTERVAL": "500", "ETCD_ELECTION_TIMEOUT": "2500"}
 # The lab's kubelet tells the pod's script whether it ran before.
 RESTARTS = "[ ! -e /var/log/etcd/started ] || LAB_RESTARTS=1\ntouch /var/log/etcd/started\n"
-# From 4.18, OpenShift's /readyz has no check of etcd. The load balancer and the nodes' oc ask like this.
+# From 4.18, OpenShift's /readyz has no check of etcd. The load balancer and the nodes' clients ask like this.
 READYZ = "/readyz?exclude=etcd&exclude=etcd-readiness"
 IDLE = ["/bin/sh", "-c", "trap exit TERM; sleep infinity & wait"]
 

@@ -30,12 +30,16 @@ read -r uptime _ 2>/dev/null </proc/uptime && report uptime "$uptime"
 chrony 2
 hostname=$(name); hostname=${hostname%%"$nl"*}
 report hostname "$hostname"
-for one in data backups; do
-  case $one in data) folder=$(near "$data");; *) folder=$(near "$backups");; esac
-  blocks=$(exec df -Pk "$folder" 2>/dev/null) inodes=$(exec df -Pi "$folder" 2>/dev/null)
-  report "df-$one" "${blocks##*"$nl"}"
-  report "di-$one" "${inodes##*"$nl"}"
-done
+near_data=$(near "$data") near_backups=$(near "$backups")
+# disks: prints a row of df $2 for each of the two directories, after a keyword that starts with $1.
+disks() {
+  if second=$(exec df "$2" "$near_data" "$near_backups"); then first=${second%"$nl"*}
+  else first=$(exec df "$2" "$near_data") second=$(exec df "$2" "$near_backups"); fi
+  report "$1-data" "${first##*"$nl"}"
+  report "$1-backups" "${second##*"$nl"}"
+} 2>/dev/null
+disks df -Pk
+disks di -Pi
 report data "$data"
 if [ -d "$data" ]; then
   [ "$(mount_of "$data")" = "$(mount_of "${data%/*}")" ] || printf 'mounted\n'
@@ -54,11 +58,13 @@ for file in "$manifests"/*; do
   [ -f "$file" ] && printf 'manifest %s\n' "${file##*/}"
 done
 # The kubelet recreates a pruned revision's directory, but leaves it empty.
-for pod in etcd kube-apiserver kube-controller-manager kube-scheduler; do
-  [ -f "$manifests/$pod-pod.yaml" ] || continue
-  revision=$(exec grep -o "static-pod-resources/$pod-pod-[0-9][0-9]*" "$manifests/$pod-pod.yaml" 2>/dev/null)
-  revision=${revision%%"$nl"*}
-  [ -z "$revision" ] || [ -f "$resources/${revision#*/}/$pod-pod.yaml" ] || printf 'pruned %s\n' "$pod"
+set --
+pods='etcd kube-apiserver kube-controller-manager kube-scheduler'
+for pod in $pods; do [ -f "$manifests/$pod-pod.yaml" ] && set -- "$@" "$manifests/$pod-pod.yaml"; done
+paths=$(exec grep -o 'static-pod-resources/[a-z-]*-pod-[0-9][0-9]*' /dev/null "$@" 2>/dev/null)
+for pod in $pods; do
+  revision=${paths#*"/$pod-pod.yaml:static-pod-resources/$pod-pod-"}
+  [ "$revision" = "$paths" ] || [ -f "$resources/$pod-pod-${revision%%"$nl"*}/$pod-pod.yaml" ] || report pruned "$pod"
 done
 restores=$(exec grep -o -e 'snapshot restore' -e --force-new-cluster "$manifests/etcd-pod.yaml" 2>/dev/null)
 report restore-pod "${restores%%"$nl"*}"

@@ -75,6 +75,17 @@
     set -- "$@" "$word"
   done
   exec /opt/openshift/bin/oc "$@"
+/usr/local/bin/curl: |
+  #!/bin/dash
+  for word; do
+    shift
+    case $word in
+      *:6443/readyz) word="${word%/readyz}@READYZ@" ;;
+      *:6443/readyz[?]*) word="${word%%/readyz*}@READYZ@&${word#*[?]}" ;;
+    esac
+    set -- "$@" "$word"
+  done
+  exec /usr/bin/curl "$@"
 /usr/bin/crictl: |
   #!/bin/sh
   exec python3 -ES /opt/crictl "$@"
