@@ -10,7 +10,8 @@ import threading
 import time
 from collections import deque
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, fields, replace
+from operator import attrgetter
 from typing import TYPE_CHECKING
 
 from etcdtui.guidance.current_hints import get_hint_style
@@ -23,6 +24,7 @@ from etcdtui.model.cluster.invariants.observations import NetworkSurvey
 from etcdtui.model.cluster.measurements.history import MetricHistory
 from etcdtui.model.cluster.measurements.prometheus_data import PrometheusData
 from etcdtui.model.cluster.member_state import SLOW_READ_SECONDS
+from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.platform_facts import PlatformFacts
 from etcdtui.model.cluster.view import DEFAULT_MAX_BACKUP_AGE_SECONDS, ClusterView, EndpointView, HostView
 from etcdtui.model.membership.cluster_version import ClusterVersion
@@ -66,16 +68,22 @@ def _summarize_condition(endpoint: EndpointView) -> tuple[object, ...]:
     )
 
 
+_VARYING_FACTS = {"clock_offset", "clock_error", "time_source", "data_disk", "backup_disk"}
+_get_steady_facts = attrgetter(
+    *(f.name for f in fields(HostFacts) if f.compare and f.name not in _VARYING_FACTS)
+)
+_get_host_fields = attrgetter(*(f.name for f in fields(HostView) if f.compare and f.name != "facts"))
+
+
 def _summarize_host(host: HostView) -> tuple[object, ...]:
     """Return the same for a host. Its disks and its clock differ at every reading, so they are rounded."""
     facts = host.facts.value
     if facts is None:
         return (host,)
-    steady_facts = replace(
-        facts, clock_offset=None, clock_error=0.0, time_source=None, data_disk=None, backup_disk=None
-    )
     return (
-        replace(host, facts=Reading(steady_facts, problem=host.facts.problem)),
+        _get_host_fields(host),
+        _get_steady_facts(facts),
+        host.facts.problem,
         [
             100 * disk.free // disk.total
             for disk in (facts.data_disk, facts.backup_disk)
@@ -330,7 +338,7 @@ class ClusterState:
         with self._lock:
             removed = set(self._endpoints) - set(unique_urls)
             added = set(unique_urls) - set(self._endpoints)
-            self._endpoints = {url: self._endpoints.get(url, EndpointView(url)) for url in unique_urls}
+            self._endpoints = {url: self._endpoints.get(url) or EndpointView(url) for url in unique_urls}
         if removed or added:
             self._notify()
         return added, removed

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
+from functools import lru_cache
 
 # zsh and tcsh expand a leading =, and fish a leading %.
 _PLAIN_WORD_PATTERN = re.compile(r"[\w@+:,./-][\w@+:,./=%-]*", re.ASCII)
@@ -36,6 +37,7 @@ def _pass_lines_separately(argv: Sequence[str]) -> list[str]:
     return ["sh", "-c", f"NL=${{IFS#??}}; exec {' '.join(words)}", "sh", *lines]
 
 
+@lru_cache(maxsize=2048)  # the scripts have hundreds of lines, and are sent again and again
 def _quote(arg: str) -> str:
     if _PLAIN_WORD_PATTERN.fullmatch(arg):
         return arg
