@@ -31,8 +31,8 @@ def poll_until(
 ) -> T:
     """Poll ``condition`` and return its first truthy result. Fail with ``message`` after the timeout.
 
-    A slow condition is followed by a pause of its own length, unless ``interval`` is 0. Otherwise it would take
-    a whole core from the processes that it waits for.
+    A slow condition is followed by a pause of its own length, unless ``interval`` is 0. Otherwise it would
+    take a whole core from the processes that it waits for.
     """
     tried_at = time.monotonic()
     deadline = tried_at + timeout
