@@ -40,7 +40,7 @@ PING_TIMEOUT = 1.2  # Seconds until a host counts as unreachable, unless its las
 CONNECT_TIMEOUT = 8.0  # seconds
 ACCESS_TIMEOUT = 6.0
 INSPECT_TIMEOUT = 12.0
-# Seconds until the etcd access details and the host's whole state are read again.
+# Seconds until everything is read again, even the etcd access details and unchanged certificates.
 FULL_READ_INTERVAL = 300.0
 
 

@@ -234,6 +234,8 @@ def _find_backup_start_time(running: Sequence[tuple[str, float | None]]) -> floa
 
 def _parse_files_digest(sections: Mapping[str, Sequence[str]]) -> str:
     """Return the digest of the directories, or "" (which never matches) if the host could not compute it."""
+    if any(line.startswith("unread ") for line in sections.get("certificate", ())):
+        return ""  # so that the next probe reads it again
     digest = get_first_line(sections, "changes")
     # The digest is the output of cksum, which ends with the number of bytes that it has read.
     return "" if digest.endswith(" 0") else digest

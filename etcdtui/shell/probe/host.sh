@@ -45,12 +45,15 @@ if [ -d "$data" ]; then
   [ "$(mount_of "$data")" = "$(mount_of "${data%/*}")" ] || printf 'mounted\n'
   # A restore moves revision.json itself, and deletes files left by a disk test. The operator creates
   # revision.json.tmp briefly every 10 s.
-  room=50
+  remaining=50
   for file in "$data"/.* "$data"/*; do
     case ${file##*/} in .|..|member|revision.json|revision.json.tmp|etcd_perf*) continue;; esac
     [ -e "$file" ] || [ -L "$file" ] || continue
-    report leftover "${file##*/}"
-    [ $((room -= 1)) -gt 0 ] || break
+    entry=${file##*/}
+    # A part of a name could be taken for another file.
+    case $entry in *"$nl"*) entry=$(printf %s "$entry" | tr '\n' '?');; esac
+    report leftover "$entry"
+    [ $((remaining -= 1)) -gt 0 ] || break
   done
 fi
 for file in "$manifests"/*; do
@@ -101,14 +104,16 @@ if [ -f "$script" ] && [ -x "$script" ]; then printf 'script\n'; fi
 if [ -f "$corosync" ]; then printf 'pacemaker\n'; fi
 working
 printf 'job-directory %s %s\n' "$(space "$jobs" 2>/dev/null)" "$jobs"
+# ends: prints the expiry dates in the file $1. An exit code above 1 is not the fault of that file.
 ends() {
   case $1 in
-    "$host"/configmaps/*) awk -v end='exec openssl x509 -noout -enddate 2>/dev/null' '
+    "$host"/configmaps/*) awk -v end='openssl x509 -noout -enddate 2>/dev/null; [ $? -le 1 ] || echo unread' '
       /-----BEGIN/ { on = 1 }
       on { print | end }
       /-----END/ { on = 0; close(end); if (++n == 16) exit }' "$1";;
     *) openssl x509 -noout -enddate -in "$1" 2>/dev/null;;
   esac
+  [ $? -le 1 ] || echo unread
 }
 if have openssl && [ -n "$last_digest" ] && [ "$last_digest" = "$digest" ]; then
   printf 'openssl\nsame-certificates\n'

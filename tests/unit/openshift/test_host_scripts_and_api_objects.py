@@ -424,10 +424,11 @@ class TestProbes:
     def test_unexpected_files_in_the_data_directory_are_reported_as_leftovers(self, fake_host):
         data = fake_host.layout.data
         etcd_files = ("member/wal/0.wal", "revision.json", "revision.json.tmp", "etcd_perf_1")
-        for name in (*etcd_files, "member-replaced-1/x", ".hidden"):
+        for name in (*etcd_files, "member-replaced-1/x", ".hidden", "a\nmember"):
             fake_host.write(f"{data}/{name}", "x")
         facts = self.run_full_probe(fake_host)
-        assert set(facts.leftover_files) == {"member-replaced-1", ".hidden"} and not facts.data_is_mount_point
+        assert set(facts.leftover_files) == {"member-replaced-1", ".hidden", "a?member"}
+        assert not facts.data_is_mount_point
 
     @pytest.mark.skipif(not os.path.ismount("/dev/shm"), reason="there is no second mount")
     def test_data_directory_on_its_own_filesystem_is_reported_as_a_mount_point(self, fake_host):
@@ -551,6 +552,20 @@ class TestProbes:
         (fake_host.bin / "openssl").unlink()
         (certificate,) = self.run_full_probe(fake_host, last_facts=unread).certificates
         assert certificate.not_after < time.time()
+
+    @pytest.mark.parametrize("argument_count", [3, 5], ids=["bundle", "member"])
+    def test_certificate_is_read_again_after_openssl_was_killed(self, fake_host, argument_count):
+        for name in (
+            "secrets/etcd-all-certs/etcd-peer-master-1.example.com.crt",
+            "configmaps/etcd-all-bundles/server-ca-bundle.crt",
+        ):
+            fake_host.write(f"{fake_host.layout.host_certificates}/{name}", make_certificate_pem(30))
+        openssl = shutil.which("openssl")
+        fake_host.add_stub("openssl", f'[ $# != {argument_count} ] || kill -9 $$; exec {openssl} "$@"')
+        partial_facts = self.run_full_probe(fake_host)
+        assert len(partial_facts.certificates) == 1
+        (fake_host.bin / "openssl").unlink()
+        assert len(self.run_full_probe(fake_host, last_facts=partial_facts).certificates) == 2
 
     @parametrize_by_tier("days", [(-3, 300), (300, -3), (20, 300), (300,), (-3, -1)], quick=[0, 1])
     def test_ca_bundle_expires_with_its_longest_lived_certificate(self, fake_host, days):
