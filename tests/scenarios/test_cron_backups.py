@@ -9,7 +9,7 @@ from pathlib import Path
 
 import pytest
 
-from etcdtui.errors import NotAllowed
+from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.etcd.cluster_version import CLUSTER_VERSION_KEY
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import find_proposed_backup
@@ -495,3 +495,25 @@ def test_slow_download_of_a_required_backup_can_be_skipped(simulate, monkeypatch
     assert [question.step for question in user.questions][:2] == ["take", "backup"]
     (backup,) = etcdtui.wait(30).known_backups
     assert list(backup.location_labels) == [plan.decision.backup.host] and len(cluster.voting_hosts) == 3
+
+
+@CI
+def test_download_from_the_replaced_host_is_not_optional(simulate):
+    _, etcdtui = simulate(lose_host_before_start)
+    plan = etcdtui.plan(ReplaceRequest(0xA3))
+    on_target = replace(plan.decision, backup=replace(plan.decision.backup, host=NODE_3))
+    assert plan.get_step("bring").is_optional
+    assert not build(plan.id, plan.cluster, on_target).get_step("bring").is_optional
+
+
+@CI
+def test_backup_is_not_verified_after_its_failed_download_was_skipped(simulate, monkeypatch):
+    _, etcdtui = simulate(lose_host_before_start)
+    plan, user = etcdtui.plan(ReplaceRequest(0xA3)), User(takes_backup=False)
+
+    def fail(*args, **options):
+        raise EtcdTuiError("The disk is full.")
+
+    monkeypatch.setattr(download, "download_from_host", fail)
+    etcdtui.complete(plan, user.answers("bring", UserAnswer(UserChoice.SKIP, "no space", "bring")))
+    assert [question.step for question in user.questions][:3] == ["take", "bring", "backup"]

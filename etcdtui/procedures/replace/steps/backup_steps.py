@@ -90,9 +90,10 @@ def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement)
     decision = replacement.backup
     prompt = "Take a backup first? Without one, a failed replacement cannot be undone."
     optional_steps: tuple[Step, ...] = ()
+    hosts = list_discarded_hosts(replacement)
+    host_stays = decision is not None and decision.host not in hosts
     if decision:
         # A member that is already removed gets no later question that would warn of its host's backups.
-        hosts = list_discarded_hosts(replacement)
         optional_steps = make_optional_backup_steps(
             procedure_id, cluster, decision, prompt, has_backup=check_fresh_backup, replaced_hosts=hosts
         )
@@ -104,7 +105,7 @@ def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement)
                 phase=BACKUP_PHASE,
                 effects=Effect.WRITES_BACKUP if step.changes else Effect.NONE,
                 # A slow link must not keep the cluster without a spare vote. The host keeps its copy.
-                is_optional=step.is_optional or step.key == "bring",
+                is_optional=step.is_optional or (step.key == "bring" and host_stays),
             )
             for step in optional_steps
         ),
@@ -174,7 +175,7 @@ def _skip_unless_backup_taken(step: Step) -> Step:
     """Return the step, changed so that it is skipped unless it has a backup to work on."""
 
     def check_no_backup_taken(context: StepContext) -> CheckResult:
-        if context.get_fact("bring", "declined") is True:
+        if any(context.get_fact("bring", name) is True for name in ("skipped", "declined")):
             return CheckResult(True, "the backup was not copied to this machine.")
         # A failed attempt also leaves output behind.
         refused = any(
