@@ -173,13 +173,14 @@ def _list_unread_hosts(
 ) -> tuple[str, ...]:
     """List the hosts whose old data could not be read, and may be newer than what was found."""
     read_hosts = {entry.host for entry in found if entry.revision >= restore.highest_revision}
-    unread = [entry for entry in (*kept, *strays) if entry.unreadable]
-    if not restore.had_quorum:  # a member whose data is damaged may have been ahead
-        unread += [entry for entry in kept if entry.is_unread]
-    hosts = list_hosts(entry for entry in unread if entry.host not in read_hosts)
-    # A quorum had every write of the hosts that were off.
-    behind = [node.host for node in restore.powered_off_others] if restore.had_quorum else []
-    return tuple(host for host in hosts if host not in behind)
+    unread = [entry for entry in (*kept, *strays) if entry.unreadable and entry.host not in read_hosts]
+    were_off = [node.host for node in restore.powered_off_others]
+    if restore.had_quorum:  # it had every write of the hosts that were off
+        unread = [entry for entry in unread if entry.host not in were_off]
+    else:  # a member whose data is damaged may have been ahead
+        old_data = (*kept, *(entry for entry in strays if entry.host in were_off))
+        unread += [entry for entry in old_data if entry.is_unread]
+    return tuple(list_hosts(unread))
 
 
 def _iter_fresh_backups(
