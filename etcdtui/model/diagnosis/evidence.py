@@ -20,7 +20,7 @@ from etcdtui.model.cluster.probes.probe import (
 )
 from etcdtui.model.cluster.replaced_machine import find_unexpected_hostname
 from etcdtui.model.cluster.restore_pod import RestorePod
-from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.diagnosis.causes import Diagnosis
 from etcdtui.model.diagnosis.host_conditions import diagnose_host_conditions
 from etcdtui.model.membership.members import parse_url_host
@@ -46,10 +46,14 @@ class Evidence:
         return self.row.member.label
 
     @property
-    def host_name(self) -> str:
+    def host(self) -> HostView | None:
+        """An unstarted member has no name, so its host is found through its node."""
         node = None if self.row.member.started else find_member_node(self.view, self.row.member.id)
-        host = node.host if node else self.row.host
-        return host.name if host else self.name
+        return node.host if node else self.row.host
+
+    @property
+    def host_name(self) -> str:
+        return self.host.name if self.host else self.name
 
     @property
     def client_attempts(self) -> tuple[ConnectionAttempt, ...]:

@@ -217,17 +217,17 @@ def _describe_conditional_replacement(evidence: Evidence, diagnosis: Diagnosis) 
 
 def _fill_in_command(evidence: Evidence, template: str) -> str:
     """Insert the member's values into a command template. Return "" if a required value is unknown."""
-    facts = evidence.row.host.facts.value if evidence.row.host else None
+    host = evidence.host
+    facts = host.facts.value if host else None
+    node_name = evidence.row.member.name or (host.node if host else "")
     own_host = evidence.probe.own_host
-    expiring_secrets = (
-        find_expiring_certificates(facts, evidence.row.member.name, evidence.view.now) if facts else {}
-    )
+    expiring_secrets = find_expiring_certificates(facts, node_name, evidence.view.now) if facts else {}
     data_directory = facts.data_directory if facts else ""
     if not data_directory and own_host and own_host.data:
         data_directory = own_host.data.path
     mounts = evidence.host_evidence.mounts
     values = {
-        "name": evidence.row.member.name,
+        "name": node_name,
         "mount": mounts.missing_path if mounts else "",
         "id": evidence.row.member.listed_id or "",
         "container": evidence.container.id[:13] if evidence.container else "",  # as crictl shortens it
