@@ -31,7 +31,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--tier", choices=TIERS, default="quick", help="run this tier and those before it (default: quick)"
     )
-    parser.addoption("--only-tier", choices=TIERS, help="run this tier without those before it")
 
 
 def pytest_configure(config: pytest.Config) -> None:
@@ -83,7 +82,6 @@ def _lacks_quick_tests(path: Path) -> bool:
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     last_tier = get_last_tier(config)
     tiers = TIERS[: TIERS.index(last_tier) + 1]
-    only_last = config.getoption("only_tier") is not None
     selected, deselected = [], []
     for item in items:
         tier = get_tier(item)
@@ -91,8 +89,7 @@ def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item
             raise pytest.UsageError(
                 f'{item.nodeid}: write tier("quick") in this file, or it is not imported.'
             )
-        is_wanted = tier == last_tier or (tier in tiers and (not only_last or is_property_test(item)))
-        (selected if is_wanted else deselected).append(item)
+        (selected if tier in tiers else deselected).append(item)
     config.hook.pytest_deselected(items=deselected)
     items[:] = selected
 
@@ -104,7 +101,7 @@ def pytest_runtest_setup(item: pytest.Item) -> None:
 
 
 def get_last_tier(config: pytest.Config) -> str:
-    return config.getoption("only_tier") or config.getoption("tier")
+    return config.getoption("tier")
 
 
 def is_property_test(item: pytest.Item) -> bool:
