@@ -34,7 +34,7 @@ from etcdtui.remote.host_download import HostFileSpec, download_from_host
 from tests.live.lab_client import LabClient, list_debug_pod_namespaces
 from tests.live.lab_monitor import LabMonitor, monitor_lab
 from tests.live.labs import Lab
-from tests.support.waiting import PROCEDURE_TIMEOUT, WAIT_TIMEOUT, poll_until
+from tests.support.waiting import PROBE_INTERVAL, PROCEDURE_TIMEOUT, WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
@@ -202,7 +202,7 @@ def test_probe_finds_damaged_data_in_the_pod_of_a_crashed_member(monitor: LabMon
                 for signature in container.signatures
             )
 
-        poll_until(has_damage_signature)
+        poll_until(has_damage_signature, interval=PROBE_INTERVAL)
     finally:
         monitor.lab.run_action("repair-data", HOST)
     monitor.wait_until_healthy()

@@ -15,7 +15,7 @@ from etcdtui.manual.pages import PAGES_DIRECTORY
 from etcdtui.model.problems.remedies import CERTIFICATE_DIRECTORY
 from tests.live.lab_client import LabClient
 from tests.live.labs import Lab
-from tests.support.waiting import poll_until
+from tests.support.waiting import PROBE_INTERVAL, poll_until
 
 pytestmark = pytest.mark.live
 
@@ -42,7 +42,7 @@ def wait_for_status(client, condition):
         first_steps.append(next(iter(json.loads(result.stdout)["next_steps"]), {}))
         return condition(result.returncode, first_steps[-1])
 
-    poll_until(check, lambda: first_steps, timeout=CURE_TIMEOUT)
+    poll_until(check, lambda: first_steps, timeout=CURE_TIMEOUT, interval=PROBE_INTERVAL)
     return first_steps[-1]
 
 
@@ -103,8 +103,13 @@ def test_advised_update_cures_a_member_that_was_added_with_its_client_url(client
     client.lab.run_action("stop", node)
     shutil.rmtree(client.root(node) / "var/lib/etcd/member")
     # etcd rejects these changes until the other members have been connected for five seconds.
-    poll_until(lambda: client.try_etcdctl("masternode1", f"member remove {member_id}"))
-    poll_until(lambda: client.try_etcdctl("masternode1", f"member add {node} --peer-urls={client_url}"))
+    poll_until(
+        lambda: client.try_etcdctl("masternode1", f"member remove {member_id}"), interval=PROBE_INTERVAL
+    )
+    poll_until(
+        lambda: client.try_etcdctl("masternode1", f"member add {node} --peer-urls={client_url}"),
+        interval=PROBE_INTERVAL,
+    )
     client.lab.run_action("start", node)
 
     step = wait_for_advice(client, "member update")

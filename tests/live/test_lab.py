@@ -25,7 +25,7 @@ import pytest
 from etcdtui.child_processes import processes
 from etcdtui.lab.control import read_lab_file
 from tests.live.labs import Lab
-from tests.support.waiting import WAIT_TIMEOUT, poll_until
+from tests.support.waiting import PROBE_INTERVAL, WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
@@ -138,7 +138,7 @@ def get_availability_message(lab: Lab) -> str:
 
 def wait_until_reported_unhealthy(lab: Lab, name: str) -> None:
     """Without this, a report from before the member stopped could be taken for its recovery."""
-    poll_until(lambda: f"{name} is unhealthy" in get_availability_message(lab))
+    poll_until(lambda: f"{name} is unhealthy" in get_availability_message(lab), interval=PROBE_INTERVAL)
 
 
 def test_openssh_session_starts_in_the_home_directory_of_the_host(lab: Lab) -> None:
@@ -241,7 +241,7 @@ def test_backup_script_fails_on_unmet_preconditions_and_leaves_no_files(labs: La
     assert status == 1 and list(target.iterdir()) == []
     wait_until_reported_unhealthy(lab, "masternode2")
     lab.run_action("start", "masternode2")
-    poll_until(lambda: get_availability_message(lab) == "3 members are available")
+    poll_until(lambda: get_availability_message(lab) == "3 members are available", interval=PROBE_INTERVAL)
 
 
 def test_api_serves_the_nodes_pods_and_configuration_of_the_lab(lab: Lab) -> None:
@@ -262,13 +262,13 @@ def test_api_serves_the_nodes_pods_and_configuration_of_the_lab(lab: Lab) -> Non
         "networks/cluster",
     ):
         assert request_api(lab, f"/apis/config.openshift.io/v1/{path}")[0] == 200
-    poll_until(lambda: get_availability_message(lab) == "3 members are available")
+    poll_until(lambda: get_availability_message(lab) == "3 members are available", interval=PROBE_INTERVAL)
 
 
 @pytest.mark.slowness
 def test_slow_member_is_still_reported_as_available(labs: Labs) -> None:
     lab = labs["auto"]
-    poll_until(lambda: get_availability_message(lab) == "3 members are available")
+    poll_until(lambda: get_availability_message(lab) == "3 members are available", interval=PROBE_INTERVAL)
     lab.run_action("slow", "masternode3")
     for _ in range(5):  # Each check has to wait for the slow member.
         assert Host(lab).run(CHECK_HEALTH)[0] == 0
@@ -296,13 +296,13 @@ def test_kubelet_runs_etcd_only_while_its_manifest_exists_and_restarts_it_after_
     poll_until(lambda: host.run("sudo crictl ps --name '^etcd$' -q")[1] == "")
     wait_until_reported_unhealthy(lab, "masternode3")
     (Path(host.root) / "tmp/etcd-pod.yaml").rename(manifest)
-    poll_until(lambda: get_availability_message(lab) == "3 members are available")
+    poll_until(lambda: get_availability_message(lab) == "3 members are available", interval=PROBE_INTERVAL)
     before = json.loads(lab.run_action("status"))["nodes"]["masternode3"]["pid"]
     lab.run_action("crash", "masternode3")
     poll_until(
         lambda: json.loads(lab.run_action("status"))["nodes"]["masternode3"]["pid"] not in (before, None)
     )
-    poll_until(lambda: get_availability_message(lab) == "3 members are available")
+    poll_until(lambda: get_availability_message(lab) == "3 members are available", interval=PROBE_INTERVAL)
 
 
 def test_frozen_or_stopped_ssh_server_answers_again_after_recovery(lab: Lab) -> None:

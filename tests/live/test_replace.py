@@ -30,7 +30,7 @@ from tests.live.simulated_twin import SimulatedTwin
 from tests.live.ssh_only import list_writers, monitor_over_ssh
 from tests.sim.faults import inject
 from tests.support.procedures import replacements
-from tests.support.waiting import poll_until
+from tests.support.waiting import PROBE_INTERVAL, poll_until
 
 pytestmark = pytest.mark.live
 
@@ -92,7 +92,9 @@ def test_replacement_that_was_left_after_a_manual_removal_is_finished_as_advised
     monitor.lab.run_action("manifest-away", FAILED_NODE)
     poll_until(lambda: not client.ssh(FAILED_NODE, "sudo crictl ps -q --name '^etcd$'"))
     shutil.rmtree(client.root(FAILED_NODE) / "var/lib/etcd/member")
-    poll_until(lambda: client.try_etcdctl("masternode1", f"member remove {target:x}"))
+    poll_until(
+        lambda: client.try_etcdctl("masternode1", f"member remove {target:x}"), interval=PROBE_INTERVAL
+    )
 
     commands = []
 
@@ -100,7 +102,7 @@ def test_replacement_that_was_left_after_a_manual_removal_is_finished_as_advised
         commands[:] = [step.get("command") for step in monitor.run_status_command()[1]["next_steps"]]
         return commands[:1] == [f":replace {FAILED_NODE}"]
 
-    poll_until(is_replacement_advised, lambda: commands)
+    poll_until(is_replacement_advised, lambda: commands, interval=PROBE_INTERVAL)
     plan = plan_on_fresh_data(monitor.cluster, operations, ReplaceRequest(node=FAILED_NODE))
     assert not {"remove", "old node", "machine old"} & {step.key for step in plan.steps}
     AutoAnsweredRun(monitor, plan, Journal(tmp_path / "journal")).complete()

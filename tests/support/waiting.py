@@ -17,7 +17,6 @@ T = TypeVar("T")
 WAIT_TIMEOUT = 120.0  # seconds to wait for an expected event
 PROCEDURE_TIMEOUT = 3 * WAIT_TIMEOUT  # for work that takes up to a minute on an idle machine
 PROBE_INTERVAL = 1.0  # seconds between two tries of a condition that probes a lab's hosts
-MAX_POLL_PAUSE = 2.0
 HANG_SECONDS = 600  # how long a simulated hang lasts
 NO_HANG_SECONDS = 60.0  # code that does not hang finishes within this time even on the slowest machine
 
@@ -29,17 +28,11 @@ def poll_until(
     timeout: float = WAIT_TIMEOUT,
     interval: float = 0.02,
 ) -> T:
-    """Poll ``condition`` and return its first truthy result. Fail with ``message`` after the timeout.
-
-    A slow condition is followed by a pause of its own length, unless ``interval`` is 0. Otherwise it would
-    take a whole core from the processes that it waits for.
-    """
-    tried_at = time.monotonic()
-    deadline = tried_at + timeout
+    """Poll ``condition`` and return its first truthy result. Fail with ``message`` after the timeout."""
+    deadline = time.monotonic() + timeout
     while not (result := condition()):
         assert time.monotonic() < deadline, message if isinstance(message, str) else message()
-        time.sleep(interval and max(interval, min(time.monotonic() - tried_at, MAX_POLL_PAUSE)))
-        tried_at = time.monotonic()
+        time.sleep(interval)
     return result
 
 
