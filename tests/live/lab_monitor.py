@@ -34,7 +34,7 @@ from tests.live.labs import Lab
 from tests.support.waiting import PROCEDURE_TIMEOUT, poll_until
 
 MIN_ROW_UPDATES = 3  # updates of a row until it counts as monitored
-OBSERVE_INTERVAL = 0.05  # seconds; each observation assesses the cluster, and holds up the watchers
+OBSERVE_INTERVAL = 0.1  # seconds; each observation assesses the cluster, and holds up the watchers
 REFRESH_INTERVAL = 3.0  # seconds; each refresh probes all hosts in full
 
 # A lab's rollouts take seconds, so the pauses that suit a real cluster would be a large part of a test.
