@@ -5,10 +5,12 @@ from __future__ import annotations
 from contextlib import suppress
 from enum import StrEnum
 
+from etcdtui.advice_text import find_runnable_command
 from etcdtui.errors import EtcdTuiError, NotAllowed
 from etcdtui.guidance.next_step import NextStepKind
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.lab.hosts.fleet import PowerState
+from etcdtui.lab.object_store import NODES
 from etcdtui.model.advice.restore_advice import RestoreNeed
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.health_rules import assess_cluster_health
@@ -348,7 +350,7 @@ def take_step(world, step):
         world.cluster.advance(min(step.wait_seconds or 0.0, QUIET_SECONDS))
     elif step.kind is NextStepKind.MANUAL:
         try:
-            has_helped = take_manual_step(world.cluster, step)
+            has_helped = take_manual_step(world.cluster, step) or _uncordon_node(world.cluster, step)
         except Impossible:
             return take_step(world, step.fallback)
         except EtcdError:
@@ -356,6 +358,14 @@ def take_step(world, step):
         world.is_finished_by_hand |= has_helped
         return has_helped
     return False
+
+
+def _uncordon_node(cluster, step):
+    """It is not among the manual steps, because no fault of the other searches needs it."""
+    is_advised = find_runnable_command(step.instruction) == f"oc adm uncordon {step.node}"
+    if is_possible := is_advised and cluster.api.is_up and step.node in cluster.voting_hosts:
+        cluster.store.patch(NODES, step.node, {"spec": {"unschedulable": False}})
+    return is_possible
 
 
 def _renew_blocked_certificates(world):

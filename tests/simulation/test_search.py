@@ -31,6 +31,9 @@ INTERRUPTED_EXCHANGES = {
     "worker has the old host": "exchange-metal-new,4.16,3,ssh,abandon,5163,worker-waits:0:724:wait:away:0",
 }
 FOUND_BUGS = {
+    "drained node that returns as a fourth voter": "replace-half-none,4.22,3,ssh,resume,8820583,"
+    "login=dead-balancer,saved=none,leaves=unattended,at=120,hours=72,later=stopped-majority,"
+    "failing-installer",
     "undo beside damaged data that is newer": "restore-survivor,4.16,3,ssh,undo,8810700,"
     "login=new-token,backups=on-host,lagging,garbled,script-fails:0:562:decision:running:0",
     "unstarted member with a stopped kubelet": "replace-plain-etcd,4.16,3,ssh,abandon,8811114,"
