@@ -6,7 +6,7 @@ from etcdtui.lab.releases import LAB_RELEASES
 from etcdtui.procedures.engine.events import StepChanged
 from etcdtui.procedures.states import Ending, StepState
 
-MORE_SEEDS = range(1, 13)  # for the last tier
+MORE_SEEDS = range(1, 25)  # for the last tier
 SEEDED_RELEASES = [
     {"seed": seed, "release": release} for seed, release in zip(MORE_SEEDS, cycle(LAB_RELEASES))
 ]
