@@ -431,6 +431,37 @@ def test_replacement_names_the_newest_backup_if_only_the_replaced_host_has_it(si
     assert (UserChoice.NO not in offer.choices) is is_named
 
 
+@CI
+def test_only_backup_is_protected_on_a_host_whose_configured_name_is_not_that_of_its_member(
+    simulate, monkeypatch
+):
+    cluster, etcdtui = simulate()
+    stamp, monitor = take_cron_backup(cluster, NODE_3), etcdtui.monitor
+    monitor.refresh_backup_listings()
+    inject(cluster, "machine gone", NODE_3)
+    etcdtui.wait(400)
+    read_view, get_runner = monitor.view, monitor.runner
+
+    def read_renamed_view():
+        view = read_view()
+        *others, host = view.hosts
+        files = tuple(replace(file, host="third") for file in host.facts.value.backups)
+        facts = replace(host.facts, value=replace(host.facts.value, backups=files))
+        return replace(view, hosts=(*others, replace(host, name="third", facts=facts)))
+
+    monkeypatch.setattr(monitor, "view", read_renamed_view)
+    monkeypatch.setattr(monitor, "runner", lambda name: get_runner(NODE_3 if name == "third" else name))
+    plan = etcdtui.plan(ReplaceRequest(0xA3))
+    assert "The newest backup is only on third." in plan.warning
+    assert dict(plan.summary)["Backup"] == "required, because the newest is only on third"
+    on_target = replace(plan.decision, backup=replace(plan.decision.backup, host="third"))
+    assert not build(plan.id, plan.cluster, on_target).get_step("bring").is_optional
+    cluster.script_failures[""] = "the script is broken"
+    offers, removal = run_until_removal(etcdtui, plan, UserChoice.PROCEED, UserChoice.SKIP)
+    assert UserChoice.NO not in offers[0].choices
+    assert f"the newest, {stamp}, is only on third" in removal
+
+
 def lose_host_before_start(cluster, etcdtui):
     inject(cluster, "machine gone", NODE_3)
     etcdtui.kill()

@@ -435,7 +435,7 @@ def build_name_gate(context: StepContext, decision: ReplaceDecision) -> Gate:
 def _build_removal_gate(decision: ReplaceDecision, view: ClusterView, now: float) -> Gate:
     """Build the removal's confirmation, with the evidence, the effect on quorum and the newest backup."""
     target = decision.target
-    backup_notes = (_describe_newest_backup(view, now), *list_sole_copy_warnings(view, target.name))
+    backup_notes = (_describe_newest_backup(view, now), *list_sole_copy_warnings(view, decision.host))
     return Gate(
         GateKind.PHRASE,
         decision.confirmation_phrase,

@@ -162,7 +162,7 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
         *dict.fromkeys(decision.platform.warning for decision in decisions),
         _describe_other_unready_nodes(view, decisions),
         describe_possible_successor(view, node, decisions[0]),
-        describe_endangered_backup(view, [decision.target.name for decision in decisions]),
+        describe_endangered_backup(view, [decision.host for decision in decisions]),
     )
     return replace(
         name_missing_probes(procedure, obstacles),

@@ -27,9 +27,7 @@ def list_sole_copy_warnings(view: ClusterView, *hosts: str) -> list[str]:
 
 def list_discarded_hosts(replacement: Replacement) -> list[str]:
     """Leave out the hosts on which only etcd's data is renewed, because their backups stay."""
-    return [
-        member.target.name for member in replacement.members if member.gets_new_node or not member.stops_etcd
-    ]
+    return [member.host for member in replacement.members if member.gets_new_node or not member.stops_etcd]
 
 
 def explain_required_backup(view: ClusterView, *hosts: str) -> str:
