@@ -40,7 +40,7 @@ from tests.support.waiting import PROBE_INTERVAL, WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
-MARK_BY_DRILL = {"timeouts": pytest.mark.slowness, "power-cut": pytest.mark.long}
+MARK_BY_DRILL = {"timeouts": pytest.mark.slowness}  # the others are `long`: tests/scenarios plays them
 
 
 class DrillPlayer:
@@ -199,7 +199,7 @@ def solve_from_survivor(player: DrillPlayer) -> None:
 @pytest.mark.parametrize(
     ("name", "solve"),
     [
-        pytest.param(name, solve, id=name, marks=MARK_BY_DRILL.get(name, ()))
+        pytest.param(name, solve, id=name, marks=MARK_BY_DRILL.get(name, pytest.mark.long))
         for name, solve in {
             "silent-logs": solve_by_repair(M3),
             "timeouts": solve_by_hand(f"fast {M3}"),

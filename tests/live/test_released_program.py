@@ -1,4 +1,7 @@
-"""Runs that an earlier release left interrupted are finished, and its backups and journal can be read."""
+"""Runs that an earlier release left interrupted are finished, and its backups and journal can be read.
+
+For the `long` ones, CI has the records and locks in tests/data/released.
+"""
 
 import json
 import os
@@ -137,6 +140,7 @@ def test_backup_interrupted_in_an_earlier_release_is_resumed_and_verified(
 
 
 @with_release("0.1.0a")
+@pytest.mark.long
 def test_restore_interrupted_in_an_earlier_release_resumes_without_rerunning_the_script(
     released, monitor: LabMonitor, state
 ):
@@ -175,6 +179,7 @@ def test_restore_blocked_by_the_quorum_guard_in_an_earlier_release_is_finished(r
 
 
 @with_release("0.1.0a")
+@pytest.mark.long
 def test_replacement_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     before = read_key_revisions(monitor)
     target = monitor.observe().member(FAILED_NODE).member.id
@@ -204,6 +209,7 @@ def test_repair_interrupted_in_an_earlier_release_is_finished(released, monitor:
 
 
 @with_release("0.3.0")
+@pytest.mark.long
 def test_restore_interrupted_in_an_earlier_release_can_be_undone(released, monitor: LabMonitor, state):
     assert run_released_program(released, monitor, state, "backup")["ending"] == "done"
     run_lab_etcdctl(monitor, "put", "/wanted/after", "1")
@@ -266,6 +272,7 @@ def test_restore_begun_without_a_kubeconfig_and_undo_begun_with_one_are_finished
 
 
 @with_release("0.5.0")
+@pytest.mark.long
 def test_quorum_restore_begun_without_a_kubeconfig_is_finished_with_one(released, state, tmp_path):
     with Lab(keys=200, pace=0.2, release="newest") as lab, monitor_lab(lab, tmp_path / "watch") as monitor:
         run_lab_etcdctl(monitor, "put", "/wanted/before", "1")
@@ -357,6 +364,7 @@ def test_earlier_release_and_this_one_keep_each_other_out_during_a_takeover_and_
 
 
 @with_release("0.6.0")
+@pytest.mark.long
 def test_replacement_of_an_earlier_release_is_taken_over_and_finished(
     released, monitor: LabMonitor, state, tmp_path
 ):

@@ -32,6 +32,7 @@ REPAIR_STEPS = {
     "stop-chrony": "clock",
     "expire-kubelet-cert": "approve",
 }
+LONG_FAULTS = {"hang-start", "stop-chrony"}  # other tests run the same steps
 
 
 @pytest.fixture(scope="module")
@@ -86,7 +87,13 @@ def inject_fault(monitor: LabMonitor, fault: str) -> None:
         )
 
 
-@pytest.mark.parametrize(("fault", "step"), REPAIR_STEPS.items())
+@pytest.mark.parametrize(
+    ("fault", "step"),
+    [
+        pytest.param(fault, step, marks=pytest.mark.long if fault in LONG_FAULTS else ())
+        for fault, step in REPAIR_STEPS.items()
+    ],
+)
 def test_faulty_member_is_repaired_in_place_without_losing_keys(
     monitor: LabMonitor, tmp_path: Path, fault: str, step: str
 ) -> None:

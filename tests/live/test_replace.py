@@ -73,6 +73,7 @@ def test_lost_machine_is_replaced_with_only_ssh(tmp_path, monkeypatch):
         assert before <= read_key_revisions(monitor)
 
 
+@pytest.mark.long  # each replacement also removes a member
 def test_leftover_member_without_a_node_is_removed_and_not_replaced(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:

@@ -44,7 +44,8 @@ def own_directories(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("XDG_STATE_HOME", str(tmp_path / "state"))
 
 
-@pytest.mark.parametrize("release", [pytest.param("4.5", marks=pytest.mark.long), "4.10"])
+@pytest.mark.parametrize("release", ["4.5", "4.10"])
+@pytest.mark.long
 def test_restore_with_two_of_three_nodes_off_recovers_etcd_on_the_remaining_node(
     release: str, tmp_path: Path
 ) -> None:
@@ -72,6 +73,7 @@ def test_restore_with_two_of_three_nodes_off_recovers_etcd_on_the_remaining_node
 
 
 @pytest.mark.skipif(not NEWER_ETCD, reason="ETCDTUI_TEST_NEWER_ETCD names no etcd of 3.5.10 or later")
+@pytest.mark.long  # the rig runs this script with a real informer, and the next test has a kill
 def test_restore_killed_during_the_newest_script_completes_and_makes_watchers_relist(tmp_path: Path) -> None:
     with (
         Lab(keys=300, pace=0.2, etcd_dir=Path(NEWER_ETCD), release="newest") as lab,

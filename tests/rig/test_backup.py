@@ -30,7 +30,11 @@ def create_jobs_directory(owner):
 
 @pytest.mark.parametrize(
     ("owner", "transports"),
-    [("core", ("api", "ssh", "second", "api")), ("root", ("ssh",)), ("core", ("second",))],
+    [
+        ("core", ("api", "ssh", "second", "api")),
+        ("root", ("ssh",)),
+        pytest.param("core", ("second",), marks=pytest.mark.long),
+    ],
 )
 def test_backups_over_every_transport_share_an_existing_jobs_directory(owner, transports, tmp_path):
     create_jobs_directory(owner)
@@ -70,6 +74,7 @@ def test_backup_succeeds_when_the_default_namespace_restricts_pods_to_worker_nod
         kubectl("annotate", "namespace", "default", f"{annotation}-")
 
 
+@pytest.mark.long  # four more backups
 def test_cronjob_prunes_old_snapshots_and_pods_even_when_it_runs_on_different_nodes(tmp_path, monkeypatch):
     """Run the CronJob's command with its account and configuration, but locally, with a directory store."""
     kubectl.apply(*manual_objects.load_manual_objects())

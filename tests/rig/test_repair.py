@@ -12,7 +12,6 @@ from etcdtui.openshift.api_objects import CLUSTER_VERSION_PATH, ETCD_PATH, OPERA
 from tests.rig import openshift
 from tests.rig.driving import (
     FIND_ETCD,
-    TRANSPORTS,
     kubectl,
     list_debug_pods,
     run_as_root,
@@ -53,7 +52,7 @@ def assert_repaired():
     assert list_debug_pods() == []
 
 
-@pytest.mark.parametrize("transport", TRANSPORTS)
+@pytest.mark.parametrize("transport", [pytest.param("api", marks=pytest.mark.long), "ssh"])
 def test_fix_command_restarts_a_frozen_member_and_spares_an_unrelated_etcd_on_the_node(transport):
     frozen = run_as_root(NODE, FIND_ETCD)
     if transport == "api":  # the API cannot tell a silent new etcd from a starting one
