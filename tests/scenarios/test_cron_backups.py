@@ -27,6 +27,7 @@ from etcdtui.procedures.backup.prune_steps import list_removable_backups
 from etcdtui.procedures.backup.verification import verify_backup
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest, build
+from etcdtui.procedures.replace.sole_backup import explain_required_backup, list_sole_copy_warnings
 from etcdtui.procedures.restore.change_report import NO_CHANGES_MESSAGE
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote import upload
@@ -454,6 +455,8 @@ def test_only_backup_is_protected_on_a_host_whose_configured_name_is_not_that_of
     plan = etcdtui.plan(ReplaceRequest(0xA3))
     assert "The newest backup is only on third." in plan.warning
     assert dict(plan.summary)["Backup"] == "required, because the newest is only on third"
+    assert explain_required_backup(monitor.view(), NODE_3) == "the newest is only on third"
+    assert list_sole_copy_warnings(monitor.view(), NODE_3) == [f"the newest, {stamp}, is only on third"]
     on_target = replace(plan.decision, backup=replace(plan.decision.backup, host="third"))
     assert not build(plan.id, plan.cluster, on_target).get_step("bring").is_optional
     cluster.script_failures[""] = "the script is broken"

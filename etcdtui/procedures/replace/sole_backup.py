@@ -16,7 +16,7 @@ from etcdtui.text import join_with_and, sanitize
 def list_sole_copy_warnings(view: ClusterView, *hosts: str) -> list[str]:
     """Return a clause for each host that has the only copy of the newest backup, or may have it."""
     warnings = []
-    for host in hosts:
+    for host in map(view.resolve_host_name, hosts):
         is_unlisted = Location(LocationKind.HOST, host) in find_unlisted_locations(view)
         if backup := find_newest_backup_if_only_on(view, (host,)):
             warnings.append(f"the newest, {backup.stamp}, is only on {host}")
@@ -32,6 +32,7 @@ def list_discarded_hosts(replacement: Replacement) -> list[str]:
 
 def explain_required_backup(view: ClusterView, *hosts: str) -> str:
     """Return why a new backup has to take the place of what is lost with these hosts, or "" if none has."""
+    hosts = tuple(map(view.resolve_host_name, hosts))  # a host may be matched to its node after the planning
     if backup := find_newest_backup_if_only_on(view, hosts):
         return f"the newest is only on {join_with_and(list(backup.location_labels))}"
     never_searched = [
