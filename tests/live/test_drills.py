@@ -40,7 +40,12 @@ from tests.support.waiting import PROBE_INTERVAL, WAIT_TIMEOUT, poll_until
 
 pytestmark = pytest.mark.live
 
-MARK_BY_DRILL = {"timeouts": pytest.mark.slowness}  # the others are `long`: tests/scenarios plays them
+MARK_BY_DRILL = {
+    "timeouts": pytest.mark.slowness,
+    "ssh-is-back": pytest.mark.long,
+    "no-writes": pytest.mark.long,
+    "power-cut": pytest.mark.long,
+}
 
 
 class DrillPlayer:
@@ -199,7 +204,7 @@ def solve_from_survivor(player: DrillPlayer) -> None:
 @pytest.mark.parametrize(
     ("name", "solve"),
     [
-        pytest.param(name, solve, id=name, marks=MARK_BY_DRILL.get(name, pytest.mark.long))
+        pytest.param(name, solve, id=name, marks=MARK_BY_DRILL.get(name, ()))
         for name, solve in {
             "silent-logs": solve_by_repair(M3),
             "timeouts": solve_by_hand(f"fast {M3}"),

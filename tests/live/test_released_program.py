@@ -1,7 +1,4 @@
-"""Runs that an earlier release left interrupted are finished, and its backups and journal can be read.
-
-For the `long` ones, CI has the records and locks in tests/data/released.
-"""
+"""Runs that an earlier release left interrupted are finished, and its backups and journal can be read."""
 
 import json
 import os

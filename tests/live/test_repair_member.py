@@ -32,7 +32,7 @@ REPAIR_STEPS = {
     "stop-chrony": "clock",
     "expire-kubelet-cert": "approve",
 }
-LONG_FAULTS = {"hang-start", "stop-chrony"}  # other tests run the same steps
+LONG_FAULTS = {"hang-start"}  # the rig ends a frozen etcd with the same step
 
 
 @pytest.fixture(scope="module")

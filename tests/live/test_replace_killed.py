@@ -63,7 +63,6 @@ def list_locked_hosts(monitor: LabMonitor) -> list[str]:
     return hosts
 
 
-@pytest.mark.long  # tests/scenarios kills it at each step, on the same simulated platform
 def test_bare_metal_replacement_with_a_dead_bmc_is_resumed_after_the_old_host_and_its_secrets_are_gone(
     monitor: LabMonitor, tmp_path: Path
 ) -> None:

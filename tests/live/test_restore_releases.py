@@ -73,7 +73,7 @@ def test_restore_with_two_of_three_nodes_off_recovers_etcd_on_the_remaining_node
 
 
 @pytest.mark.skipif(not NEWER_ETCD, reason="ETCDTUI_TEST_NEWER_ETCD names no etcd of 3.5.10 or later")
-@pytest.mark.long  # the rig runs this script with a real informer, and the next test has a kill
+@pytest.mark.long  # the rig runs this script, and the next test is killed during an older one
 def test_restore_killed_during_the_newest_script_completes_and_makes_watchers_relist(tmp_path: Path) -> None:
     with (
         Lab(keys=300, pace=0.2, etcd_dir=Path(NEWER_ETCD), release="newest") as lab,
@@ -92,13 +92,17 @@ def test_restore_killed_during_the_newest_script_completes_and_makes_watchers_re
         run = PhraseTypingRun(monitor, rebuild_for_resume(journal.read_run(plan.id)), journal)
         finished = run.run()
         assert (finished.ending, finished.incomplete) == (Ending.DONE, ""), (finished.message, run.failures)
-        jobs = [entry.step for entry in journal.read_run(plan.id).entries if entry.kind == "started"]
-        assert len(jobs) == len(set(jobs)) and {"safe", "restore"} <= set(jobs), jobs
+        assert_each_job_started_once(journal, plan)
         monitor.wait_until_healthy()
         assert read_wanted_keys(monitor) == {"/wanted/before"}
         assert not advises_client_restarts(finished)
         poll_until(lambda: reflector.items == list_current_objects(lab))
         assert reflector.items and LAST_WRITTEN_KEY not in reflector.items and reflector.relists > 0
+
+
+def assert_each_job_started_once(journal, plan):
+    jobs = [entry.step for entry in journal.read_run(plan.id).entries if entry.kind == "started"]
+    assert len(jobs) == len(set(jobs)) and {"safe", "restore"} <= set(jobs), jobs
 
 
 def advises_client_restarts(finished: Finished) -> bool:
@@ -120,9 +124,11 @@ def test_survivors_database_is_restored_after_a_kill_and_the_undo_saves_the_pres
         operations, journal = Operations(monitor.cluster, tmp_path), Journal(tmp_path / "journal")
         plan = operations.plan(QuorumRequest(operations.survey_for_restore()))
         run_until_killed(monitor, plan, tmp_path, "safe", "started")
+        run_until_killed(monitor, plan, tmp_path, "restore", "started")
         run = PhraseTypingRun(monitor, rebuild_for_resume(journal.read_run(plan.id)), journal)
         finished = run.run()
         assert finished.ending is Ending.DONE, (finished.message, run.failures)
+        assert_each_job_started_once(journal, plan)
         assert read_wanted_keys(monitor) == {"/wanted/before"} and not advises_client_restarts(finished)
 
         run_lab_etcdctl(monitor, "put", "/wanted/since", "2")

@@ -74,7 +74,6 @@ def test_backup_succeeds_when_the_default_namespace_restricts_pods_to_worker_nod
         kubectl("annotate", "namespace", "default", f"{annotation}-")
 
 
-@pytest.mark.long  # four more backups
 def test_cronjob_prunes_old_snapshots_and_pods_even_when_it_runs_on_different_nodes(tmp_path, monkeypatch):
     """Run the CronJob's command with its account and configuration, but locally, with a directory store."""
     kubectl.apply(*manual_objects.load_manual_objects())
