@@ -441,7 +441,7 @@ def test_only_backup_is_protected_on_a_host_whose_configured_name_is_not_that_of
     monitor.refresh_backup_listings()
     inject(cluster, "machine gone", NODE_3)
     etcdtui.wait(400)
-    read_view, get_runner = monitor.view, monitor.runner
+    read_view, get_runner, run_probe = monitor.view, monitor.runner, monitor._run_probe
 
     def read_renamed_view():
         view = read_view()
@@ -451,6 +451,7 @@ def test_only_backup_is_protected_on_a_host_whose_configured_name_is_not_that_of
         return replace(view, hosts=(*others, replace(host, name="third", facts=facts)))
 
     monkeypatch.setattr(monitor, "view", read_renamed_view)
+    monkeypatch.setattr(monitor, "_run_probe", lambda _, *args: run_probe(read_view(), *args))
     monkeypatch.setattr(monitor, "runner", lambda name: get_runner(NODE_3 if name == "third" else name))
     plan = etcdtui.plan(ReplaceRequest(0xA3))
     assert "The newest backup is only on third." in plan.warning

@@ -480,8 +480,8 @@ class Monitor:
         )
         result = MemberProbeResult(started_at, attempts)
         own_host = find_member_node(view, member_id).host
-        if own_host and cluster.hosts[own_host.node] in sources:
-            host, has_host_access = cluster.hosts[own_host.node], own_host.access_method.has_host_access
+        if own_host and cluster.hosts[own_host.name] in sources:
+            host, has_host_access = cluster.hosts[own_host.name], own_host.access_method.has_host_access
             inspection = observations.inspect_host(cluster, host, has_host_access=has_host_access)
             result = replace(
                 result, own_host=inspection, host_evidence=observations.collect_host_evidence(cluster, host)
