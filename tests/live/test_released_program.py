@@ -190,7 +190,7 @@ def test_replacement_interrupted_in_an_earlier_release_is_finished(released, mon
     assert before <= read_key_revisions(monitor)
 
 
-@with_release("0.1.0b", "0.4.0")  # one for each format of the journal
+@with_release("0.1.0b", pytest.param("0.4.0", marks=pytest.mark.long))  # the formats of the journal
 def test_repair_interrupted_in_an_earlier_release_is_finished(released, monitor: LabMonitor, state):
     monitor.lab.run_action("freeze", FAILED_NODE)
     run_released_program(released, monitor, state, "repair", FAILED_NODE, until=("end", "verifying"))
