@@ -1,4 +1,4 @@
-"""Checks again from other hosts before "no quorum" is reported, because the query host may be isolated."""
+"""Checks again from other hosts if the query host may be isolated, or its certificate may be rejected."""
 
 from __future__ import annotations
 
@@ -39,6 +39,8 @@ class QuorumRecheck(Watcher):
             self._observing_host = ""
             if health.level is not HealthLevel.NO_QUORUM:
                 self.state.set_checked_from(())
+            if suspect_hosts := _list_hosts_to_avoid(view, health):
+                self._selector.select_untried_host(suspect_hosts)
             return
         if view.query_host != self._observing_host:
             self._observing_host, self._observing_since = view.query_host, time.monotonic()
@@ -57,6 +59,19 @@ class QuorumRecheck(Watcher):
 
     def record_error(self, error: EtcdTuiError) -> None:
         """Do nothing, because this watcher only reads the shared state."""
+
+
+def _list_hosts_to_avoid(view: ClusterView, health: ClusterHealth) -> set[str]:
+    """Return the hosts without a healthy member, if the query host is one and another member fails TLS.
+
+    Queries use the host's peer certificate. If that is why its member failed, healthy ones reject them.
+    """
+    rows = {row.host.name: row for row in health.members if row.host}
+    own_row = rows.pop(view.query_host, None)
+    has_tls_failure = any(row.problem and row.problem.fault is Fault.TLS for row in rows.values())
+    if own_row is None or own_row.is_healthy or not has_tls_failure:
+        return set()
+    return {host.name for host in view.hosts} - {name for name, row in rows.items() if row.is_healthy}
 
 
 def _list_unconfirmed_failures(view: ClusterView, health: ClusterHealth) -> list[MemberHealth]:
