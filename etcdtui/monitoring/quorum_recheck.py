@@ -18,7 +18,7 @@ IDLE_POLL_INTERVAL, OBSERVING_POLL_INTERVAL = 0.5, 0.25  # seconds
 
 
 class QuorumRecheck(Watcher):
-    """Tries one query host after another while members fail to respond and the health is unknown."""
+    """Tries other query hosts while the health is unknown, and leaves one with a suspect certificate."""
 
     period = IDLE_POLL_INTERVAL
     is_aligned = True
@@ -62,14 +62,19 @@ class QuorumRecheck(Watcher):
 
 
 def _list_hosts_to_avoid(view: ClusterView, health: ClusterHealth) -> set[str]:
-    """Return the hosts without a healthy member, if the query host is one and another member fails TLS.
+    """Return the hosts without a healthy member, if the query host's certificate is suspect.
 
-    Queries use the host's peer certificate. If that is why its member failed, healthy ones reject them.
+    Queries use the host's peer certificate. It is suspect if the host's member does not respond, and another
+    member fails the TLS handshake.
     """
     rows = {row.host.name: row for row in health.members if row.host}
-    own_row = rows.pop(view.query_host, None)
-    has_tls_failure = any(row.problem and row.problem.fault is Fault.TLS for row in rows.values())
-    if own_row is None or own_row.is_healthy or not has_tls_failure:
+    faults = {
+        name: row.problem.fault
+        for name, row in rows.items()
+        if row.problem and row.endpoint and row.endpoint.query_host == view.query_host
+    }
+    # A member that only rejects its own certificate would look healthy from another host.
+    if faults.get(view.query_host) not in (Fault.SILENT, Fault.REFUSED) or Fault.TLS not in faults.values():
         return set()
     return {host.name for host in view.hosts} - {name for name, row in rows.items() if row.is_healthy}
 
