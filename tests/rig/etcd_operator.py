@@ -26,7 +26,7 @@ from etcdtui.lab.operators.secrets import CertificateSecrets
 from etcdtui.lab.timing import LabDelays
 from tests.rig.layout import API, NODES, PLAN
 from tests.rig.nodes import REVISION, write_etcd_pod
-from tests.rig.openshift import RESOURCE, request_json, try_request
+from tests.rig.openshift import RESOURCE, get_pool, request_json, try_request
 from tests.support.waiting import poll_until
 
 STEP_INTERVAL_SECONDS = 1.0
@@ -42,8 +42,12 @@ COLLECTIONS = {
 }
 
 
+def request_api(path, body=None, method=None):
+    return request_json(f"{API}{path}", body, method, keeps_connection=True)
+
+
 def list_items(path):
-    listing = request_json(f"{API}{path}")
+    listing = request_api(path)
     if listing is None:  # an API server that is starting
         raise OSError(f"{path} is not served")
     return listing["items"]
@@ -51,27 +55,25 @@ def list_items(path):
 
 class ApiObjects:
     def find(self, resource, name):
-        return request_json(f"{API}{COLLECTIONS[resource]}/{name}")
+        return request_api(f"{COLLECTIONS[resource]}/{name}")
 
     def list(self, resource):
         """A kind that the API does not serve has no objects."""
-        listing = request_json(f"{API}{COLLECTIONS[resource]}")
+        listing = request_api(COLLECTIONS[resource])
         return listing["items"] if listing else []
 
     def list_names(self, resource):
         return tuple(item["metadata"]["name"] for item in list_items(COLLECTIONS[resource]))
 
     def create(self, resource, document):
-        return request_json(f"{API}{COLLECTIONS[resource]}", document)
+        return request_api(COLLECTIONS[resource], document)
 
     def update(self, resource, name, transform):
         before = self.find(resource, name)
         if before is None:
             raise make_not_found_error(resource, name)
         after = transform(before)
-        return (
-            before if after == before else request_json(f"{API}{COLLECTIONS[resource]}/{name}", after, "PUT")
-        )
+        return before if after == before else request_api(f"{COLLECTIONS[resource]}/{name}", after, "PUT")
 
 
 class EtcdPods:
@@ -150,6 +152,7 @@ def start_operator(authority):
 def run_operator_loop(operator, objects):
     summarized = pruned = None
     while True:
+        get_pool(keeps_connection=True).clear()  # the balancer may choose another API server
         operator.step()
         resource = try_request(RESOURCE)
         if "nodeStatuses" in resource.get("status", {}) and parse_rollout_status(resource) != pruned:

@@ -1,12 +1,11 @@
 """Stands in for OpenShift: its objects. Its etcd operator is in `etcd_operator.py`."""
 
 import functools
-import http.client
-import json
 import ssl
 import time
-import urllib.request
 import uuid
+
+import urllib3
 
 from etcdtui.lab.hosts.manifests import COMPANION_PODS
 from etcdtui.lab.metadata import build_condition, format_timestamp
@@ -79,28 +78,28 @@ def make_ssl_context():
 
 
 @functools.cache
-def make_opener():
-    return urllib.request.build_opener(
-        urllib.request.ProxyHandler({}), urllib.request.HTTPSHandler(context=make_ssl_context())
+def get_pool(*, keeps_connection):
+    headers = {} if keeps_connection else {"Connection": "close"}
+    return urllib3.PoolManager(
+        headers=headers, ssl_context=make_ssl_context(), maxsize=16, retries=False, timeout=5
     )
 
 
-def request_json(url, body=None, method=None):
-    """JSON from etcd or the API; None if there is no such object. Raises OSError."""
-    data = None if body is None else json.dumps(body).encode()
-    headers = {"Content-Type": "application/json"}
+def request_json(url, body=None, method=None, *, keeps_connection=False):
+    """JSON from etcd or the API; None if there is no such object. Raises OSError.
+
+    A kept connection saves a TLS handshake, but may have died with its node, so it is for callers that retry.
+    """
+    method = method or ("GET" if body is None else "POST")
     try:
-        with make_opener().open(
-            urllib.request.Request(url, data, headers, method=method), timeout=5
-        ) as answer:
-            return json.load(answer)
-    except urllib.error.HTTPError as error:
-        error.close()
-        if error.code == 404:
-            return None
-        raise
-    except http.client.HTTPException as error:
+        answer = get_pool(keeps_connection=keeps_connection).request(method, url, json=body)
+    except urllib3.exceptions.HTTPError as error:
         raise OSError(error) from error
+    if answer.status == 404:
+        return None
+    if answer.status >= 300:
+        raise OSError(f"{url}: HTTP {answer.status}")
+    return answer.json()
 
 
 def try_request(url, body=None):
