@@ -145,6 +145,10 @@ class ClientCertificateInvalid(TlsFailed):
     """The query host has no valid client certificate. This says nothing about the member being queried."""
 
 
+class ClientCertificateRejected(TlsFailed):
+    """The member is running, but rejects the query host's certificate. It may accept another host's."""
+
+
 class CommandFailed(EtcdTuiError):
     """A command failed. ``status`` is its exit code, and ``stderr`` is the end of its error output."""
 

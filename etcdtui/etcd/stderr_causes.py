@@ -28,6 +28,12 @@ _WARNING_PATTERN = re.compile(
 _EXEC_STATUS_PATTERN = re.compile(
     r'(.*execing command in container[^:]*: )?command terminated with exit code \d+"?\s*\Z'
 )
+# The TLS alerts with which a server rejects the client's certificate.
+_CLIENT_EXPIRED_PATTERN = r"alert certificate expired"
+_CLIENT_REFUSED_PATTERN = (
+    r"bad certificate|alert unknown ca|certificate required|alert certificate unknown"
+    r"|alert handshake failure|alert access denied"
+)
 _CLIENT_CERT_HINT = (
     "Check the validity dates and the CA of the client certificate on the host that runs the query."
 )
@@ -101,7 +107,7 @@ _CAUSES = (
     ),
     _make_cause(r"certificate is not yet valid", Fault.TLS, "a certificate is not valid yet", _CLOCK_HINT),
     _make_cause(
-        r"alert certificate expired",
+        _CLIENT_EXPIRED_PATTERN,
         Fault.TLS,
         "etcd says our client certificate has expired",
         _CLIENT_CERT_HINT,
@@ -113,8 +119,7 @@ _CAUSES = (
         _CLOCK_HINT,
     ),
     _make_cause(
-        r"bad certificate|alert unknown ca|certificate required|alert certificate unknown"
-        r"|alert handshake failure|alert access denied",
+        _CLIENT_REFUSED_PATTERN,
         Fault.TLS,
         "etcd does not accept our client certificate",
         _CLIENT_CERT_HINT,
@@ -188,6 +193,12 @@ def find_cause(stderr: str) -> Problem | None:
                 message = f"{cause.message} ({_extract_reason(line)})" if cause.quote else cause.message
                 return Problem(cause.fault, message, cause.hint, cause.on_query_host)
     return None
+
+
+def is_client_certificate_rejected(stderr: str) -> bool:
+    """Return whether the server sent a TLS alert about the client's certificate."""
+    pattern = f"{_CLIENT_EXPIRED_PATTERN}|{_CLIENT_REFUSED_PATTERN}"
+    return any(re.search(pattern, line, re.IGNORECASE) for line in _extract_messages(stderr))
 
 
 def choose_error_class(problem: Problem) -> type[errors.EtcdTuiError]:

@@ -1,4 +1,4 @@
-"""Checks again from other hosts if the query host may be isolated, or its certificate may be rejected."""
+"""Checks again from other hosts before "no quorum" is reported, because the query host may be isolated."""
 
 from __future__ import annotations
 
@@ -18,7 +18,7 @@ IDLE_POLL_INTERVAL, OBSERVING_POLL_INTERVAL = 0.5, 0.25  # seconds
 
 
 class QuorumRecheck(Watcher):
-    """Tries other query hosts while the health is unknown, and leaves one with a suspect certificate."""
+    """Tries one query host after another while members fail to respond and the health is unknown."""
 
     period = IDLE_POLL_INTERVAL
     is_aligned = True
@@ -39,8 +39,6 @@ class QuorumRecheck(Watcher):
             self._observing_host = ""
             if health.level is not HealthLevel.NO_QUORUM:
                 self.state.set_checked_from(())
-            if suspect_hosts := _list_hosts_to_avoid(view, health):
-                self._selector.select_untried_host(suspect_hosts)
             return
         if view.query_host != self._observing_host:
             self._observing_host, self._observing_since = view.query_host, time.monotonic()
@@ -59,24 +57,6 @@ class QuorumRecheck(Watcher):
 
     def record_error(self, error: EtcdTuiError) -> None:
         """Do nothing, because this watcher only reads the shared state."""
-
-
-def _list_hosts_to_avoid(view: ClusterView, health: ClusterHealth) -> set[str]:
-    """Return the hosts without a healthy member, if the query host's certificate is suspect.
-
-    Queries use the host's peer certificate. It is suspect if the host's member does not respond, and another
-    member fails the TLS handshake.
-    """
-    rows = {row.host.name: row for row in health.members if row.host}
-    faults = {
-        name: row.problem.fault
-        for name, row in rows.items()
-        if row.problem and row.endpoint and row.endpoint.query_host == view.query_host
-    }
-    # A member that only rejects its own certificate would look healthy from another host.
-    if faults.get(view.query_host) not in (Fault.SILENT, Fault.REFUSED) or Fault.TLS not in faults.values():
-        return set()
-    return {host.name for host in view.hosts} - {name for name, row in rows.items() if row.is_healthy}
 
 
 def _list_unconfirmed_failures(view: ClusterView, health: ClusterHealth) -> list[MemberHealth]:

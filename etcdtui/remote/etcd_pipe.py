@@ -14,6 +14,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 
 from etcdtui.errors import (
+    ClientCertificateRejected,
     CommandFailed,
     ConnectionDropped,
     EtcdTuiError,
@@ -270,7 +271,7 @@ class GatewayPipe:
         return ConnectionDropped(f"{self._label} closed the connection{detail}.")
 
     def _make_problem_error(self, problem: Problem, stderr: str, status: int | None) -> EtcdTuiError:
-        from etcdtui.etcd.stderr_causes import choose_error_class
+        from etcdtui.etcd.stderr_causes import choose_error_class, is_client_certificate_rejected
 
         is_host_problem = problem.fault in (Fault.LOGIN, Fault.NO_TOOLS)
         prefix = f"On {self._host}" if is_host_problem else f"{self._label}:"
@@ -278,4 +279,6 @@ class GatewayPipe:
         if problem.fault is Fault.NO_TOOLS:
             code = -1 if status is None else status
             return CommandFailed(message, problem.hint, argv=self._argv, status=code, stderr=stderr[-2000:])
+        if is_client_certificate_rejected(stderr):
+            return ClientCertificateRejected(message, problem.hint)
         return choose_error_class(problem)(message, problem.hint)

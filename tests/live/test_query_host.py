@@ -2,6 +2,7 @@
 
 import pytest
 
+from etcdtui.monitoring.quorum_recheck import QuorumRecheck
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from tests.live.lab_monitor import monitor_lab
 from tests.live.labs import Lab
@@ -9,24 +10,26 @@ from tests.live.labs import Lab
 pytestmark = pytest.mark.live
 
 
-def test_member_that_rejects_the_expired_certificate_of_the_query_host_is_queried_from_another(
+def test_members_that_reject_the_certificate_of_the_query_host_are_queried_from_their_own(
     tmp_path, monkeypatch
 ):
     with Lab(keys=10) as lab, monitor_lab(lab, tmp_path) as monitor:
-        before, poll = monitor.wait_until_healthy(), EndpointWatcher.poll
-        host = before.view.query_host
-        other = next(row for row in before.health.members if row.member.name != host)
+        host, poll = monitor.wait_until_healthy().view.query_host, EndpointWatcher.poll
 
         def reconnect_and_poll(watcher):
-            if watcher.url == other.endpoint.url:  # the third member keeps its old connection
-                watcher.release()
+            watcher.release()
             poll(watcher)
 
+        def is_only_that_member_blamed(observed):
+            return all(
+                not row.is_healthy
+                if row.member.name == host
+                else row.is_healthy and row.endpoint.gateway_host == row.member.name
+                for row in observed.health.members
+            )
+
+        # An election could otherwise lead to another query host, whose certificate is valid.
+        monkeypatch.setattr(QuorumRecheck, "poll", lambda recheck: None)
         lab.run_action("expire-peer-cert", host)
         monkeypatch.setattr(EndpointWatcher, "poll", reconnect_and_poll)
-        monitor.wait_until(
-            lambda observed: (
-                observed.view.query_host != host
-                and [row.member.name for row in observed.health.members if not row.is_healthy] == [host]
-            )
-        )
+        assert monitor.wait_until(is_only_that_member_blamed).view.query_host == host

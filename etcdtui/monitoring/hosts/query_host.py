@@ -122,7 +122,7 @@ class QueryHostSelector:
         own_host = self.find_own_host(endpoint.url)
         if own_host is None:
             raise Unreachable(
-                f"{endpoint.gateway_host} is not responding, and no other host reaches its etcd's HTTP port.",
+                f"{endpoint.gateway_host} is not responding, and its etcd could only be queried from there.",
                 "Try again.",
             )
         return own_host

@@ -3,8 +3,8 @@
 etcd answers the requests on a connection in order. The member's own data is therefore requested first and the
 quorum read last, so that a lost quorum hides nothing.
 
-The pipe starts on the query host. If a firewall keeps that host from the member's HTTP port, it starts on the
-member's own host. etcdctl is the last resort.
+The pipe starts on the query host. If a firewall keeps that host from the member's HTTP port, or if its
+certificate is rejected, it starts on the member's own host. etcdctl is the last resort.
 """
 
 from __future__ import annotations
@@ -14,7 +14,15 @@ from collections.abc import Callable
 from dataclasses import replace
 from typing import NamedTuple
 
-from etcdtui.errors import EtcdTuiError, TimedOut, TlsFailed, UnexpectedOutput, Unreachable
+from etcdtui.errors import (
+    ClientCertificateRejected,
+    ConnectionDropped,
+    EtcdTuiError,
+    TimedOut,
+    TlsFailed,
+    UnexpectedOutput,
+    Unreachable,
+)
 from etcdtui.etcd import gateway_api
 from etcdtui.etcd.gateway_api import GatewayError
 from etcdtui.etcd.http1 import NoGateway
@@ -22,6 +30,7 @@ from etcdtui.model.cluster.invariants.checks import STALLED_WRITE_SECONDS
 from etcdtui.model.cluster.invariants.observations import MemberProgress
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
+from etcdtui.model.cluster.member_state import build_member_rows
 from etcdtui.model.cluster.view import EndpointTransport, EndpointView
 from etcdtui.model.membership.members import EndpointStatus, MemberList
 from etcdtui.model.sources.problems import Fault, Problem
@@ -92,6 +101,7 @@ class EndpointWatcher(Watcher):
         self._next_member_list_at = 0.0
         self._port = 0  # port of the open pipe
         self._gateway_host = ""  # the member's own host, while the pipe starts there
+        self._was_query_host_rejected = False  # whether that is why it starts there
         self._failed_routes: _Routes | None = None
         self._next_gateway_retry_at = 0.0  # monotonic
 
@@ -182,8 +192,12 @@ class EndpointWatcher(Watcher):
 
     def _poll_via_gateway(self, query_host: QueryHost) -> bool:
         """Poll over the open connection, or else over a new one. Return False if etcdctl is needed."""
+        if self._was_query_host_rejected and self._has_voting_member(query_host):
+            self._close_pipe()  # its certificate may have been renewed
         if self._poll_via_open_pipe(query_host):
             return True
+        if self._was_query_host_rejected:
+            self._gateway_host, self._was_query_host_rejected = "", False
         own_host = self._selector.find_own_host(self.url)
         if own_host is not None and (own_host.host == query_host.host or not own_host.access.can_open_pipe):
             own_host = None
@@ -195,7 +209,16 @@ class EndpointWatcher(Watcher):
         routes = _Routes(ports, own_host.host if own_host else "")
         if routes == self._failed_routes and time.monotonic() < self._next_gateway_retry_at:
             return False
-        if any(self._try_gateway_port(query_host, port) for port in ports):
+        try:
+            if any(self._try_gateway_port(query_host, port) for port in ports):
+                return True
+        except (ClientCertificateRejected, ConnectionDropped):  # with TLS 1.3, a rejection can be a reset
+            # If the query host's own member accepts the certificate, the fault may be this member's.
+            if own_host is None or self._has_voting_member(query_host):
+                raise
+            self._was_query_host_rejected = True
+            if not any(self._try_own_host(own_host, port) for port in ports):
+                raise
             return True
         has_http_port = ports[-1] != get_client_port(self.url)
         if has_http_port and own_host is not None and self._try_own_host(own_host, ports[-1]):
@@ -203,6 +226,10 @@ class EndpointWatcher(Watcher):
         self._failed_routes = routes
         self._next_gateway_retry_at = time.monotonic() + GATEWAY_RETRY_INTERVAL
         return False
+
+    def _has_voting_member(self, query_host: QueryHost) -> bool:
+        rows = build_member_rows(self.state.view())
+        return any(row.is_voting and row.host and row.host.name == query_host.host for row in rows)
 
     def _poll_via_open_pipe(self, query_host: QueryHost) -> bool:
         """Poll over the open connection. Return False if a new one is needed."""

@@ -60,7 +60,7 @@ class StoredVersionWatcher(Watcher):
             return
         self._next_attempt_at = time.monotonic() + RETRY_INTERVAL
         try:
-            stored = read_stored_version(self._selector.get_selected_host(), endpoint.url)
+            stored = read_stored_version(self._selector.get_gateway_host(endpoint), endpoint.url)
         except EtcdctlFailed:
             return  # A later poll tries again.
         self.state.set_stored_openshift(stored)

@@ -9,7 +9,15 @@ from typing import Any, cast
 
 import pytest
 
-from etcdtui.errors import ConnectionRefused, EtcdTuiError, TimedOut, Unreachable
+from etcdtui.errors import (
+    ClientCertificateRejected,
+    ConnectionDropped,
+    ConnectionRefused,
+    EtcdTuiError,
+    TimedOut,
+    TlsFailed,
+    Unreachable,
+)
 from etcdtui.etcd.http1 import HttpRequest, NoGateway, ResponseParser
 from etcdtui.model.cluster.view import EndpointTransport, EndpointView
 from etcdtui.model.membership.members import MemberList
@@ -52,6 +60,7 @@ class FakeEtcd:
         self.ports = {int(name[1:]): behavior for name, behavior in ports.items()}
         self.opened_ports: list[int] = []
         self.restarts = 0
+        self.handshake_errors: dict[str, EtcdTuiError] = {}  # by the host that connects
         self.silent_hosts: set[str] = set()  # whose connection to this machine is lost
 
     def open(self, query_host: Any, url: str, port: int) -> FakeConnection:
@@ -76,6 +85,8 @@ class FakeConnection:
             behavior = "silent"
         if self._restarts_at_open != self._etcd.restarts:
             raise ConnectionRefused("the connection ended")
+        if not self.is_warm and self._host in self._etcd.handshake_errors:
+            raise self._etcd.handshake_errors[self._host]
         if behavior in PORT_ERRORS:
             self.pending_count = int(behavior == "silent")
             raise PORT_ERRORS[behavior]
@@ -122,8 +133,7 @@ class WatcherHarness:
             self.watcher.poll()
         except EtcdTuiError as error:
             self.watcher.record_error(error)
-        (endpoint,) = self.state.view().endpoints
-        return endpoint
+        return self.state.get_endpoint(URL)
 
 
 def test_candidate_ports_depend_on_the_url_and_the_configured_port():
@@ -266,6 +276,59 @@ def test_own_host_that_becomes_the_query_host_is_an_ordinary_query_host(firewall
     harness.query_host = SimpleNamespace(**{**vars(harness.own_host), "generation": 2})
     endpoint = harness.poll()
     assert (endpoint.transport, endpoint.gateway_host) == (EndpointTransport.PIPE, "")
+
+
+@pytest.mark.parametrize("error", [ClientCertificateRejected, ConnectionDropped])
+@pytest.mark.parametrize("ports", [{"p2379": "http"}, {"p2379": "grpc", "p2381": "http"}])
+def test_member_is_queried_from_its_own_host_if_the_query_hosts_certificate_fails(monkeypatch, ports, error):
+    etcd = FakeEtcd(**ports)
+    etcd.handshake_errors["masternode2"] = error("failed")
+    harness = WatcherHarness(etcd, monkeypatch)
+    harness.is_own_host_usable = True
+    for _ in range(3):
+        endpoint = harness.poll()
+        assert (endpoint.status.problem, endpoint.gateway_host) == (None, OWN_HOST)
+    assert etcd.opened_ports == [2379, *etcd.ports]
+
+
+@pytest.mark.parametrize(
+    ("errors", "is_own_host_usable"),
+    [
+        ({"masternode2": ClientCertificateRejected, OWN_HOST: ClientCertificateRejected}, True),
+        ({"masternode2": ClientCertificateRejected}, False),
+        ({"masternode2": TlsFailed}, True),
+    ],
+    ids=["both rejected", "own host unusable", "only the own host trusts the server"],
+)
+def test_tls_error_is_reported_unless_another_client_certificate_cures_it(
+    monkeypatch, errors, is_own_host_usable
+):
+    etcd = FakeEtcd(p2379="http")
+    etcd.handshake_errors = {host: error(f"via {host}") for host, error in errors.items()}
+    harness = WatcherHarness(etcd, monkeypatch)
+    harness.is_own_host_usable = is_own_host_usable
+    problem = harness.poll().status.problem
+    assert (problem.fault, problem.message, problem.caused_by_query_host) == (
+        Fault.TLS,
+        "via masternode2",
+        False,
+    )
+
+
+@pytest.mark.parametrize("is_renewed", [True, False])
+def test_rejected_query_host_is_used_again_once_its_own_member_votes(monkeypatch, is_renewed):
+    etcd = FakeEtcd(p2379="http")
+    etcd.handshake_errors["masternode2"] = ClientCertificateRejected("rejected")
+    harness = WatcherHarness(etcd, monkeypatch)
+    harness.is_own_host_usable = True
+    assert harness.poll().gateway_host == OWN_HOST
+    monkeypatch.setattr(harness.state, "view", make_healthy_view)
+    if is_renewed:
+        etcd.handshake_errors.clear()
+        endpoint = harness.poll()
+        assert (endpoint.status.problem, endpoint.gateway_host) == (None, "")
+    else:
+        assert harness.poll().status.problem.fault is Fault.TLS
 
 
 @pytest.mark.parametrize(("leader_id", "expected"), [(1, 1), (0, 2)], ids=["leader", "cut-off"])

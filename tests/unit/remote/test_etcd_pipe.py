@@ -14,6 +14,7 @@ from collections.abc import Iterator, Sequence
 import pytest
 
 from etcdtui.errors import (
+    ClientCertificateRejected,
     CommandFailed,
     ConnectionDropped,
     ConnectionRefused,
@@ -184,7 +185,7 @@ def test_endlessly_trickling_response_times_out():
     ("case", "kind", "expected"),
     [
         ("wrong-ca", TlsFailed, "not signed by the configured CA"),
-        ("foreign-client", TlsFailed, "our client certificate"),
+        ("foreign-client", ClientCertificateRejected, "our client certificate"),
         ("expired-server", TlsFailed, "expired"),
         ("other-address", TlsFailed, "another name or address"),
         ("missing-file", TlsFailed, "cannot be used"),
