@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 import shutil
 from pathlib import Path
 from tempfile import mkdtemp
@@ -9,6 +10,7 @@ from tempfile import mkdtemp
 import pytest
 
 from etcdtui.lab.timing import LabDelays
+from etcdtui.procedures.journal import reader
 from tests.sim.cluster import SimulatedCluster
 from tests.sim.declared_writes import forbid_undeclared_writes
 from tests.sim.program import Etcdtui
@@ -78,6 +80,8 @@ def simulation_storage(tmp_path_factory):
 @pytest.fixture
 def simulate(simulation_storage, monkeypatch):
     forbid_undeclared_writes(monkeypatch)
+    # Each plan reads all records again.
+    monkeypatch.setattr(reader, "_parse_entry", functools.lru_cache(4096)(reader._parse_entry))
     simulations = Simulations(*simulation_storage, monkeypatch)
     yield simulations
     simulations.close()
