@@ -63,7 +63,7 @@ def restore_backup(monitor, twin, tmp_path):
     assert "keys of the backup" in run.get_last_message(
         "etcd"
     ) and "match the backup" in run.get_last_message("keys")
-    assert "checksum verified" in run.get_last_message("fresh")
+    assert "its checksum matches" in run.get_last_message("fresh")
     assert "written, read and deleted" in run.get_last_message("write")
     assert "check what was written" in " ".join(finished.next_steps) and list(
         (tmp_path / "state").rglob("restore-lab-*.md")

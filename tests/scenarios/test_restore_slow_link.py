@@ -1,5 +1,6 @@
-"""A restore leaves its data on the host, and verifies it there if a download would prolong the outage."""
+"""A restore leaves its data on the host, and checks it there if a download would prolong the outage."""
 
+import re
 from dataclasses import astuple, replace
 
 import pytest
@@ -64,7 +65,17 @@ def downloads(monkeypatch):
     return paths
 
 
-def test_backup_is_verified_and_restored_on_its_host(outage, downloads):
+def assert_is_not_called_verified(plan, user):
+    """The later steps are about a new backup, which is verified in full."""
+    steps = plan.steps[: plan.steps.index(plan.get_step("restore")) + 1]
+    gates = [f"{question.gate.prompt} {question.gate.facts}" for question in user.questions if question.gate]
+    results = (user.messages.get(step.key, "") for step in steps)
+    texts = [str(plan.summary), *(f"{step.title} {step.explanation}" for step in steps), *results, *gates]
+    assert not [text for text in texts if re.search(r"\b(verified|intact)\b", text)]
+    assert any(re.search("entries.* were not checked", gate) for gate in gates)
+
+
+def test_backup_is_checked_and_restored_on_its_host(outage, downloads):
     cluster, etcdtui = outage
     plan = etcdtui.plan_restore()
     assert plan.decision.recovery.host == NODE_3 and rebuild_from_record(plan).decision.verifies_on_host
@@ -74,6 +85,7 @@ def test_backup_is_verified_and_restored_on_its_host(outage, downloads):
     assert "/wanted/before  revision" in etcdtui.user.output
     (new_snapshot,) = etcdtui.directory.glob("backups/**/*.db")
     assert plan.decision.backup.stamp not in new_snapshot.name
+    assert_is_not_called_verified(plan, etcdtui.user)
     offer = next(question.gate for question in etcdtui.user.questions if question.step == "take")
     assert offer.optional and "Its download takes about" in offer.prompt
 
@@ -91,14 +103,26 @@ def test_survivor_that_applies_more_before_its_stop_is_checked_again_on_its_host
     user = leave_after("api").at(
         "deliver", StepState.DONE, lambda: raise_revision([cluster.hosts[NODE_1]], 1)
     )
+    plan = etcdtui.plan_quorum_restore(host=NODE_1)
     with expect_restore(cluster, LATER_KEYS):
-        etcdtui.run(etcdtui.plan_quorum_restore(host=NODE_1), user)
+        etcdtui.run(plan, user)
+    assert_is_not_called_verified(plan, user)
     assert downloads == [] and user.output.count("Checking /var/lib/etcd-before-") == 2
+
+
+@pytest.mark.parametrize("fault", ["wal", pytest.param("stopped", marks=CI)])
+def test_database_of_a_member_that_does_not_run_is_verified_in_full(outage, downloads, fault):
+    cluster, etcdtui = outage
+    inject(cluster, fault, NODE_1)
+    inject(cluster, "wiped", NODE_2, NODE_3)
+    etcdtui.wait(60)
+    etcdtui.run(etcdtui.plan_quorum_restore(host=NODE_1), leave_after("deliver"))
+    assert len(downloads) == 1
 
 
 @CI
 @pytest.mark.parametrize("is_down", [True, False])
-def test_undo_uploads_no_database_and_downloads_one_only_with_quorum(outage, downloads, is_down):
+def test_undo_verifies_data_without_quorum_in_full_and_uploads_no_database(outage, downloads, is_down):
     cluster, etcdtui = outage
     restore = etcdtui.plan_restore()
     etcdtui.run(restore, leave_after("api"))
@@ -107,7 +131,7 @@ def test_undo_uploads_no_database_and_downloads_one_only_with_quorum(outage, dow
     etcdtui.wait(60)
     with expect_restore(cluster, LATER_KEYS):
         etcdtui.run(plan_undo(etcdtui, restore), leave_after("api"))
-    assert len(downloads) == (0 if is_down else 1)
+    assert len(downloads) == 1
 
 
 @CI
@@ -118,9 +142,13 @@ def test_undo_checks_a_copy_of_the_database_that_an_old_member_has_open(simulate
     cluster.hosts[NODE_3].power_on()
     etcdtui.wait(180)
     monkeypatch.delattr(run_script, "copy_to_host")
+    # As 0.7.0 planned it, whose runs must still resume
+    add_transfers = TransferPlanner.add_transfers
+    monkeypatch.setattr(TransferPlanner, "add_transfers", lambda *args, is_suspect: add_transfers(*args))
     undo = plan_undo(etcdtui, etcdtui.prepared.plan)
     assert undo.decision.verifies_on_host and cluster.hosts[NODE_3].is_etcd_running
-    etcdtui.run(undo, leave_after("deliver"))
+    etcdtui.run(undo, leave_after("restore"))
+    assert_is_not_called_verified(undo, etcdtui.user)
 
 
 @CI

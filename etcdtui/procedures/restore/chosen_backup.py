@@ -15,6 +15,7 @@ from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.decision import ChosenBackup, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.step_facts import get_safety_copy
 from etcdtui.remote.host_download import HostFileSpec, download_from_host
+from etcdtui.text import format_number
 
 COLLECTED_BACKUP_FACT: Final = "backup"
 COUNTED_FACT: Final = "counted"
@@ -49,6 +50,17 @@ def add_verified_facts(decision: RestoreDecision, context: StepContext) -> Resto
     if counted is None:
         return decision
     return replace(decision, backup=get_backup(decision, context), counted=counted)
+
+
+def describe_checked_data(decision: RestoreDecision, context: StepContext) -> str:
+    """Say how far the run has checked its data. Only the full verification makes it "verified"."""
+    if decision.awaits_verification and add_verified_facts(decision, context) is decision:
+        return decision.backup_state
+    revision = f"revision {format_number(get_backup(decision, context).revision)}"
+    # The host proves that a backup has the digests of its earlier verification.
+    if decision.verifies_on_host and not decision.backup.is_verified:
+        return f"{revision}; its entries were not checked"
+    return f"verified, {revision}"
 
 
 def locate_local_backup(decision: RestoreDecision, context: StepContext) -> Path:

@@ -417,7 +417,8 @@ class RestoreDecision(RestoreTargets):
         revision = format_number(self.backup.revision)
         if not self.awaits_verification:
             return f"verified, revision {revision}"
-        return f"revision {revision if self.backup.revision else 'unknown'}, to be verified first"
+        check = "checked" if self.verifies_on_host else "verified"
+        return f"revision {revision if self.backup.revision else 'unknown'}, to be {check} first"
 
     @property
     def source(self) -> RestoreSource:

@@ -18,10 +18,10 @@ def format_copy_phase(decision: RestoreDecision) -> str:
     """Return the title of the preparation, which includes a fresh backup if one can be taken."""
     source = "old data" if decision.old_data else "backup"
     if decision.verifies_on_host and not decision.fresh.host:
-        return f"Verify the {source} on {decision.recovery.host}"
+        return f"Check the {source} on {decision.recovery.host}"
     if decision.awaits_verification:
         goal = "save the current state" if decision.fresh.host else f"copy it to {decision.recovery.host}"
-        return f"Verify the backup, {goal}"
+        return f"{'Check' if decision.verifies_on_host else 'Verify'} the backup, {goal}"
     if decision.fresh.host:
         return f"Copy the {source}, save the current state"
     return f"Copy the {source} to {decision.recovery.host}"

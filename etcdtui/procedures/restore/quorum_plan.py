@@ -127,7 +127,7 @@ def plan_quorum_restore(
             moved_database=route.survivor.path if route.survivor.is_moved else "",
         )
         if transfer_planner:
-            restore = transfer_planner.add_transfers(restore)
+            restore = transfer_planner.add_transfers(restore, is_suspect=not route.survivor.running)
         procedure = restore_plan.build(procedure_id, view.name, restore, (*route.reasons, restore.raising))
     targets = procedure.get_decision(RestoreTargets)
     require_client_url(targets.recovery)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from etcdtui.procedures.engine.procedure import LabelledLines, Procedure, StepContext
 from etcdtui.procedures.restore import step_keys
-from etcdtui.procedures.restore.chosen_backup import add_verified_facts
+from etcdtui.procedures.restore.chosen_backup import describe_checked_data
 from etcdtui.procedures.restore.decision import RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.outage import describe_expected_outage
 from etcdtui.procedures.restore.script_output import may_have_started_etcd
@@ -25,7 +25,7 @@ def summarize_remaining(procedure: Procedure, context: StepContext) -> LabelledL
     open_keys = {step.key for step in procedure.steps if not context.get_step_history(step.key).is_settled}
     current = {"Down": _describe_remaining_outage(procedure, decision, context, open_keys), OFFER_LABEL: ""}
     if isinstance(decision, RestoreDecision):
-        current["Backup"] = f"{decision.backup.when}, {add_verified_facts(decision, context).backup_state}"
+        current["Backup"] = f"{decision.backup.when}, {describe_checked_data(decision, context)}"
         if decision.may_have_had_quorum and not decision.old_data:  # it has kept writing since the plan
             is_counted = get_safety_copy(context).revision > 0
             current["Lost"] = (

@@ -1,4 +1,4 @@
-"""Decides from the measured link where a restore verifies its data, and how long its transfers take."""
+"""Decides from the measured link where a restore checks its data, and how long its transfers take."""
 
 from __future__ import annotations
 
@@ -27,8 +27,12 @@ class TransferPlanner:
     get_runner: Callable[[str], Runner]
     verifies_fully: bool = False
 
-    def add_transfers(self, decision: RestoreDecision) -> RestoreDecision:
-        """Return the decision with its transfers. Blocks for a few seconds."""
+    def add_transfers(self, decision: RestoreDecision, *, is_suspect: bool = False) -> RestoreDecision:
+        """Return the decision with its transfers. Blocks for a few seconds.
+
+        ``is_suspect`` is for a database on which etcd was not seen to run. It has no checksum, and the host's
+        check misses damage that crashes etcd, so it is verified in full.
+        """
         backup, recovery_host = decision.backup, decision.recovery.host
         host, sample = _locate_data(decision)
         runner = self.get_runner(host)
@@ -40,7 +44,7 @@ class TransferPlanner:
         avoids_downloads = (
             decision.was_down
             and decision.is_data_on_recovery_host
-            and not self.verifies_fully
+            and not (self.verifies_fully or is_suspect)
             # A link that could not be measured is no reason to verify less.
             and (download_seconds or 0.0) > MAX_DOWNLOAD_SECONDS
         )

@@ -49,8 +49,8 @@ def make_collect_old_data_step(decision: RestoreDecision, old_data: OldData, est
     return Step(
         key=step_keys.VERIFY,
         local_until=step_keys.DELIVER,
-        title="Verify the old data" if decision.verifies_on_host else "Download and verify the old data",
-        explanation="The newest intact database from before the restore becomes a snapshot.",
+        title="Check the old data" if decision.verifies_on_host else "Download and verify the old data",
+        explanation="The newest database from before the restore that passes becomes a snapshot.",
         action=LocalWork(_collect_old_data(decision, old_data)),
         skippable=False,
         estimate=estimate,
@@ -81,8 +81,8 @@ def _collect_old_data(
             "They may lack the keys for encrypted objects."
         )
     result = pass_with_warnings(
-        f"{source.path} on {source.host} is intact, at revision {format_number(facts.revision)}. "
-        f"{database_copies.describe_verification(context, decision, source)}",
+        f"{source.path} on {source.host} "
+        f"{database_copies.describe_verification(context, decision, source, facts.revision)}",
         *warnings,
     )
     collected = {

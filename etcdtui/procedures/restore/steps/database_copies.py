@@ -31,6 +31,7 @@ from etcdtui.remote.etcd_data import stat_file
 from etcdtui.remote.host_download import HostFileSpec, download_from_host
 from etcdtui.remote.runner import CommandResult
 from etcdtui.shell import load_script
+from etcdtui.text import format_number
 
 T = TypeVar("T")
 HOST_COPY_TIMEOUT = 900.0  # seconds
@@ -101,10 +102,14 @@ def is_verified_in_place(decision: RestoreDecision, file: OldFile) -> bool:
     return decision.verifies_on_host and file.host == decision.recovery.host
 
 
-def describe_verification(context: StepContext, decision: RestoreDecision, file: OldFile) -> str:
+def describe_verification(
+    context: StepContext, decision: RestoreDecision, file: OldFile, revision: int
+) -> str:
+    """Return what a passed check has shown, as the rest of a sentence that starts with the data's name."""
+    position = f"at revision {format_number(revision)}"
     if is_verified_in_place(decision, file):
-        return "Its structure and cluster were checked on the host, but not its entries."
-    return f"It is saved in {locate_local_backup(decision, context)}."
+        return f"has a valid structure, {position}. Its entries were not checked."
+    return f"is intact, {position}. It is saved in {locate_local_backup(decision, context)}."
 
 
 def check_on_recovery_host(

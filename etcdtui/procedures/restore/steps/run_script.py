@@ -39,6 +39,7 @@ from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import (
     HOST_PATHS_FACT,
     add_verified_facts,
+    describe_checked_data,
     get_backup,
     locate_local_backup,
 )
@@ -215,12 +216,14 @@ def make_backup_question(decision: RestoreDecision, ask_again: GateFactory | Non
 
 @deferred
 def _make_current_restore_gate(context: StepContext, decision: RestoreDecision) -> Gate:
-    decision = add_verified_facts(decision, context)
+    state, decision = describe_checked_data(decision, context), add_verified_facts(decision, context)
     lost = describe_current_loss(decision, context)
-    return keep_ages_current(lambda: make_restore_gate(decision, lost, context.now()))
+    return keep_ages_current(lambda: make_restore_gate(decision, lost, context.now(), state))
 
 
-def make_restore_gate(decision: RestoreDecision, lost: str, now: float | None = None) -> Gate:
+def make_restore_gate(
+    decision: RestoreDecision, lost: str, now: float | None = None, state: str = ""
+) -> Gate:
     """Return the gate before the script. Without ``now``, as in the plan, the backup's age is left out."""
     backup = decision.backup
     age_seconds = None if now is None else compute_backup_age(backup.taken or None, now)
@@ -234,7 +237,7 @@ def make_restore_gate(decision: RestoreDecision, lost: str, now: float | None = 
         decision.phrase,
         f"Restore {decision.cluster_label} to {backup.when}? You will lose {lost.rstrip('.')}.",
         facts=(
-            ("Backup", f"{backup.stamp}, {backup_age}{decision.backup_state}"),
+            ("Backup", f"{backup.stamp}, {backup_age}{state or decision.backup_state}"),
             *((("Skipped", backup.skipped),) if backup.skipped else ()),
             *caveat,
             *((("Unknown", f"the data on {unread} cannot be read, and may be newer"),) if unread else ()),
@@ -299,7 +302,7 @@ def _copy_within_host(
         args = ("sh", "-c", _COPY_FILE_SCRIPT, "etcdtui-copy", source, directory, file.name)
         result = context.runner(recovery.host).run((*recovery.layout.sudo, *args), timeout=HOST_COPY_TIMEOUT)
     else:
-        return f"{source} is no longer the verified file"
+        return f"{source} has changed since it was checked"
     return "" if result.ok else result.reason
 
 
@@ -340,8 +343,10 @@ def check_backup_digests(context: StepContext, decision: RestoreDecision) -> Che
     host, sudo = decision.recovery.host, decision.recovery.layout.sudo
     for path, sha256 in _list_expected_digests(decision, context).items():
         if compute_digest_on_host(context.runner(host), sudo, path) != sha256:
-            return CheckResult(False, f"{path} on {host} is not the verified file. {advise_new_plan()}")
-    return CheckResult(True, f"The verified backup is in {decision.restore_directory} on {host}.")
+            return CheckResult(
+                False, f"{path} on {host} has changed since it was checked. {advise_new_plan()}"
+            )
+    return CheckResult(True, f"The backup in {decision.restore_directory} on {host} is unchanged.")
 
 
 def _list_expected_digests(decision: RestoreDecision, context: StepContext) -> dict[str, str]:

@@ -219,7 +219,7 @@ def check_fresh_backup_taken(
         return CheckResult(False, f"The fresh backup in {directory} on {node.host} is damaged.")
     snapshot_bytes = backup_set.snapshot.size if backup_set.snapshot else 0
     checksum_text = (
-        "checksum verified" if verification.checksum_matches else "checksum could not be computed there"
+        "its checksum matches" if verification.checksum_matches else "checksum could not be computed there"
     )
     return CheckResult(
         True,

@@ -32,6 +32,7 @@ from etcdtui.procedures.engine.procedure import (
 from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import (
     COLLECTED_BACKUP_FACT,
+    describe_checked_data,
     fetch_delivered_files,
     get_backup,
     locate_local_backup,
@@ -61,11 +62,15 @@ POSITION_FACT: Final = "position"
 def make_verify_survivor_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps before the stop."""
     host = decision.recovery.host
-    method = "checked there" if decision.verifies_on_host else "downloaded"
+    verb = "Verify"
+    explanation = "A copy of its database is downloaded. Nothing is stopped unless every page is intact."
+    if decision.verifies_on_host:
+        verb = "Check"
+        explanation = "The structure of a copy of its database is checked there, but not its entries."
     verify_step = Step(
         key=step_keys.VERIFY,
-        title=f"Verify the data of {host}",
-        explanation=f"A copy of its database is {method}. Nothing is stopped unless every page is intact.",
+        title=f"{verb} the data of {host}",
+        explanation=explanation,
         action=LocalWork(_verify_current_data(decision)),
         host=host,
         prechecks=(make_host_identity_check(decision.recovery),),
@@ -86,8 +91,8 @@ def make_survivor_script_steps(decision: RestoreDecision) -> tuple[Step, ...]:
     """Return the steps that run once etcd has been stopped."""
     verify_step = Step(
         key=step_keys.VERIFY_STOPPED,
-        title="Verify the stopped member's data",
-        explanation="If it has new writes since the first copy, it is verified again.",
+        title=f"{'Check' if decision.verifies_on_host else 'Verify'} the stopped member's data",
+        explanation="If it has new writes since the first copy, that check is repeated.",
         action=LocalWork(_verify_stopped_data(decision)),
         host=decision.recovery.host,
         prechecks=(make_host_identity_check(decision.recovery),),
@@ -124,7 +129,7 @@ def _make_gate(decision: RestoreDecision, lost: str, data: str, warning: str = "
 
 @deferred
 def _make_current_gate(context: StepContext, decision: RestoreDecision) -> Gate:
-    data = f"verified, revision {format_number(get_backup(decision, context).revision)}"
+    data = describe_checked_data(decision, context)
     warning = context.get_fact(step_keys.VERIFY, WARNING_FACT) or ""
     return _make_gate(decision, describe_accepted_loss(decision, context), data, warning)
 
@@ -155,7 +160,7 @@ def _verify_current_data(context: StepContext, report: Reporter, decision: Resto
             False, Advice(f"The restore needs the static pods' files of {host}. {problem}", advice)
         )
     backup = database_copies.describe_collected_backup(decision.backup, facts, snapshot, archive)
-    note = database_copies.describe_verification(context, decision, OldFile(host, path))
+    note = database_copies.describe_verification(context, decision, OldFile(host, path), facts.revision)
     result = _report_snapshot(backup, note, facts, decision.planned_revision, advice)
     return replace(result, facts={**result.facts, POSITION_FACT: _read_position(context, host, path)})
 
@@ -171,7 +176,7 @@ def _verify_stopped_data(context: StepContext, report: Reporter, decision: Resto
     path = get_database_path(decision.copied_data)
     position = _read_position(context, recovery.host, path)
     if position and position == context.get_fact(step_keys.VERIFY, POSITION_FACT):
-        return CheckResult(True, f"The data of {recovery.host} has not changed since it was verified.")
+        return CheckResult(True, f"The data of {recovery.host} has not changed since it was checked.")
     if not decision.verifies_on_host:
         fetch_delivered_files(decision, context, report, [first.resources])
     database = OldFile(recovery.host, path)
@@ -182,12 +187,12 @@ def _verify_stopped_data(context: StepContext, report: Reporter, decision: Resto
             False,
             Advice(
                 f"The data of {recovery.host} cannot be used since it was stopped. {error.message} Its "
-                f"first copy is intact, at revision {format_number(first.revision)}.",
+                f"first copy passed the same check, at revision {format_number(first.revision)}.",
                 _advise_first_copy(context, decision),
             ),
         )
     backup = database_copies.describe_collected_backup(decision.backup, facts, snapshot, first.resources)
-    note = database_copies.describe_verification(context, decision, database)
+    note = database_copies.describe_verification(context, decision, database, facts.revision)
     result = _report_snapshot(backup, note, facts, first.revision, advise_new_plan())
     if not result.allowed:
         return result
@@ -223,7 +228,7 @@ def _report_snapshot(
             ),
         )
     result = pass_with_warnings(
-        f"The data of {host} is intact, at revision {revision}. {note}",
+        f"The data of {host} {note}",
         *database_copies.list_alarm_warnings(facts),
     )
     return replace(result, facts={**result.facts, COLLECTED_BACKUP_FACT: asdict(backup)})

@@ -19,6 +19,7 @@ from etcdtui.procedures.restore import step_keys
 from etcdtui.procedures.restore.chosen_backup import get_backup
 from etcdtui.procedures.restore.decision import QUORUM_ACCEPTED, OldFile, RestoreDecision, RestoreTargets
 from etcdtui.procedures.restore.steps.collect_old_data import SOURCE_FACT
+from etcdtui.procedures.restore.steps.database_copies import is_verified_in_place
 from etcdtui.procedures.restore.steps.script_changes import estimate_script_seconds
 from etcdtui.procedures.restore.steps.stop_hosts import estimate_stop_seconds, format_affected_hosts
 from etcdtui.procedures.restore.transfers import (
@@ -136,7 +137,10 @@ def make_undo_by_restore_gate(context: StepContext, decision: RestoreDecision) -
     outlook = describe_undo_by_restore(
         decision, replace(source, revision=get_backup(decision, context).revision)
     )
-    warnings = (outlook.warning, context.get_fact(step_keys.VERIFY, WARNING_FACT))
+    unchecked = (
+        "The entries of the old data were not checked." if is_verified_in_place(decision, source) else ""
+    )
+    warnings = (outlook.warning, unchecked, context.get_fact(step_keys.VERIFY, WARNING_FACT))
     return make_current_undo_gate(decision, replace(outlook, warning=" ".join(filter(None, warnings))))(
         context
     )

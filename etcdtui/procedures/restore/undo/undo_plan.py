@@ -182,7 +182,7 @@ def _plan_undo(context: PlanContext, run: RunRecord, transfer_planner: TransferP
     other_locations = _list_other_data_locations(context, run, restore, undo, earlier_undos)
     old_data = find_old_data(cluster, survey, restore, history, other_locations)
     second_restore, reasons = decide_second_restore(context, survey, old_data, undo.since or run.started_at)
-    second_restore = transfer_planner.add_transfers(second_restore)
+    second_restore = transfer_planner.add_transfers(second_restore, is_suspect=not old_data.had_quorum)
     procedure = build(procedure_id, run.cluster_label, replace(decision, second_restore=second_restore))
     warning = f"{procedure.warning} {warn_about_foreign_pods(survey, second_restore)}".strip()
     return replace(

@@ -106,7 +106,7 @@ def test_fresh_backup_is_taken_by_the_hosts_script_and_then_verified(
         step.goal.check(host_sandbox.context)
     subprocess.run(step.argv, check=True, capture_output=True)
     result = step.goal.check(host_sandbox.context)
-    assert result.allowed and "checksum verified" in result.reason
+    assert result.allowed and "its checksum matches" in result.reason
     (snapshot,) = Path(host_sandbox.decision.fresh_backup_directory).glob("snapshot_*")
     assert snapshot.stat().st_mode & 0o077 == 0  # it holds every secret of the cluster
     whole = snapshot.read_bytes()

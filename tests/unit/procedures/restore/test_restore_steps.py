@@ -310,7 +310,7 @@ def test_restore_directory_must_contain_exactly_the_two_verified_files(sandbox: 
     (directory / "snapshot_2030-01-01_000000.db").unlink()
     (directory / "snapshot_x.db").write_bytes(b"changed")
     assert (
-        "is not the verified file"
+        "has changed since it was checked"
         in run_script.check_backup_digests(sandbox.decision)(sandbox.context).reason
     )
 

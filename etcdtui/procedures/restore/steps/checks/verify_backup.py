@@ -68,8 +68,8 @@ def make_verify_backup_steps(decision: RestoreDecision, estimate: float) -> tupl
         "Every byte of both files is checked, before anything is stopped.",
     )
     if decision.verifies_on_host:
-        title = f"Verify the backup on {backup.host}"
-        explanation = "Its checksum, structure, cluster and revision are checked there, without a download."
+        title = f"Check the backup on {backup.host}"
+        explanation = "Its checksum, structure, cluster and revision are checked there, but not its entries."
     elif backup.source:
         title = f"Fetch the backup from {backup.source} and verify it"
     elif backup.is_verified:
@@ -101,7 +101,7 @@ def _make_question_step(decision: RestoreDecision, risk_key: str, title: str) ->
     return Step(
         key=f"accept {risk_key}",
         title=title,
-        explanation="You are asked unless the verified backup is known to match this cluster.",
+        explanation="You are asked unless the backup is known to match this cluster.",
         gate=next(expected, Gate(GateKind.CONFIRM, prompt=f"{title}.")),
         make_gate=_ask_about_risk(risk_key),
         may_need_no_input=True,
