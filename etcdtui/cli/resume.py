@@ -23,6 +23,7 @@ if TYPE_CHECKING:
     from etcdtui.procedures.interruptions import Interruption
     from etcdtui.procedures.service import Operations
 
+_CLOSE_ADVICE = "If it was finished by hand, close it instead:"
 EXIT_SEVERAL_INTERRUPTED = 3
 
 
@@ -51,7 +52,7 @@ def register(commands: Commands, shared: SharedOptions) -> None:
         help="take over another machine's interrupted run; confirm with the cluster's name",
     )
     command.add_argument(
-        "--close", action="store_true", help="close the run instead, if every member is healthy without it"
+        "--close", action="store_true", help="close the run instead, if everything that it stopped is back"
     )
     command.set_defaults(run=_run_resume_command)
 
@@ -136,9 +137,7 @@ def resume_procedure(
         if not as_json:
             print_wrapped(sanitize(f"{interruption.message} {interruption.current_state}".strip(), 4000))
             if interruption.should_close:
-                print_wrapped(
-                    Advice("Every member is healthy. To close the run:", format_cli_command("resume --close"))
-                )
+                print_wrapped(Advice(_CLOSE_ADVICE, format_cli_command("resume --close")))
         return run_to_completion(procedure, operations, yes=yes, as_json=as_json, verbose=verbose)
 
 
@@ -176,11 +175,13 @@ def _describe_foreign_run(operations: Operations) -> str:
         return str(refusal)
     if run is None:
         return ""
-    if run.should_close:
-        command = format_cli_command("resume --close --take-over", run.takeover_phrase)
-        return Advice(f"{run.message} Every member is healthy. To close it, run:", command)
     command = format_cli_command("resume --take-over", run.takeover_phrase)
-    return Advice(f"{run.message} To take it over, run:", command)
+    advice = Advice(f"{run.message} To take it over, run:", command)
+    if run.should_close:
+        return Advice(
+            advice, _CLOSE_ADVICE, format_cli_command("resume --close --take-over", run.takeover_phrase)
+        )
+    return advice
 
 
 def _print_interruptions(interruptions: Sequence[Interruption], cluster: str, as_json: bool) -> None:

@@ -61,7 +61,7 @@ class Interruption:
     state_from_record: bool = False
     holds_lock: bool = False
     takeover_phrase: str = ""  # set for another machine's run, which has to be taken over first
-    should_close: bool = False  # the cluster is complete without its remaining steps
+    should_close: bool = False  # `resume --close` accepts it: everything that it stopped is back
     should_undo: bool = False  # it was abandoned for an undo, so it cannot be resumed
 
 
@@ -117,16 +117,14 @@ class Interruptions:
             else ""
         )
         outlook = "You can then resume or abandon it."
-        if shared.should_close:
-            outlook = "Every member is healthy, so you can then close it."
-        elif lock.is_abandoned:
+        if lock.is_abandoned:
             outlook = "It was abandoned in order to be undone, and you can then do that."
         return Interruption(
             lock.run,
             f"{lock.description} It was at “{lock.progress.step}”.{doubt} {shared.caution}".rstrip(),
             f"Once you have taken it over, its owner cannot continue it. {outlook}",
             takeover_phrase=self._cluster.view().name,
-            should_close=shared.should_close,
+            should_close=shared.can_close,
             should_undo=lock.is_abandoned,
         )
 
@@ -145,7 +143,7 @@ class Interruptions:
             raise NotAllowed("No host that answers has that run any more.", hint, code=Refusal.RUN_ENDED)
         run = self._journal.read_run(take_over_run(self._cluster, self._journal, shared.lock))
         return replace(
-            self._describe_run(run), should_close=shared.should_close, should_undo=shared.lock.is_abandoned
+            self._describe_run(run), should_close=shared.can_close, should_undo=shared.lock.is_abandoned
         )
 
     def _find_foreign_run(self) -> SharedRun | None:
@@ -396,7 +394,7 @@ class Interruptions:
             can_undo=can_undo,
             state_from_record=from_record,
             holds_lock=_has_locked_hosts(run),
-            should_close=shared is not None and shared.should_close,
+            should_close=shared is not None and shared.can_close,
             should_undo=self._awaits_undo(run),
         )
 

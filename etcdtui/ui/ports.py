@@ -180,10 +180,6 @@ class InterruptedRun(Protocol):
         """Whether abandoning it releases a lock on hosts."""
 
     @property
-    def should_close(self) -> bool:
-        """Whether the cluster is complete without its remaining steps."""
-
-    @property
     def takeover_phrase(self) -> str:
         """What to type to take it over, if it belongs to another machine."""
 

@@ -212,6 +212,24 @@ def test_restore_that_was_finished_by_hand_asks_before_it_disrupts_and_can_be_cl
     assert run.should_close and colleague.operations.get_interruption(run.id).should_close
 
 
+@pytest.mark.parametrize("has_pods", [False, pytest.param(True, marks=ci)])
+def test_open_restore_is_to_be_resumed_and_can_be_closed_only_with_all_static_pods(simulate, has_pods):
+    cluster, etcdtui = simulate(take_backup, **OPTIONS | {"release": "4.16"})
+    plan = etcdtui.plan_restore()
+    etcdtui.run(plan, User().kill_at("redeploy etcd", StepState.VERIFYING))
+    cluster.advance(1500)
+    cluster.set_quorum_guard(off=False)
+    for resource in by_hand.OPERATOR_BY_POD.values() if has_pods else ():
+        by_hand.redeploy(cluster, resource)
+    cluster.advance(1500 * has_pods)
+    cluster.scheduler.skip(DAY)
+    etcdtui.start()
+    step = list_steps(etcdtui)[0]
+    assert len(cluster.voting_hosts) == 3
+    assert step.kind is NextStepKind.RESUME and "Continue" in step.message
+    assert etcdtui.operations.get_interruption(plan.id).should_close is has_pods
+
+
 @ci
 def test_confirmation_that_is_typed_days_later_is_asked_again(simulate):
     cluster, etcdtui = simulate(take_backup, **OPTIONS)

@@ -455,15 +455,6 @@ async def test_run_of_another_machine_is_taken_over_on_request_after_a_phrase(mo
         await driver.wait_for_screen("ProcedureScreen")
 
 
-async def test_run_that_is_no_longer_needed_is_closed_without_a_reason() -> None:
-    procedures = fakes.FakeProcedures(interrupted_runs=[fakes.FakeInterruptedRun(should_close=True)])
-    async with drive_app(procedures=procedures) as driver:
-        await driver.wait_for_screen("QuestionScreen")
-        await driver.press("c")
-        await driver.wait_until(lambda: procedures.abandoned)
-        assert not procedures.started
-
-
 async def test_repair_is_planned_after_pausing_a_waiting_replacement() -> None:
     procedures = fakes.FakeProcedures(planned=replace(fakes.make_backup_plan(), kind="replace"))
     async with drive_app(procedures=procedures) as driver:

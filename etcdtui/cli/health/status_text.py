@@ -192,9 +192,7 @@ def format_status(
     # A single step is shown with its finding.
     steps = assessment.next_steps if len(assessment.next_steps) > 1 else ()
     shared_run = find_shared_run(view)  # its next step says where it is
-    repeated_rows = (
-        make_rows("Step", shared_run.lock.progress.step) if shared_run and not shared_run.should_close else ()
-    )
+    repeated_rows = make_rows("Step", shared_run.lock.progress.step) if shared_run else ()
     shown_steps = [step.message for step in steps]
     for finding in group_findings_by_cause(assessment.findings if findings is None else findings):
         if finding.code is FindingCode.HEALTHY:  # its checks are listed below

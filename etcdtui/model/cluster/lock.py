@@ -55,9 +55,9 @@ class RunProgress:
     state: RunState = RunState.UNKNOWN
     state_since: int = 0  # epoch seconds by its owner's clock, so it only tells one question from the next
     state_seconds: float = 0.0  # from then until the lock's last refresh
-    earlier_pause_seconds: float = 0.0  # before a takeover or a resume after which it has done nothing
     changed_nodes: tuple[str, ...] | None = None  # None if unknown
-    # It has yet to see its members join. If the cluster is complete anyway, somebody else has finished it.
+    # No rule reads these two, but the views that 0.7.0 stored have them.
+    earlier_pause_seconds: float = 0.0
     awaits_members: bool = False
 
 

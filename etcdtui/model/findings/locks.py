@@ -117,9 +117,7 @@ def make_run_step(run: SharedRun) -> NextStep:
     advice, key = _advise_on_lock(lock, view.read_only, view.hints), WriteKey.RESUME
     caution = "It has changed nothing." if run.has_changed_nothing and not run.caution else run.caution
     has_quorum = assess_cluster_health(view).quorum.has_majority
-    if run.should_close:
-        state, advice = "is still open, but every member is healthy", cite_hint("Close it", resume)
-    elif lock.is_abandoned and lock.recovery_key is WriteKey.UNDO_RESTORE and has_quorum:
+    if lock.is_abandoned and lock.recovery_key is WriteKey.UNDO_RESTORE and has_quorum:
         # Only the hosts' files show whether an undo is still safe, so name the dialog that has both ways out.
         state, key = f"was abandoned{position}, and etcd has quorum", WriteKey.ABANDON
         dialog = view.hints.format_write_key(key, view.read_only)

@@ -18,6 +18,7 @@ from etcdtui.model.cluster.operators.open_items import (
     find_restore_pods,
     format_redeployment_command,
     is_rollout_due,
+    list_hosts_without_pod,
 )
 from etcdtui.model.cluster.operators.operator_progress import find_last_member_start, list_condition_rows
 from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
@@ -25,7 +26,7 @@ from etcdtui.model.cluster.restore_pod import RestorePod
 from etcdtui.model.cluster.unread_sources import (
     may_procedure_be_running,
 )
-from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
+from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.findings.etcd_operator import ENDPOINTS_FINDING_KEY
@@ -126,7 +127,7 @@ def check_other_rollouts(view: ClusterView, health: ClusterHealth) -> Iterator[F
             and health.level is HealthLevel.HEALTHY
         ):
             # The installer waits for a pod whose manifest was moved away, until there is a newer revision.
-            is_missing = _is_healthy_and_idle(view, health) and _list_hosts_without_pod(view, operator.name)
+            is_missing = _is_healthy_and_idle(view, health) and list_hosts_without_pod(view, operator.name)
             state = f"The rollout of {operator.name} has not finished after {format_duration(seconds)}"
             status = explain_overdue_rollout(view, operator.name, state)
             conditions = list_condition_rows(view.platform.list_conditions(operator.name), operator.name)
@@ -154,7 +155,7 @@ def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Find
     if isinstance(facts.operators, Unknown) or not _is_healthy_and_idle(view, health):
         return
     for pod in (o.name for o in facts.operators if o.name in CONTROL_PLANE_OPERATORS and not o.progressing):
-        if names := _list_hosts_without_pod(view, pod):
+        if names := list_hosts_without_pod(view, pod):
             yield Finding(
                 FindingCode.POD_MISSING,
                 f"missing-{pod}",
@@ -163,17 +164,6 @@ def check_static_pods(view: ClusterView, health: ClusterHealth) -> Iterator[Find
                 make_rows("Observed", f"The kubelet has no {pod}-pod.yaml, and no rollout is running."),
                 _make_redeployment_step(pod),
             )
-
-
-def _list_hosts_without_pod(view: ClusterView, pod: str) -> list[str]:
-    return [
-        host.name
-        for host in view.hosts
-        if (facts := host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS))
-        and "etcd-pod.yaml" in facts.manifests
-        and f"{pod}-pod.yaml" not in facts.manifests
-        and not (facts.is_arbiter and view.platform.topology != "HighlyAvailable")
-    ]
 
 
 def _make_redeployment_step(pod: str) -> NextStep:

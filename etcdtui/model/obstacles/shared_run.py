@@ -15,11 +15,12 @@ from etcdtui.model.cluster.hostnames import is_same_host
 from etcdtui.model.cluster.identity_key import cache_per_view
 from etcdtui.model.cluster.lock import LONG_PAUSE_SECONDS, Lock, RunState
 from etcdtui.model.cluster.nodes import ClusterNode, join_nodes
-from etcdtui.model.cluster.operators.open_items import find_restore_pods
+from etcdtui.model.cluster.operators.open_items import find_restore_pods, list_hosts_without_pod
+from etcdtui.model.cluster.platform import CONTROL_PLANE_OPERATORS
 from etcdtui.model.cluster.unread_sources import list_known_locks
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, Trait, has_trait
-from etcdtui.model.sources.unknown import Unknown, get_seen
+from etcdtui.model.sources.unknown import Unknown, list_unknown
 from etcdtui.text import join_with_and
 
 
@@ -33,26 +34,24 @@ class SharedRun:
         return self.lock.progress.changed_nodes == ()
 
     @cached_property
-    def should_close(self) -> bool:
-        """Whether nobody attends it, and the cluster is complete without its remaining steps."""
-        lock, operator = self.lock, get_seen(self.view.platform.etcd_operator, None)
-        if not lock.is_unattended or not is_cluster_complete(self.view):
+    def can_close(self) -> bool:
+        """Whether nobody attends it, and everything that it has stopped or turned off is seen to be back."""
+        view, lock = self.view, self.lock
+        if not lock.is_unattended or not is_cluster_complete(view):
             return False
-        if operator is not None and operator.quorum_guard_off and not self.has_changed_nothing:
-            return False  # its remaining steps turn the guard on
-        are_nodes_unread = self.view.api_configured and isinstance(self.view.platform.nodes, Unknown)
-        if lock.is_replacement and are_nodes_unread and not self.has_changed_nothing:
-            return False  # the old Node and its Machine may still be there
-        if lock.idle_seconds + lock.progress.earlier_pause_seconds > LONG_PAUSE_SECONDS:
+        if self.has_changed_nothing:
             return True
-        return lock.progress.awaits_members and operator is not None
+        operator = view.platform.etcd_operator
+        if view.api_configured and list_unknown(operator, view.platform.nodes):
+            return False  # the guard may still be off, and the old Node and its Machine may still be there
+        if view.platform.seen_etcd_operator.quorum_guard_off:
+            return False
+        return lock.is_replacement or _has_all_static_pods(view)
 
     @property
     def holds_nothing(self) -> bool:
         """Whether no advice could undo its work. A replacement cannot go on without quorum."""
-        if self.should_close or (
-            self.has_changed_nothing and self.lock.is_unattended and not self._relies_on_off_hosts
-        ):
+        if self.has_changed_nothing and self.lock.is_unattended and not self._relies_on_off_hosts:
             return True
         return self.lock.is_replacement and assess_cluster_health(self.view).level is HealthLevel.NO_QUORUM
 
@@ -168,6 +167,13 @@ def is_cluster_complete(view: ClusterView) -> bool:
     if planned_sizes and len(nodes) not in planned_sizes:
         return False
     return all(node.row is not None and node.row.is_voting and not node.is_being_deleted for node in nodes)
+
+
+def _has_all_static_pods(view: ClusterView) -> bool:
+    hosts = (node.host for node in join_nodes(view))
+    if any(host is None or isinstance(view.observe_host_files(host), Unknown) for host in hosts):
+        return False
+    return not any(list_hosts_without_pod(view, pod) for pod in CONTROL_PLANE_OPERATORS)
 
 
 def _list_names(node: ClusterNode) -> tuple[str, ...]:

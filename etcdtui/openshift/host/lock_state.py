@@ -92,9 +92,10 @@ def format_progress(run: str, progress: RunProgress) -> bytes:
         "state": progress.state,
         "state_since": progress.state_since,
         "state_seconds": int(progress.state_seconds),
-        "earlier_pause": int(progress.earlier_pause_seconds),
         "changed": progress.changed_nodes,
-        "awaits_members": progress.awaits_members,
+        # 0.7.0 ignores the state without these two.
+        "earlier_pause": 0,
+        "awaits_members": False,
     }
     return f"{json.dumps(fields)}\n".encode()
 
@@ -117,18 +118,15 @@ def _parse_progress(run: str, text: str) -> RunProgress:
 def _add_state(progress: RunProgress, fields: dict[str, Any]) -> RunProgress:
     """0.6.0 writes no state, and a later version may write one that is unknown here."""
     try:
-        since, seconds, pause = (
-            min(max(0, int(fields[key])), _MAX_SECONDS)
-            for key in ("state_since", "state_seconds", "earlier_pause")
+        since, seconds = (
+            min(max(0, int(fields[key])), _MAX_SECONDS) for key in ("state_since", "state_seconds")
         )
         return replace(
             progress,
             state=RunState(fields["state"]),
             state_since=since,
             state_seconds=float(seconds),
-            earlier_pause_seconds=float(pause),
             changed_nodes=_parse_names(fields["changed"]),
-            awaits_members=fields["awaits_members"] is True,
         )
     except (ValueError, KeyError, TypeError, OverflowError):
         return progress

@@ -8,7 +8,7 @@ from dataclasses import replace
 from etcdtui.errors import EtcdTuiError
 from etcdtui.model.cluster.lock import Lock, RunProgress
 from etcdtui.procedures import registry
-from etcdtui.procedures.engine.cluster_changes import awaits_members, list_changed_hosts
+from etcdtui.procedures.engine.cluster_changes import list_changed_hosts
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.history import build_history
 from etcdtui.procedures.engine.locking.shared_record import unpack_record
@@ -49,4 +49,4 @@ def _derive_progress(progress: RunProgress, data: bytes) -> RunProgress:
         return progress
     hosts = list_changed_hosts(procedure, history, record.acting)
     nodes = tuple(sanitize(record.hosts.get(host, ("", ""))[0] or host) for host in hosts)
-    return replace(progress, changed_nodes=nodes, awaits_members=awaits_members(procedure, history))
+    return replace(progress, changed_nodes=nodes)

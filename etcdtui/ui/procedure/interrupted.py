@@ -119,8 +119,6 @@ class InterruptedRuns:
         offer = self._offers.pop(0)
         if offer.run.takeover_phrase:
             self._ask_to_take_over(offer.run)
-        elif offer.run.should_close and not self.app.cluster.read_only:
-            self._ask_to_close(offer)
         else:
             self._show_run(offer)
 
@@ -129,28 +127,6 @@ class InterruptedRuns:
             self._pages.show_plan(offer.plan)
         else:
             self._explain_refusal(offer)
-
-    def _ask_to_close(self, offer: _Offer) -> None:
-        from etcdtui.procedures.interruptions import CLOSE_REASON
-        from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen
-
-        def handle_choice(choice: str | None) -> None:
-            if choice == "close":
-                self._abandon(offer.run, CLOSE_REASON, "The run is closed.")
-            elif choice == "show":
-                self._show_run(offer)
-
-        options = (
-            AnswerOption("leave", "esc", "Decide later"),
-            AnswerOption("close", "c", "Close the run"),
-            AnswerOption("show", "s", "Show what remains"),
-        )
-        advice = (
-            "Every member is healthy, so it may have been finished by hand. "
-            "Closing it frees its lock, and leaves out its remaining steps."
-        )
-        question = QuestionScreen(offer.run.message, (advice,), options, title="Close this run?")
-        self.app.push_screen(question, handle_choice)
 
     def _explain_refusal(self, offer: _Offer) -> None:
         from etcdtui.ui.dialogs.question import AnswerOption, QuestionScreen

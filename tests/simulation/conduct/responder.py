@@ -108,13 +108,13 @@ class Responder:
         return None
 
     def resume(self):
-        """Type :resume, and accept what it offers."""
+        """Resume the run and accept what is offered, or close it after work by hand."""
         world = self._world
         try:
             interruption = self._get_run()
             if interruption is None:
                 world.log("there is no run to resume")
-            elif interruption.should_close:
+            elif interruption.should_close and world.is_finished_by_hand:
                 world.etcdtui.operations.abandon(interruption, "It is no longer needed.")
                 world.log("closed: the run is no longer needed")
                 world.cluster.advance(10)

@@ -566,7 +566,6 @@ class FakeInterruptedRun:
     can_undo: bool = False
     holds_lock: bool = False
     takeover_phrase: str = ""
-    should_close: bool = False
 
 
 @dataclass

@@ -72,6 +72,18 @@ def find_restore_pods(view: ClusterView) -> dict[str, RestorePod]:
     return {node: kind for node, kind in kinds.items() if kind is not None}
 
 
+def list_hosts_without_pod(view: ClusterView, pod: str) -> list[str]:
+    """Return the hosts that are seen to have etcd's manifest, but not that of this static pod."""
+    return [
+        host.name
+        for host in view.hosts
+        if (facts := host.facts.get_if_fresh(view.now, HOST_MAX_AGE_SECONDS))
+        and "etcd-pod.yaml" in facts.manifests
+        and f"{pod}-pod.yaml" not in facts.manifests
+        and not (facts.is_arbiter and view.platform.topology != "HighlyAvailable")
+    ]
+
+
 def describe_restore_pod(node: str, kind: RestorePod) -> OpenItem:
     name = sanitize(node, 100)
     return OpenItem(

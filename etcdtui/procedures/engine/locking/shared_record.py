@@ -6,7 +6,6 @@ import zlib
 from collections.abc import Callable, Collection, Iterator, Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
-from itertools import pairwise
 from typing import Any
 
 import msgspec
@@ -16,7 +15,7 @@ from etcdtui.advice_text import encode_as_text
 from etcdtui.model.cluster.lock import RunProgress, RunState
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.host.lock_state import MAX_RECORD_BYTES, format_progress
-from etcdtui.procedures.engine.cluster_changes import awaits_members, list_changed_hosts, list_nodes_kept_off
+from etcdtui.procedures.engine.cluster_changes import list_changed_hosts, list_nodes_kept_off
 from etcdtui.procedures.engine.history import RunHistory
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure, Step
 from etcdtui.procedures.journal.reader import SCHEMA_VERSION, JournalEntry
@@ -114,9 +113,7 @@ class RunPublisher:
             state=state,
             state_since=int(since),
             state_seconds=max(0.0, self._now() - since),
-            earlier_pause_seconds=_measure_earlier_pause(self._history.entries),
             changed_nodes=tuple(self._hosts.get(host, ("", ""))[0] or host for host in changed_hosts),
-            awaits_members=awaits_members(procedure, self._history),
         )
         return format_progress(procedure.id, progress) + record
 
@@ -167,16 +164,6 @@ class RunPublisher:
             return b""
         data = zlib.compress(text, 1)
         return data if len(data) <= MAX_RECORD_BYTES and len(text) <= MAX_UNPACKED_BYTES else b""
-
-
-def _measure_earlier_pause(entries: Sequence[JournalEntry]) -> float:
-    seconds = 0.0
-    for previous, entry in pairwise(entries):
-        if entry.kind in ("resumed", "takeover"):
-            seconds += max(0.0, entry.at - previous.at)
-        elif entry.kind in ("command", "accepted"):
-            seconds = 0.0
-    return seconds
 
 
 def _select_shared(entries: Sequence[JournalEntry]) -> Iterator[JournalEntry]:
