@@ -8,20 +8,11 @@ from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.advice_text import Advice
-from etcdtui.cli.cluster import load_cluster_config, print_probe_error, require_usable_kubeconfig
+from etcdtui.cli.cluster import load_cluster_config, require_usable_kubeconfig
 from etcdtui.cli.options import EXIT_UNKNOWN, Commands, SharedOptions
-from etcdtui.cli.session import (
-    EXIT_OK,
-    EXIT_PARTIAL,
-    LIST_LOCATIONS_TIMEOUT,
-    find_member,
-    open_cluster,
-)
+from etcdtui.cli.session import EXIT_OK, EXIT_PARTIAL, find_member, open_cluster
 from etcdtui.errors import NotAllowed
 from etcdtui.guidance.step_text import commands_to_json
-from etcdtui.model.sources.wait_limits import (
-    DIAGNOSIS_TIMEOUT,
-)
 from etcdtui.terminal_output import ColouredText, Tone, wrap_for_terminal
 from etcdtui.text import sanitize
 
@@ -58,14 +49,10 @@ def check_maintenance(config: ClusterConfig, *, node: str, as_json: bool) -> int
     """Print whether the node can be taken down now. Return 0 if it can, 1 if not, 3 without a member."""
     from etcdtui.cli.health.status_text import unread_to_json
     from etcdtui.model.advice.node_maintenance import MaintenanceVerdict, check_take_down
-    from etcdtui.monitoring.diagnoses import diagnose_members
+    from etcdtui.procedures.take_down import observe_for_take_down
 
     with open_cluster(config) as (cluster, _):
-        cluster.refresh_backup_listings(LIST_LOCATIONS_TIMEOUT)
-        # Only a probe shows a member that is between two crashes.
-        member_list = cluster.view().members.value
-        member_ids = [member.id for member in member_list.members] if member_list else []
-        view = diagnose_members(cluster, DIAGNOSIS_TIMEOUT, member_ids, on_error=print_probe_error)
+        view = observe_for_take_down(cluster)
         try:
             member = find_member(view, node)
         except NotAllowed as refusal:

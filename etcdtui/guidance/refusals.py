@@ -60,3 +60,5 @@ class Refusal(PublicCode):
     NAMESPACE_TERMINATING = "namespace-terminating", "the namespace is still being deleted"
     ALL_REFUSED = "all-refused", "the API refused every object of a recovery"
     SERVER_REQUIRED = "server-required", "a server must be chosen for the new bare-metal node"
+    MEMBER_MISSING = "member-missing", "the work can wait until a missing member is back"
+    LAST_API_SERVER = "last-api-server", "no other node has a working API server"

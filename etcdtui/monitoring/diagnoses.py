@@ -68,8 +68,7 @@ def diagnose_members(
     def run_probe(member_id: int) -> MemberProbeResult:
         return cluster.probe_member(member_id, partial(progress.__setitem__, member_id))
 
-    view = cluster.view()
-    member_ids = {*_find_unhealthy_members(view), *_find_suspect_members(view), *extra_ids}
+    member_ids = {*list_members_to_diagnose(cluster.view()), *extra_ids}
     probes: dict[int, MemberProbeResult] = {}
     for member_id, outcome in call_for_each(
         "probing a member", run_probe, member_ids, timeout, cluster.runtime
@@ -83,6 +82,10 @@ def diagnose_members(
 
             probes[member_id] = complete_probe(unfinished, timeout)
     return replace(cluster.view(), probes=probes)
+
+
+def list_members_to_diagnose(view: ClusterView) -> set[int]:
+    return {*_find_unhealthy_members(view), *_find_suspect_members(view)}
 
 
 def _find_suspect_members(view: ClusterView) -> set[int]:

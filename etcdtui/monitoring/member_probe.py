@@ -41,13 +41,13 @@ from etcdtui.model.diagnosis.check_names import (
 )
 from etcdtui.model.membership.members import Member
 from etcdtui.model.sources.problems import Fault, Problem
+from etcdtui.monitoring.api_server_inspection import inspect_api_server
 from etcdtui.monitoring.hosts.probe_queue import ProbeKind, ProbeQueue
 from etcdtui.monitoring.hosts.query_host import QueryHost
 from etcdtui.monitoring.problems import make_problem
 from etcdtui.openshift import pod_containers
 from etcdtui.openshift.api_objects import PODS_PATH
 from etcdtui.openshift.etcd_pod import format_pod_name, has_exec_prefix
-from etcdtui.openshift.host.api_pod import build_api_pod_script, parse_api_pod
 from etcdtui.openshift.host.failure_output import parse_host_evidence
 from etcdtui.openshift.host.host_clock import RequestTimes
 from etcdtui.openshift.host.host_output import make_script_error
@@ -71,7 +71,6 @@ PROBE_TIMEOUT = 25.0
 PORT_TIMEOUT, CONNECTED_PORT_TIMEOUT = 3, 15
 HOST_COMMAND_TIMEOUT = 10  # seconds for each command on the member's own host
 EVIDENCE_QUERY_TIMEOUT = 5  # seconds for each query for general evidence, and four times that for all
-API_SERVER_QUERY_TIMEOUT = 4  # the same for the API server, which must fit into the time that status waits
 
 MACHINES_API_PATH = "/apis/machine.openshift.io/v1beta1/namespaces/openshift-machine-api/machines"
 
@@ -408,9 +407,8 @@ class _ProbeRun:
 
     def _inspect_api_server(self, host: HostView) -> MemberProbeResult:
         layout = self._cluster.get_read_layout(host.name)
-        argv = build_api_pod_script(layout, API_SERVER_QUERY_TIMEOUT, host.node)
-        completed = self._cluster.runner(host.name).run(argv, timeout=PROBE_TIMEOUT)
-        return MemberProbeResult(api_server=parse_api_pod(completed.stdout, host.name))
+        server = inspect_api_server(self._cluster.runner(host.name), layout, host.name, host.node)
+        return MemberProbeResult(api_server=server)
 
     def _collect_profile(self) -> MemberProbeResult:
         self._prober.collect_profile()

@@ -45,6 +45,7 @@ class Trait(StrEnum):
     BACKUP_ON_EACH_HOST = "backup-on-each-host"
     BAD_LAST_BACKUP = "bad-last-backup"  # every copy of the newest one is truncated
     RESTARTING_MEMBER = "restarting-member"  # a member votes, but keeps being restarted
+    REBOOTS = "reboots"  # a node, as soon as a backup says that it can go down
     RESTORED_BEFORE = "restored-before"
     SCRIPT_LEFTOVERS = "script-leftovers"  # each host has unique data where the restore script keeps old data
     RESTORED_BY_HAND = "restored-by-hand"  # just before, on a host whose disk has failed since

@@ -131,6 +131,13 @@ def find_unaccepted_cost(run, change, facts):
     return ""
 
 
+def find_last_api_server(run, change, facts):
+    """A host that SSH does not reach cannot be asked about its API server."""
+    is_last = change.effect is Effect.ASK_TO_TAKE_DOWN and facts.api_servers == {change.host}
+    is_routine = run.procedure.kind in ("backup", "maintenance")
+    return "that had the last API server" if is_last and is_routine and not facts.unreachable else ""
+
+
 def find_unsafe_rollout(run, change, facts):
     """Each member is restarted in turn. The user has accepted only that the run's own member is down."""
     has_spare_vote = not any(map(facts.needs_vote_of, facts.serving))
@@ -201,6 +208,7 @@ RULES = {
     find_lost_lock: Property.LOCK,
     find_other_host: Property.OTHER_HOSTS,
     find_unaccepted_cost: Property.ACCEPTED_COST,
+    find_last_api_server: Property.ACCEPTED_COST,
     find_unsafe_rollout: Property.ACCEPTED_COST,
     find_ignored_update: Property.ACCEPTED_COST,
     find_old_member: Property.ONE_ORIGIN,

@@ -30,6 +30,7 @@ class Facts:
     with_old_member: frozenset[str]  # the hosts on which a listed member runs, or would start
     failed: frozenset[str]  # the voters that are down for another reason than a rollout
     restarting: frozenset[str]  # the hosts whose etcd is stopped again soon after each start
+    api_servers: frozenset[str]  # the hosts on which one is serving
     alarms: frozenset[str]
     updating: frozenset[str]  # the nodes that are about to be drained and rebooted
     machine_count: int | None
@@ -48,6 +49,7 @@ def read_facts(cluster):
     voters = {member.hex_id: member.name for member in state.voters} if state else {}
     member_ids = {member.id for member in cluster.last_agreed_state.members}
     nodes = cluster.store.get_all(NODES) if state else {}
+    api_pods = cluster.api.list_pods()
     return Facts(
         cluster.scheduler.elapsed,
         serving,
@@ -60,6 +62,7 @@ def read_facts(cluster):
             name for name in voters.values() if name not in serving and not is_restarting(cluster, name)
         ),
         frozenset(host.name for host in hosts if host.restart_exit_code is not None),
+        frozenset(host.name for host in hosts if host.pods.get("kube-apiserver") in api_pods),
         frozenset(kind for _, kind in state.alarms) if state else frozenset(),
         frozenset(name for name, node in nodes.items() if _is_updating(node)),
         len(cluster.live_machines) if has_objects else None,

@@ -8,7 +8,7 @@ from tests.support.ui.driver import drive_app
 from tests.support.ui.fakes import FakeProcedures
 
 
-async def test_answer_follows_the_cluster_and_the_copy_can_be_skipped():
+async def test_answer_is_withdrawn_if_the_view_refuses_and_the_copy_can_be_skipped():
     async with drive_app(procedures=FakeProcedures(plan_backup_request(BackupRequest()))) as driver:
         await driver.open_plan()
         driver.time[0] += 2

@@ -1,4 +1,7 @@
-"""Words the table's answer to whether a member can be taken down now. Pure."""
+"""Words the table's answer to whether a member can be taken down now. Pure.
+
+A yes needs the view of ``procedures.take_down.observe_for_take_down``. Any other view can only withdraw one.
+"""
 
 from __future__ import annotations
 
@@ -16,6 +19,7 @@ from etcdtui.model.cluster.nodes import find_member_node
 from etcdtui.model.cluster.operators.open_items import is_rollout_due
 from etcdtui.model.cluster.quorum import Quorum
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.api_server_rules import is_api_server_ready
 from etcdtui.model.obstacles.backup_rules import describe_newest_backup
 from etcdtui.model.obstacles.obstacle import (
     Action,
@@ -40,6 +44,7 @@ class MaintenanceVerdict:
     headline: str = ""  # the message without its reasons, if it can do without them
     passed_checks: tuple[str, ...] = ()
     remaining_quorum: Quorum | None = None  # while the member is down
+    label: str = ""  # of the member, if the question was about one
     member_verdicts: tuple[MaintenanceVerdict, ...] = ()  # if the question was about any member
 
     @property
@@ -79,7 +84,7 @@ def check_take_down(
     # Each of these two makes all other reasons beside the point.
     if outage := next((o for o in obstacles if o.is_blocking and member_id in o.member_ids), None):
         message = f"{outage.sentence} Take no other node down until it is healthy."
-        return MaintenanceVerdict(False, message, (outage,))
+        return MaintenanceVerdict(False, message, (outage,), label=name)
     if external := [obstacle for obstacle in obstacles if obstacle.code is Refusal.MANAGED_ELSEWHERE]:
         return _make_verdict(name, external)
     remaining = compute_dependable_quorum(view, without=member_id)
@@ -88,7 +93,7 @@ def check_take_down(
 
 
 def _make_verdict(name: str, obstacles: Sequence[Obstacle]) -> MaintenanceVerdict:
-    verdict = MaintenanceVerdict(False, "", tuple(obstacles))
+    verdict = MaintenanceVerdict(False, "", tuple(obstacles), label=name)
     if verdict.blockers:
         headline = f"Do not take {name} down:"
         return replace(verdict, headline=headline, message=Advice(headline, _summarize(verdict.blockers)))
@@ -113,7 +118,6 @@ def check_take_down_any(view: ClusterView, *, done: Collection[int] = ()) -> Mai
     verdicts = tuple(check_take_down(view, row.member.id) for row in rows)
     assessed = list(zip(rows, verdicts, strict=True))
     allowed = [(row, verdict) for row, verdict in assessed if verdict.allowed]
-    blocked = [(row, verdict) for row, verdict in assessed if not verdict.allowed]
     if not allowed:
         blockers = _find_common([verdict.blockers for verdict in verdicts])
         blockers = blockers or tuple(verdict.blockers[0] for verdict in verdicts)
@@ -122,8 +126,14 @@ def check_take_down_any(view: ClusterView, *, done: Collection[int] = ()) -> Mai
     sentences = [f"One member can go down now: {_format_candidates([row for row, _ in allowed])}."]
     if warnings := _find_common([verdict.warnings for _, verdict in allowed]):
         sentences.append(Advice("Note:", _summarize(warnings)))
-    sentences += _describe_blocked_members(blocked)
+    sentences += _describe_blocked_members(verdicts)
     return MaintenanceVerdict(True, Advice(*sentences), warnings, member_verdicts=verdicts)
+
+
+def describe_refused_members(view: ClusterView) -> str:
+    """Return why some or all members must stay up, or "". This needs no probes, and never says yes."""
+    verdict = check_take_down_any(view)
+    return Advice(*_describe_blocked_members(verdict.member_verdicts)) if verdict.allowed else verdict.message
 
 
 def format_reboot_answer(view: ClusterView) -> str:
@@ -142,17 +152,16 @@ def _format_candidates(rows: Sequence[MemberHealth]) -> str:
     return "; ".join(part for part in (followers, leader) if part)
 
 
-def _describe_blocked_members(blocked: Sequence[tuple[MemberHealth, MaintenanceVerdict]]) -> Iterator[str]:
-    """Yield why these members must stay up. Members with the same reasons share one message."""
-    by_reasons: dict[tuple[str, ...], list[tuple[MemberHealth, MaintenanceVerdict]]] = {}
-    for row, verdict in blocked:
-        reasons = tuple(blocker.reason for blocker in verdict.blockers)
-        by_reasons.setdefault(reasons, []).append((row, verdict))
+def _describe_blocked_members(verdicts: Sequence[MaintenanceVerdict]) -> Iterator[str]:
+    """Yield why members must stay up. Members with the same reasons share one message."""
+    by_reasons: dict[tuple[str, ...], list[MaintenanceVerdict]] = {}
+    for verdict in verdicts:
+        if not verdict.allowed:
+            by_reasons.setdefault(tuple(blocker.reason for blocker in verdict.blockers), []).append(verdict)
     for first, *others in by_reasons.values():
-        _, first_verdict = first
-        yield first_verdict.message
+        yield first.message
         if others:
-            yield f"The same applies to {join_with_and([row.member.label for row, _ in others])}."
+            yield f"The same applies to {join_with_and([verdict.label for verdict in others])}."
 
 
 def _find_common(groups: Sequence[Sequence[Obstacle]]) -> tuple[Obstacle, ...]:
@@ -198,6 +207,9 @@ def _describe_members(
     )
     if names := [row.member.label for row in healthy if row.lag is not None and row.lag <= MAX_LAG_ENTRIES]:
         yield f"{join_with_and(names)} {'is' if len(names) == 1 else 'are'} healthy and up to date."
+    others = (row for row in health.members if row.member.id != target.member.id)
+    if names := [row.member.label for row in others if is_api_server_ready(view, row)]:
+        yield f"The API server is ready on {join_with_and(names)}."
     if health.leader and all(o.code not in (Refusal.NO_LEADER, Refusal.MEMBER_LEADS) for o in obstacles):
         if health.leader.member.id != target.member.id:
             yield f"{health.leader.member.label} is the leader, not {name}."

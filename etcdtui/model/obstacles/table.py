@@ -12,6 +12,7 @@ from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RepairKind
 from etcdtui.model.obstacles.activity_rules import require_no_running_job, require_no_running_procedure
+from etcdtui.model.obstacles.api_server_rules import require_other_api_server
 from etcdtui.model.obstacles.backup_rules import require_recent_backup
 from etcdtui.model.obstacles.consensus_rules import require_agreed_leader, require_invariants
 from etcdtui.model.obstacles.member_rules import (
@@ -61,6 +62,11 @@ from etcdtui.model.obstacles.platform_rules import (
     require_ready_nodes_and_pods,
     warn_of_later_updates,
     warn_of_silent_operator,
+)
+from etcdtui.model.obstacles.postponement_rules import (
+    postpone_defragmentation,
+    postpone_renewal,
+    require_no_missing_member,
 )
 from etcdtui.model.obstacles.quorum_rules import (
     require_dependable_quorum_without_target,
@@ -172,6 +178,8 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_peers_caught_up,
         require_started_learners,
         require_running_target,
+        require_no_missing_member,
+        require_other_api_server,
         warn_of_learners,
         warn_of_slow_peers,
         require_agreed_leader,
@@ -188,7 +196,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_recent_backup,
         require_no_running_job,
     ),
-    # A pause is short, so with fewer than three voters the plan announces an outage instead of refusing.
+    # If it cannot wait, or the cluster is meant to be small, the plan announces the outage of each pause.
     Action.DEFRAGMENT: (
         require_current_member_list,
         require_healthy_peers,
@@ -198,6 +206,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         require_target_caught_up,
         require_room_for_copy,
         require_dependable_peers,
+        postpone_defragmentation,
         accept_restarts(_ANY_RESTART),
     ),
     Action.LEAD: (
@@ -227,7 +236,7 @@ RULES_BY_ACTION: Mapping[Action, tuple[Rule, ...]] = {
         accept_restarts(_UPDATE_OR_DELETION, is_target),
     ),
     Action.RENEW_INVALID_CERTIFICATE: (*_RENEWAL, accept_failing_peers),
-    Action.RENEW_EXPIRING_CERTIFICATE: (*_RENEWAL, require_dependable_peers),
+    Action.RENEW_EXPIRING_CERTIFICATE: (*_RENEWAL, require_dependable_peers, postpone_renewal),
     Action.STOP_MEMBER: (require_spare_vote,),
     Action.RESTART_RESTORED: (require_no_other_restart,),
     Action.REMOVE_FROM_LIST: _REMOVAL_FROM_LIST,

@@ -28,6 +28,7 @@ from etcdtui.model.diagnosis.missing_member_rules import diagnose_membership
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.diagnosis.reversible_causes import IRREVERSIBLE_ACTIONS
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
+from etcdtui.model.obstacles.postponement_rules import POSTPONEMENT_CODES
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.model.obstacles.table import WHOLE_CLUSTER, get_repair_action, list_obstacles
 from etcdtui.model.obstacles.votes import is_reported_corrupt
@@ -208,10 +209,11 @@ def _has_own_step(problem: NodeProblem, outlook: QuorumOutlook | None) -> bool:
     return not can_wait and diagnosis.advice not in IRREVERSIBLE_ACTIONS
 
 
-def _find_awaited_members(view: ClusterView, health: ClusterHealth, problem: NodeProblem) -> set[int]:
+def _find_awaited_members(view: ClusterView, health: ClusterHealth, problem: NodeProblem) -> set[int | None]:
     """Return the members whose problems must be solved before this step can be taken.
 
-    A risk holds nothing up: the member that is about to fail comes first anyway.
+    None stands for a member that is missing, or for an open run. A risk holds nothing up: the member that
+    is about to fail comes first anyway.
     """
     action, node, diagnosis = _choose_action(health, problem), problem.node, problem.diagnosis
     if action is None:
@@ -221,7 +223,8 @@ def _find_awaited_members(view: ClusterView, health: ClusterHealth, problem: Nod
     if next_leader_id is not None and (next_leader := find_member_node(view, next_leader_id)):
         obstacles += list_obstacles(view, Action.LEAD, next_leader)
     lasting = (obstacle for obstacle in obstacles if obstacle.kind is not ObstacleKind.RISK)
-    return {member_id for obstacle in lasting for member_id in obstacle.member_ids}
+    awaited: set[int | None] = {member_id for obstacle in lasting for member_id in obstacle.member_ids}
+    return awaited | {None for obstacle in obstacles if obstacle.code in POSTPONEMENT_CODES}
 
 
 def _choose_action(health: ClusterHealth, problem: NodeProblem) -> Action | None:
@@ -320,6 +323,8 @@ def _defer_problem(
     first = first or next(iter(ready), None)
     if first is None:
         message = "Wait a minute for the state of the other members to be known."
+        if run := find_shared_run(view):
+            message = f"Leave this until the {run.lock.noun} has finished."
         return replace(problem, step=NextStep(NextStepKind.WAIT, message, wait_seconds=60.0), must_wait=True)
     subject = first.node.name or "the missing node"
     if first.node is problem.node:

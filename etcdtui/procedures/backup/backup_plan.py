@@ -30,7 +30,7 @@ from etcdtui.procedures.backup.downloads import download
 from etcdtui.procedures.backup.downloads.local_copy import make_local_copy_condition
 from etcdtui.procedures.backup.forced_backup import FORCED_BACKUP_NOTE, build_forced_backup_script
 from etcdtui.procedures.backup.prune_steps import BACKUPS_REMOVED, LISTING_TIMEOUT, Pruner
-from etcdtui.procedures.backup.reboot_answer import REBOOT_STEP_TITLE, make_answer_steps
+from etcdtui.procedures.backup.reboot_answer import REBOOT_STEP_TITLE, make_answer_step, probe_during
 from etcdtui.procedures.backup.script_errors import ETCDCTL_BUSY_ERROR, make_error_explainer
 from etcdtui.procedures.backup.second_node import (
     choose_second_node,
@@ -60,13 +60,13 @@ from etcdtui.procedures.engine.remaining_tasks import RemainingTask, build_task_
 from etcdtui.procedures.journal.writer import require_no_other_run
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.take_down import EarlyProbes, observe_for_take_down
 from etcdtui.stores.backup_locations import BackupLocations
 from etcdtui.text import format_size, join_with_and, sanitize
 
 KIND = "backup"
 SILENCE_TIMEOUT = 5.0  # seconds for a member that has missed a poll to answer again
 TAKE_PHASE = "Take the backup"
-REFRESH_TIMEOUT = 10.0  # seconds to wait for all sources to be polled again
 SNAPSHOT_DIGEST_BYTES = 32  # the SHA-256 that is appended to the database in a snapshot
 
 LayoutResolver = Callable[[str], Layout]
@@ -314,8 +314,10 @@ def _suggest_remedy(obstacle: host_selection.HostObstacle, layout: Layout) -> st
 def build(
     procedure_id: str, cluster: str, decision: BackupDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    copy_steps, pruner = make_copy_steps(decision), Pruner(decision.rules)
-    steps = (*_make_host_steps(cluster, decision), *copy_steps, *_make_final_steps(cluster, decision, pruner))
+    probes, pruner = EarlyProbes(), Pruner(decision.rules)
+    copy_steps = make_copy_steps(decision, probes)
+    final_steps = _make_final_steps(cluster, decision, pruner, probes)
+    steps = (*_make_host_steps(cluster, decision), *copy_steps, *final_steps)
     conditions = [
         Condition("host is suitable", checks.check_host_still_suitable(decision), frozenset({"take"})),
         make_local_copy_condition(download.resolve_backup_paths(decision), copy_steps),
@@ -390,13 +392,17 @@ def make_check_files_step(decision: BackupDecision) -> Step:
     )
 
 
-def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
+def make_copy_steps(decision: BackupDecision, probes: EarlyProbes | None = None) -> tuple[Step, ...]:
     """Make the steps that turn a backup on a host into verified copies.
 
-    They copy it to this machine, verify it, upload it, and write the manifests.
+    They copy it to this machine, verify it, upload it, and write the manifests. With ``probes``, they also
+    prepare the answer to whether a node can reboot.
     """
     host = decision.host
     resolve_paths = download.resolve_backup_paths(decision)
+    copy, verify = download.download_backup_files(decision), download.verify_local_backup(resolve_paths)
+    if probes:
+        copy, verify = probe_during(copy, probes), probe_during(verify, probes)
     cancel_note = Advice(
         "Copied data is kept.", explain_hint(format_key(WriteKey.RESUME), "continues from there")
     )
@@ -420,7 +426,7 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
             title="Copy to this machine",
             explanation=f"A backup kept only on {host} is lost if that host is. "
             "SHA-256 is compared on both sides.",
-            action=LocalWork(download.download_backup_files(decision)),
+            action=LocalWork(copy),
             estimate=decision.download_seconds,
             cancel_note=cancel_note,
             skippable=False,
@@ -432,12 +438,12 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
             title="Verify the backup",
             explanation="Every page of the database is read: checksum, structure, revision, members, "
             "cluster.",
-            action=LocalWork(download.verify_local_backup(resolve_paths)),
+            action=LocalWork(verify),
             cancel_note=cancel_note,
             skippable=False,
             changes=(),
         ),
-        *make_answer_steps(decision),
+        *([make_answer_step(probes)] if probes and decision.answers_early else []),
         *make_second_node_steps(decision, resolve_paths),
         *upload_steps,
         Step(
@@ -451,7 +457,9 @@ def make_copy_steps(decision: BackupDecision) -> tuple[Step, ...]:
     )
 
 
-def _make_final_steps(cluster: str, decision: BackupDecision, pruner: Pruner) -> tuple[Step, ...]:
+def _make_final_steps(
+    cluster: str, decision: BackupDecision, pruner: Pruner, probes: EarlyProbes
+) -> tuple[Step, ...]:
     """Make the steps that prune old backups, if there are retention rules, and report the result."""
     prune_step = Step(
         key="thin",
@@ -467,7 +475,7 @@ def _make_final_steps(cluster: str, decision: BackupDecision, pruner: Pruner) ->
         key="verdict",
         title="Check copies and cluster again" if decision.answers_early else REBOOT_STEP_TITLE,
         explanation=f"Having a backup does not mean that {cluster} can tolerate a failure.",
-        action=LocalWork(_report_verdict(decision)),
+        action=LocalWork(_report_verdict(decision, probes)),
         skippable=False,
         changes=(),
     )
@@ -475,13 +483,15 @@ def _make_final_steps(cluster: str, decision: BackupDecision, pruner: Pruner) ->
 
 
 @deferred_work
-def _report_verdict(context: StepContext, report: Reporter, decision: BackupDecision) -> CheckResult:
+def _report_verdict(
+    context: StepContext, report: Reporter, decision: BackupDecision, probes: EarlyProbes
+) -> CheckResult:
     """Report where the copies of the backup are, and whether a node can safely be taken down now.
 
     If the doctor would ask for a rehearsal, that is the next step.
     """
     context.refresh_backup_listings(LISTING_TIMEOUT)
-    view = context.refresh_view(REFRESH_TIMEOUT)
+    view = observe_for_take_down(context, probes)
     safety = check_take_down_any(view)
     for verdict in safety.member_verdicts:
         report.log(verdict.message)

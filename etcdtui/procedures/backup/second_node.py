@@ -13,14 +13,17 @@ from dataclasses import replace
 from typing import Final
 
 from etcdtui.advice_text import Advice
-from etcdtui.errors import EtcdTuiError
+from etcdtui.errors import Cancelled, EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.current_hints import format_key
 from etcdtui.guidance.hints import explain_hint
 from etcdtui.guidance.write_keys import WriteKey
 from etcdtui.local_files import lock_directory
+from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.manifest import RecordedCopy
+from etcdtui.model.cluster.departures import find_departures
 from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.sources.unknown import get_seen
 from etcdtui.openshift.paths import Layout
 from etcdtui.procedures.backup import host_selection, manifests
 from etcdtui.procedures.backup.copy_to_host import copy_to_host
@@ -30,6 +33,7 @@ from etcdtui.procedures.engine import debug_pods
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
 from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.step_outcome import NotNeeded
 from etcdtui.text import format_size
 
 SECOND_NODE_STEP_KEY: Final = "second node"
@@ -66,13 +70,13 @@ def make_second_node_steps(decision: BackupDecision, resolve_paths: BackupPathsR
     if not host:
         return ()
     phase = f"Copy to {host}"
-    pod_step = debug_pods.make_debug_pod_step(host, decision.second_pod)
+    pod_step = debug_pods.make_debug_pod_step(host, decision.second_pod, needed_by=())
     copy_step = Step(
         key=SECOND_NODE_STEP_KEY,
         title=phase,
         explanation=f"{decision.host} and this machine could both be lost. "
         "SHA-256 is compared on both sides.",
-        action=LocalWork(_copy_to_second_node(decision, resolve_paths)),
+        action=LocalWork(_copy_unless_going_down(decision, resolve_paths)),
         host=host,
         skip_if=_check_no_debug_pod(host) if decision.second_pod else None,
         cancel_note=Advice(
@@ -85,7 +89,7 @@ def make_second_node_steps(decision: BackupDecision, resolve_paths: BackupPathsR
         changes=(StepChange("a copy of the backup is in its backup directory", host=host),),
     )
     if decision.second_pod:
-        return (replace(pod_step, phase=phase, skippable=True), copy_step)
+        return (replace(pod_step, phase=phase, skippable=True, skip_if=_check_going_down(host)), copy_step)
     return (copy_step,)
 
 
@@ -123,7 +127,37 @@ def _check_no_debug_pod(context: StepContext, host: str) -> CheckResult:
     return CheckResult(True, f"there is no debug pod on {host}.")
 
 
+@deferred
+def _check_going_down(context: StepContext, name: str) -> CheckResult:
+    """Pass if the node is being drained or rebooted. If no member responds, our own link may be at fault."""
+    view = context.refresh_view(REFRESH_TIMEOUT)
+    rows = assess_cluster(view).health.members
+    row = next((row for row in rows if row.host and row.host.name == name), None)
+    if row is not None and row.host is not None and any(other.is_voting for other in rows):
+        if row.host.link.problem or not row.is_voting:
+            return CheckResult(True, f"{name} has gone down.")
+        departures = find_departures(get_seen(view.platform.nodes, ()))
+        if any(departure.node == row.member.name for departure in departures):
+            return CheckResult(True, f"{name} is about to go down.")
+    return CheckResult(False, f"{name} is not going down.")
+
+
 @deferred_work
+def _copy_unless_going_down(
+    context: StepContext, report: Reporter, decision: BackupDecision, resolve_paths: BackupPathsResolver
+) -> CheckResult:
+    """The user was told that this node can reboot, so that must not fail the backup."""
+    try:
+        result = _copy_to_second_node(context, report, decision, resolve_paths)
+    except Cancelled:
+        raise
+    except EtcdTuiError as error:
+        result = CheckResult(False, str(error))
+    if not result.allowed and (going_down := _check_going_down(decision.second)(context)).allowed:
+        raise NotNeeded(going_down.reason)
+    return result
+
+
 def _copy_to_second_node(
     context: StepContext, report: Reporter, decision: BackupDecision, resolve_paths: BackupPathsResolver
 ) -> CheckResult:

@@ -42,17 +42,13 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.member import leadership
 from etcdtui.procedures.member.leadership import EtcdctlProvider, LeadershipTransfer
-from etcdtui.procedures.obstacle_checks import (
-    add_probes,
-    probe_voters,
-)
 from etcdtui.procedures.planning import PlanContext
 from etcdtui.procedures.states import GateKind
+from etcdtui.procedures.take_down import observe_for_take_down
 from etcdtui.text import format_duration
 
 KIND = "maintenance"
 STAY_HEALTHY_SECONDS = 5.0  # seconds for which a returned member must stay healthy
-BACKUP_LISTING_TIMEOUT = 15.0  # seconds to wait for fresh listings of all backup locations
 REMINDER_INTERVAL = 600.0  # seconds between reminders while a step waits
 MAX_SUMMARY_OBJECTIONS = 3
 MAX_SUMMARY_WARNINGS = 2
@@ -80,7 +76,7 @@ class MaintenanceRequest:
 
     def plan(self, context: PlanContext) -> Procedure:
         return plan_maintenance(
-            add_probes(context).view,
+            observe_for_take_down(context.cluster),
             self.member_id,
             context.cluster.find_etcdctl,
             procedure_id=context.make_run_id(KIND),
@@ -288,16 +284,11 @@ def _make_leadership_step(decision: MaintenanceDecision, move: LeadershipTransfe
 # -- checks
 
 
-def _observe_for_take_down(context: StepContext) -> ClusterView:
-    probes = probe_voters(context).probes
-    return replace(context.refresh_backup_listings(BACKUP_LISTING_TIMEOUT), probes=probes)
-
-
 @precheck(Refusal.QUORUM_AT_RISK)
 def _check_can_take_down(context: StepContext, decision: MaintenanceDecision) -> CheckResult:
     leadership_moves = decision.move is not None
     verdict = check_take_down(
-        _observe_for_take_down(context), decision.member, leadership_moves=leadership_moves
+        observe_for_take_down(context), decision.member, leadership_moves=leadership_moves
     )
     # The plan has a row for each check, so this names only what speaks against it.
     further = (verdict.blockers or verdict.warnings)[1:]
@@ -343,7 +334,7 @@ class _OutageTracker:
         if self.down_since is not None:
             return CheckResult(True, self._describe_outage())
         verdict = check_take_down(context.view(), self.decision.member)
-        return CheckResult(False, verdict.message)
+        return CheckResult(False, down_check.reason if verdict.allowed else verdict.message)
 
     def check_is_back(self, context: StepContext) -> CheckResult:
         """Check that the member has recovered and has stayed healthy for STAY_HEALTHY_SECONDS."""
@@ -381,7 +372,7 @@ class _OutageTracker:
         duration_text = (
             f" after {format_duration(self.outage_seconds)}" if self.outage_seconds is not None else ""
         )
-        next_verdict = check_take_down_any(_observe_for_take_down(context), done=(decision.member,))
+        next_verdict = check_take_down_any(observe_for_take_down(context), done=(decision.member,))
         back_check = check_member_recovered(context.view(), decision.member)
         status_text = f"{decision.name} is back{duration_text}." if back_check.allowed else back_check.reason
         return CheckResult(True, Advice(status_text, next_verdict.message))

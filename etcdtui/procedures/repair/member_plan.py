@@ -18,6 +18,7 @@ from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.diagnosis.causes import Cause, RecommendedAction, RepairKind, Trait, has_trait
 from etcdtui.model.diagnosis.report import DiagnosisReport
 from etcdtui.model.obstacles.obstacle import Action, ObstacleKind
+from etcdtui.model.obstacles.postponement_rules import POSTPONEMENT_CODES
 from etcdtui.model.obstacles.table import get_repair_action, needs_probes
 from etcdtui.model.problems.problem import NodeProblem
 from etcdtui.model.sources.evidence_rows import format_evidence_inline
@@ -138,11 +139,14 @@ class RepairRequest:
 
 
 def _announce_restart(view: ClusterView, procedure: Procedure, decision: RepairDecision) -> Procedure:
-    """Say what stopping etcd's container costs if it is the only member, or runs in a restore pod."""
-    repair = decision.cause.info.repair
+    """Say what restarting etcd costs if quorum needs every member, or if it runs in a restore pod."""
+    repair, quorum = decision.cause.info.repair, assess_cluster(view).health.quorum
+    if has_trait(decision.cause, Trait.CERTIFICATE) and quorum.voters == quorum.needed:
+        outage = ("Down", "etcd and the API while a member restarts, because quorum needs every member")
+        return replace(procedure, summary=(*procedure.summary, outage))
     if repair is None or repair.kind not in (RepairKind.RESTART_HUNG, RepairKind.RESTART_FROZEN):
         return procedure
-    if assess_cluster(view).health.quorum.voters == 1:
+    if quorum.voters == 1:
         outage = ("Down", "etcd and the API, until their only member has started again")
         procedure = replace(procedure, summary=(*procedure.summary, outage))
     if pod := find_restore_pods(view).get(decision.name):
@@ -228,7 +232,8 @@ def _describe_awaited_members(view: ClusterView, member_id: int, diagnosis: Diag
         [
             "an alarm is raised" if obstacle.code is Refusal.ALARM else obstacle.reason
             for obstacle in obstacles
-            if obstacle.member_ids and obstacle.kind is not ObstacleKind.RISK
+            if (obstacle.member_ids and obstacle.kind is not ObstacleKind.RISK)
+            or obstacle.code in POSTPONEMENT_CODES
         ]
     )
 

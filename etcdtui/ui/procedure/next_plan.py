@@ -6,7 +6,7 @@ from dataclasses import dataclass
 
 from etcdtui.advice_text import Advice, list_commands
 from etcdtui.guidance.next_step import NextStep, NextStepKind
-from etcdtui.model.advice.node_maintenance import format_reboot_answer
+from etcdtui.model.advice.node_maintenance import describe_refused_members
 from etcdtui.model.findings.codes import FindingCode
 from etcdtui.procedures.states import Ending
 from etcdtui.text import sanitize
@@ -87,10 +87,10 @@ def render_next_step(run: DisplayedRun, state: ScreenState | None, width: int) -
 def _render_reboot_answer(
     run: DisplayedRun, answer: DisplayedStep, state: ScreenState | None, width: int
 ) -> list[Line]:
-    """The answer follows the cluster, or it would still say yes while the first node is rebooting."""
+    """A refusal replaces the answer, or that would still say yes while the first node is rebooting."""
     message = answer.message
     if state is not None and run.clock() - answer.prompted_at >= STATE_LAG_SECONDS:
-        message = format_reboot_answer(state.view)
+        message = describe_refused_members(state.view) or message
     lines = wrap_line((("→ ", Role.KEY), (run.format_prose(message), Role.STRONG)), width, 2)
     lines = truncate_lines(lines, MAX_STEP_LINES + 1, width)
     if run.optional_step:

@@ -1,17 +1,15 @@
 """Decides when a repair may borrow the lock of a waiting restore or replacement, and when it loses it.
 
 The repair replaces the lock, and puts it back at its end. So does whoever meets a borrowed lock that has been
-silent or unanswered for five minutes.
+silent or unanswered for five minutes. Work that can wait does not get this far: its obstacles refuse it.
 """
 
 from __future__ import annotations
 
-from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.cluster.lock import Lock, RunProgress, RunState
 from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
 from etcdtui.model.diagnosis.causes import Trait, has_trait
-from etcdtui.model.findings.codes import FindingCode
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.procedures.engine.jobs.job_follower import is_job_of_run
 from etcdtui.procedures.engine.procedure import Procedure
@@ -23,8 +21,6 @@ def is_compatible(procedure: Procedure, view: ClusterView, other: Lock) -> bool:
     run = find_shared_run(view)
     if not get_kind(procedure.kind).borrows_lock or run is None or run.lock.run != other.run:
         return False
-    if procedure.kind == "defragment" and not _is_near_quota(view):
-        return False  # routine work can wait
     hosts = {step.host for step in procedure.steps if step.host} if procedure.cured_cause else ()
     # The user of a replacement may be switching its node off just now, so no other vote may be interrupted.
     voters = [node for node in join_nodes(view) if node.row and node.row.is_voting]
@@ -35,11 +31,6 @@ def is_compatible(procedure: Procedure, view: ClusterView, other: Lock) -> bool:
         if is_leaving and touches_voter and not has_trait(procedure.cured_cause, Trait.CURE_LEAVES_ETCD):
             return False
     return not any(run.holds_back_cure(host, procedure.cured_cause) for host in hosts)
-
-
-def _is_near_quota(view: ClusterView) -> bool:
-    codes = (FindingCode.QUOTA_LOW, FindingCode.QUOTA_CRITICAL)
-    return any(finding.code in codes for finding in assess_cluster(view).findings_with_cures)
 
 
 def can_be_paused(view: ClusterView, other: Lock) -> bool:

@@ -9,14 +9,13 @@ from __future__ import annotations
 from etcdtui.errors import EtcdTuiError
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.model.cluster.probes.api_server import ApiServerInspection, Readiness
-from etcdtui.openshift.host.api_pod import build_api_pod_script, parse_api_pod
+from etcdtui.monitoring.api_server_inspection import inspect_api_server
 from etcdtui.procedures.engine.deferred import deferred
 from etcdtui.procedures.engine.procedure import WARNING_FACT, Goal, Step, StepContext, pass_with_warnings
 from etcdtui.procedures.restore.decision import RestoreTargets
 
 STEP_KEY = "api address"
 FAILOVER_SECONDS = 60.0  # for the health checks of a load balancer to notice the server
-QUERY_TIMEOUT, INSPECTION_TIMEOUT = 5, 25.0
 
 
 def make_check_address_step(decision: RestoreTargets) -> Step:
@@ -70,10 +69,8 @@ def _inspect_ready_server(decision: RestoreTargets, context: StepContext) -> Api
 
 def _inspect_server(decision: RestoreTargets, context: StepContext) -> ApiServerInspection | None:
     node = decision.recovery
-    argv = build_api_pod_script(node.layout, QUERY_TIMEOUT, node.node)
     try:
-        output = context.runner(node.host).run(argv, timeout=INSPECTION_TIMEOUT).stdout
-        return parse_api_pod(output, node.host)
+        return inspect_api_server(context.runner(node.host), node.layout, node.host, node.node)
     except EtcdTuiError:
         return None
 

@@ -6,6 +6,7 @@ import subprocess
 from collections.abc import Callable
 from dataclasses import replace
 from pathlib import Path
+from unittest import mock
 
 import pytest
 from hypothesis import given
@@ -25,6 +26,7 @@ from etcdtui.model.cluster.lock import Lock
 from etcdtui.model.cluster.measurements.latency import LatencySeries
 from etcdtui.model.cluster.platform import NodeFacts, NodeUpdate, PodFacts, PoolFacts
 from etcdtui.model.cluster.platform_facts import PlatformFacts
+from etcdtui.model.cluster.probes.api_server import ApiServerInspection, Readiness
 from etcdtui.model.cluster.topology import describe_fault_tolerance
 from etcdtui.model.cluster.view import ClusterView, EndpointView, HostView
 from etcdtui.model.diagnosis.slowness.next_leader import choose_next_leader
@@ -36,6 +38,7 @@ from etcdtui.model.sources.unknown import Unknown, UnknownReason
 from etcdtui.monitoring.cluster_state import ClusterSettings, ClusterState
 from etcdtui.monitoring.hosts.query_host import QueryHostSelector
 from etcdtui.openshift.host.host_output import HostAccess
+from etcdtui.procedures import take_down
 from etcdtui.procedures.engine.events import Event, Progress, UserAnswer
 from etcdtui.procedures.engine.procedure import ManualTask, Procedure
 from etcdtui.procedures.journal.writer import Journal
@@ -593,10 +596,10 @@ def test_interrupted_procedure_is_only_a_warning(silent_seconds, end_reason):
     )
 
 
-def test_node_without_an_etcd_member_is_only_a_warning():
+def test_maintenance_waits_while_nodes_lack_their_members():
     more = (*make_nodes(), NodeFacts("masternode4", "", True), NodeFacts("masternode5", "", True))
     verdict = check_take_down(make_maintenance_ready_view(api=make_api_with_operators(nodes=more)), 0xA1)
-    assert verdict.allowed
+    assert [blocker.code for blocker in verdict.blockers] == ["member-missing"]
     assert "No etcd member runs on masternode4 and masternode5." in list_messages(verdict.warnings)
     assert not any("etcd pods are ready" in message for message in verdict.passed_checks)
 
@@ -654,6 +657,17 @@ def test_maintenance_is_allowed_only_if_the_other_members_surely_keep_quorum(sta
 
 
 # -- the procedure
+
+
+@pytest.fixture(autouse=True, scope="module")
+def ready_api_servers():
+    """The inspections of a cancelled run can outlive their test."""
+
+    def inspect(cluster, host):
+        return ApiServerInspection(host.name, NOW, local_readiness=Readiness(True))
+
+    with mock.patch.object(take_down, "_inspect_api_server", inspect):
+        yield
 
 
 def find_etcdctl() -> tuple[str, ClientAccess]:
@@ -734,10 +748,7 @@ class TestMaintenanceProcedure:
         assert commands[1].startswith("oc adm drain masternode2") and commands[-1] == "sudo systemctl reboot"
         assert procedure.get_step("back").manual_commands[0].command == "oc adm uncordon masternode2"
         context = FakeScriptedContext(
-            make_maintenance_ready_view(),
-            make_maintenance_ready_view(),
-            make_maintenance_ready_view(),
-            make_maintenance_ready_view(),
+            *[make_maintenance_ready_view()] * 6,
             advance_view(with_member_down(), 20),
             advance_view(make_maintenance_ready_view(), 46),
         )
@@ -894,10 +905,7 @@ class TestMaintenanceProcedure:
 
     def test_user_is_warned_if_another_member_fails_before_the_target_goes_down(self, tmp_path):
         context = FakeScriptedContext(
-            make_maintenance_ready_view(),
-            make_maintenance_ready_view(),
-            make_maintenance_ready_view(),
-            make_maintenance_ready_view(),
+            *[make_maintenance_ready_view()] * 6,
             with_member_down(3),
         )
         user = FakeUser()

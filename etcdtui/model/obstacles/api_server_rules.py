@@ -1,0 +1,51 @@
+"""The rule that the Kubernetes API survives the reboot of a node."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from etcdtui.advice_text import Advice, ShellCommand
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.member_state import MemberHealth
+from etcdtui.model.cluster.view import ClusterView
+from etcdtui.model.obstacles.obstacle import Obstacle, ObstacleKind
+from etcdtui.model.obstacles.situation import Situation, join_labels
+from etcdtui.model.sources.unknown import get_seen
+
+_LIST_PODS = ShellCommand("oc get pods -n openshift-kube-apiserver -o wide")
+
+
+def is_api_server_ready(view: ClusterView, row: MemberHealth) -> bool | None:
+    """Return whether the API server on the member's host is ready, or None if it was not inspected."""
+    probe = view.probes.get(row.member.id)
+    readiness = probe.api_server.local_readiness if probe and probe.api_server else None
+    return readiness.is_ready if readiness else None
+
+
+def require_other_api_server(situation: Situation) -> Iterator[Obstacle]:
+    """Where no host can be asked, only the operator's report is known, and it names no server."""
+    view, name = situation.view, situation.label
+    peers = [row for row in situation.peers if row.is_voting and not _lacks_api_server(row)]
+    ready = [row for row in peers if is_api_server_ready(view, row)]
+    failed = [row for row in peers if is_api_server_ready(view, row) is False]
+    operator = get_seen(view.platform.find_operator("kube-apiserver"), None)
+    hint = Advice("To see why, run:", _LIST_PODS)
+    has_own_failed = situation.target is not None and is_api_server_ready(view, situation.target) is False
+    if failed and failed == peers and not has_own_failed:
+        reason = f"{name} has the last working API server: none is ready on {join_labels(failed)}"
+        yield Obstacle(Refusal.LAST_API_SERVER, reason, Advice("Bring another one back first.", hint))
+    elif failed:
+        reason = f"the API server is not ready on {join_labels(failed)}"
+        yield Obstacle.from_warning(Refusal.LAST_API_SERVER, reason, hint)
+    elif not ready and operator is not None and operator.is_failing:
+        reason = f"the kube-apiserver operator reports a fault, so only {name} may have a working API server"
+        yield Obstacle.from_warning(Refusal.LAST_API_SERVER, reason, hint)
+    elif not ready and peers and all(row.member.id in view.probes for row in peers):
+        reason = f"the API server was not checked on {join_labels(peers)}"
+        hint = Advice("To check it, run:", _LIST_PODS)
+        yield Obstacle(Refusal.LAST_API_SERVER, reason, hint, kind=ObstacleKind.UNCHECKED)
+
+
+def _lacks_api_server(row: MemberHealth) -> bool:
+    facts = row.host.facts.value if row.host else None
+    return facts is not None and facts.is_arbiter

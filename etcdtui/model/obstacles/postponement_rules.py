@@ -1,0 +1,59 @@
+"""Rules that put off work which can wait, while a member is missing or another run is open.
+
+The same work cannot wait once it is about to be needed: near the quota, or days before a certificate expires.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+
+from etcdtui.advice_text import Advice
+from etcdtui.guidance.refusals import Refusal
+from etcdtui.model.cluster.control_plane_size import decide_size
+from etcdtui.model.cluster.measurements.quota import QUOTA_WARNING_FRACTION
+from etcdtui.model.cluster.nodes import join_nodes
+from etcdtui.model.obstacles.obstacle import Obstacle
+from etcdtui.model.obstacles.shared_run import find_shared_run
+from etcdtui.model.obstacles.situation import Situation
+
+URGENT_RENEWAL_SECONDS = 7 * 86400.0
+POSTPONEMENT_CODES = (Refusal.MEMBER_MISSING, Refusal.UNFINISHED_RUN)
+
+
+def require_no_missing_member(situation: Situation) -> Iterator[Obstacle]:
+    """A node that is left over beside a complete control plane does not count. Learners have other rules."""
+    view, member_count = situation.view, len(situation.health.members)
+    has_vacancy = any(node.row is None for node in join_nodes(view))
+    if has_vacancy and member_count < (intended := decide_size(view).intended):
+        reason = f"a member is missing ({member_count} of {intended} are listed)"
+        hint = Advice("Bring it back first. For the next step, run:", view.hints.format_cli_command("status"))
+        yield Obstacle(Refusal.MEMBER_MISSING, reason, hint)
+
+
+def postpone_defragmentation(situation: Situation) -> Iterator[Obstacle]:
+    rows = (row for row in situation.voters if row.is_current)
+    is_urgent = any(
+        row.status and row.quota and row.status.db_size > QUOTA_WARNING_FRACTION * row.quota for row in rows
+    )
+    if not is_urgent:
+        yield from _postpone(situation)
+
+
+def postpone_renewal(situation: Situation) -> Iterator[Obstacle]:
+    """etcd works without its certificate for metrics, so that one is never urgent."""
+    host = situation.node.host
+    facts = host.facts.value if host else None
+    is_urgent = any(
+        certificate.signer_secret == "etcd-signer"
+        and certificate.not_after - situation.now < URGENT_RENEWAL_SECONDS
+        for certificate in (facts.certificates if facts else ())
+    )
+    if not is_urgent:
+        yield from _postpone(situation)
+
+
+def _postpone(situation: Situation) -> Iterator[Obstacle]:
+    yield from require_no_missing_member(situation)
+    if run := find_shared_run(situation.view):
+        reason = f"a {run.lock.noun} is still open"
+        yield Obstacle(Refusal.UNFINISHED_RUN, reason, "Wait until it has finished, or has been abandoned.")
