@@ -9,7 +9,7 @@ import sys
 from typing import TYPE_CHECKING, Any
 
 from etcdtui.advice_text import Advice
-from etcdtui.cli.backup.automatic_fetch import fetch_if_packed
+from etcdtui.cli.backup.automatic_fetch import plan_after_fetch
 from etcdtui.cli.backup.last_backup import LAST_BACKUP_HELP, resolve_last_to_stamp
 from etcdtui.cli.cluster import load_cluster_config
 from etcdtui.cli.options import Commands, SharedOptions
@@ -35,6 +35,7 @@ if TYPE_CHECKING:
     from etcdtui.model.advice.restore_advice import RestoreAdvice
     from etcdtui.model.cluster.view import ClusterView
     from etcdtui.procedures.engine.procedure import Procedure
+    from etcdtui.procedures.restore.surveying.survey import Survey
 
 
 def register(commands: Commands, shared: SharedOptions) -> None:
@@ -127,26 +128,30 @@ def show_restore_plan(
                     f"Copied to {directory} and verified. In the dashboard, :restore offers it as {backup}."
                 )
                 print_wrapped(message, sys.stderr)
-            elif backup:
-                fetch_if_packed(backup, cluster, operations)
         except EtcdTuiError as error:
             code = error.code if isinstance(error, NotAllowed) else Refusal.BAD_BACKUP
             if isinstance(error, LocalFileError) and error.disk_full:
                 code = Refusal.DISK_FULL
             backup_error = NotAllowed(error.message, error.hint, code=code)
-        survey = operations.survey_for_restore()
-        advice = advise_on_survey(survey)
-        try:
+        surveys: list[Survey] = []
+
+        def survey_and_plan() -> Procedure:
+            """Unpacking a backup shows its revision, which may change the advice."""
+            survey = operations.survey_for_restore()
+            surveys.append(survey)
             if backup_error is not None:
                 raise backup_error
-            host = host and survey.view.resolve_host_name(host)
-            if quorum or (backup is None and _is_survivor_proposed(advice, host)):
-                procedure = operations.plan(QuorumRequest(survey, host))
-            else:
-                procedure = operations.plan(RestoreRequest(survey, backup, host))
+            host_name = host and survey.view.resolve_host_name(host)
+            if quorum or (backup is None and _is_survivor_proposed(advise_on_survey(survey), host_name)):
+                return operations.plan(QuorumRequest(survey, host_name))
+            return operations.plan(RestoreRequest(survey, backup, host_name))
+
+        try:
+            procedure = plan_after_fetch(operations, survey_and_plan)
         except NotAllowed as refusal:
-            _print_restore_refusal(advice, refusal, survey.view, as_json)
+            _print_restore_refusal(advise_on_survey(surveys[-1]), refusal, surveys[-1].view, as_json)
             return EXIT_REFUSED
+        advice = advise_on_survey(surveys[-1])
         if as_json:
             print(json.dumps(_plan_to_json(advice, procedure), indent=2))
         else:

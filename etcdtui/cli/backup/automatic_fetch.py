@@ -17,7 +17,6 @@ from etcdtui.guidance.refusals import Refusal
 if TYPE_CHECKING:
     from collections.abc import Callable
 
-    from etcdtui.monitoring import Cluster
     from etcdtui.procedures.engine.procedure import Procedure
     from etcdtui.procedures.service import Operations
 
@@ -50,20 +49,20 @@ def fetch_if_missing(reference: str, options: argparse.Namespace) -> None:
             raise
 
 
-def fetch_if_packed(stamp: str, cluster: Cluster, operations: Operations) -> None:
-    """A restore moves its backup itself, but is planned from plain files. Raises NotAllowed."""
-    matches = [backup for backup in cluster.view().known_backups if backup.stamp == stamp]
-    if any(backup.is_packed for backup in matches) and not any(backup.is_usable for backup in matches):
-        _run_fetch(stamp, operations)
-
-
 def plan_after_fetch(operations: Operations, plan: Callable[[], Procedure]) -> Procedure:
-    """Make a plan, and first fetch its backup if it asks for that. Raises NotAllowed."""
-    try:
-        return plan()
-    except NeedsFetch as refusal:
-        _run_fetch(refusal.stamp, operations)
-    return plan()
+    """Make a plan, and first fetch its backup if it asks for that. Raises NotAllowed.
+
+    A backup may turn out to be another cluster's once it has been read, and the plan may then ask for the next.
+    """
+    fetched: set[str] = set()
+    while True:
+        try:
+            return plan()
+        except NeedsFetch as refusal:
+            if refusal.stamp in fetched:
+                raise
+            fetched.add(refusal.stamp)
+            _run_fetch(refusal.stamp, operations)
 
 
 def _run_fetch(stamp: str, operations: Operations) -> None:

@@ -6,24 +6,25 @@ from collections.abc import Iterable, Sequence
 from dataclasses import replace
 
 from etcdtui.model.backups.locations import Backup, BackupCopy
-from etcdtui.model.cluster.storage.backup_inventory import find_unavailable_locations, is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import (
+    find_unavailable_locations,
+    is_from_other_cluster,
+    list_own_backups,
+)
 from etcdtui.model.cluster.storage.surviving_data import is_same_cluster
 from etcdtui.model.cluster.view import ClusterView
 
 
 def find_proposed_backup(view: ClusterView, *, without: Backup | None = None) -> Backup | None:
-    """Return the backup that a restore uses by default, verified or not."""
+    """Return the backup that a restore uses by default, even if it is packed or not verified."""
     regular = _list_regular_backups(view)
     return find_best_backup(view, (backup for backup in regular if backup is not without))
 
 
 def find_best_backup(view: ClusterView, backups: Iterable[Backup]) -> Backup | None:
     """Return the one with the newest data among those that can be restored now. They come newest first."""
-    usable = [
-        backup
-        for backup in backups
-        if list_usable_copies(view, backup) and not is_from_other_cluster(view, backup)
-    ]
+    own_ids = set(map(id, list_own_backups(view)))
+    usable = [backup for backup in backups if id(backup) in own_ids and list_usable_copies(view, backup)]
     return _find_newest_data(view, _list_undoubted(view, usable) or usable)
 
 
@@ -35,20 +36,6 @@ def find_unreachable_newer_backup(view: ClusterView, chosen: Backup) -> Backup |
         if _is_newer(backup, chosen)
         and not list_usable_copies(view, backup)
         and list_undamaged_copies(backup)
-        and not is_from_other_cluster(view, backup)
-    )
-    return next(skipped, None)
-
-
-def find_packed_newer_backup(view: ClusterView, chosen: Backup) -> Backup | None:
-    """Return the newest backup that is passed over for ``chosen`` because it has not been unpacked."""
-    plain_stamps = {backup.stamp for backup in view.known_backups if list_usable_copies(view, backup)}
-    skipped = (
-        backup
-        for backup in _list_regular_backups(view)
-        if backup.is_packed
-        and _is_newer(backup, chosen)
-        and not (backup.is_damaged or backup.stamp in plain_stamps or is_from_other_cluster(view, backup))
     )
     return next(skipped, None)
 
@@ -68,7 +55,9 @@ def _list_regular_backups(view: ClusterView) -> list[Backup]:
     """One that a restore saved holds the state that was given up, and one from before an update may be years
     old. Both must be chosen by name.
     """
-    return [backup for backup in view.known_backups if not (backup.is_pre_restore or backup.is_pre_update)]
+    return [
+        backup for backup in list_own_backups(view) if not (backup.is_pre_restore or backup.is_pre_update)
+    ]
 
 
 def _list_undoubted(view: ClusterView, backups: Sequence[Backup]) -> list[Backup]:

@@ -11,7 +11,7 @@ from dataclasses import dataclass
 
 from etcdtui.model.assessment.assessment import assess_cluster
 from etcdtui.model.backups.locations import Backup
-from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster
+from etcdtui.model.cluster.storage.backup_inventory import is_from_other_cluster, list_own_backups
 from etcdtui.model.cluster.storage.surviving_data import (
     BackupGap,
     Survivor,
@@ -58,9 +58,7 @@ class DataInventory:
 
     @property
     def backups(self) -> tuple[Backup, ...]:
-        """The backups in all locations that are not known to be from another cluster, newest first."""
-        view = self.view
-        return tuple(backup for backup in view.known_backups if not is_from_other_cluster(view, backup))
+        return list_own_backups(self.view)
 
     @property
     def unknown_backups(self) -> tuple[str, ...]:
@@ -69,7 +67,7 @@ class DataInventory:
         names = [
             f"a backup in {sanitize(gap.subject, 100)}" for location, gap in unlisted if not location.is_host
         ]
-        newest = next((backup for backup in self.backups if backup.is_complete), None)
+        newest = next(iter(self.backups), None)
         if newest is not None and newest.revision is None and not newest.is_damaged:
             names.insert(0, f"the unread {format_backup_label(newest, self.view.now)}")
         return tuple(names)

@@ -112,6 +112,11 @@ class BackupCopy:
         return self.file_set.completeness is Completeness.COMPRESSED and self.file_set.resources is not None
 
     @property
+    def has_both_files(self) -> bool:
+        """Whether it is a backup, packed or not, as opposed to a part of one."""
+        return self.is_complete or self.is_packed
+
+    @property
     def matches_manifest(self) -> bool:
         """Whether a manifest exists and lists files with these names and sizes."""
         manifest = self.manifest
@@ -134,18 +139,18 @@ class BackupCopy:
 
     @property
     def known_fault(self) -> str:
-        """Why a complete copy cannot be restored, or "" if nothing is known against it."""
+        """Why a copy with both files cannot be restored, or "" if nothing is known against it."""
         if self.damage or self.read_error or self.manifest is None:
             return self.damage or self.read_error
-        if not self.matches_manifest:
+        if not (self.matches_manifest or self.is_packed):  # a manifest describes the plain snapshot
             return "Its files do not match its manifest."
         failed = (check for check in self.manifest.checks if not (check.ok or check.is_origin_unknown))
         return next((check.message for check in failed), "")
 
     @property
     def is_usable(self) -> bool:
-        """Whether it is verified, or may pass a verification."""
-        return self.is_complete and not self.known_fault
+        """Whether it is verified, or may pass a verification. A packed copy has to be fetched first."""
+        return self.has_both_files and not self.known_fault
 
     @property
     def trust_rank(self) -> tuple[bool, bool, bool]:
@@ -230,6 +235,10 @@ class Backup:
     def is_packed(self) -> bool:
         return any(copy.is_packed for copy in self.copies)
 
+    @property
+    def has_both_files(self) -> bool:
+        return any(copy.has_both_files for copy in self.copies)
+
     @cached_property
     def is_verified(self) -> bool:
         return any(copy.is_verified for copy in self.copies)
@@ -267,7 +276,13 @@ class Backup:
     @cached_property
     def description(self) -> Manifest | SnapshotContents | None:
         """What tells its revision and its cluster."""
-        return self.manifest or next((copy.contents for copy in self.copies if copy.contents), None)
+        contents = (copy.contents for copy in self.copies)
+        manifests_of_packed = (copy.manifest for copy in self.copies if copy.is_packed)
+        return (
+            self.manifest
+            or next(filter(None, contents), None)
+            or next(filter(None, manifests_of_packed), None)
+        )
 
     @property
     def is_damaged(self) -> bool:

@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 
 from etcdtui.advice_text import Advice
-from etcdtui.errors import NotAllowed
+from etcdtui.errors import NeedsFetch, NotAllowed
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import find_proposed_backup
 from etcdtui.model.advice.restore_advice import RestoreAdvice
@@ -34,6 +34,11 @@ class BackupOption:
     risks: tuple[AcceptableRisk, ...] = ()
     proposed: bool = False
     is_only_older: bool = False
+
+    @property
+    def needs_fetch(self) -> bool:
+        """Whether it has to be unpacked first. Its risks are not known until then."""
+        return self.refusal is None and self.backup.is_packed
 
 
 @dataclass(frozen=True, slots=True)
@@ -99,6 +104,8 @@ def _make_backup_option(survey: Survey, backup: Backup, gap: BackupGap, proposed
                 "Choose that one.",
                 code=Refusal.SEVERAL_BACKUPS,
             )
+    except NeedsFetch:
+        return BackupOption(backup, gap, proposed=proposed)
     except NotAllowed as refusal:
         return BackupOption(backup, gap, refusal)
     risks = list_restore_risks(survey.data, backup, chosen_backup)

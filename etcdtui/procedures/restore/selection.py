@@ -15,7 +15,6 @@ from etcdtui.guidance.current_hints import (
 from etcdtui.guidance.hints import explain_hint
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.advice.backup_proposal import (
-    find_packed_newer_backup,
     find_proposed_backup,
     find_unreachable_newer_backup,
     list_undamaged_copies,
@@ -36,7 +35,11 @@ from etcdtui.model.cluster.storage.surviving_data import (
 from etcdtui.model.cluster.storage.unlisted_locations import qualify_missing_backup
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.monitoring.state_directory.saved_inventory import get_inventory_path
-from etcdtui.procedures.backup.downloads.fetch_plan import decide_fetch, find_backup_by_stamp
+from etcdtui.procedures.backup.downloads.fetch_plan import (
+    decide_fetch,
+    find_backup_by_stamp,
+    make_fetch_refusal,
+)
 from etcdtui.procedures.backup.local_backups import read_cluster_version
 from etcdtui.procedures.restore.decision import ChosenBackup
 from etcdtui.procedures.restore.surveying.survey import Survey
@@ -67,7 +70,7 @@ def choose_backup_files(
 ) -> ChosenBackup:
     """Return the files to restore, from the nearest location or, with ``prefers_host``, the recovery host.
 
-    Raises NotAllowed if the backup must not be restored.
+    Raises NotAllowed if the backup must not be restored, and NeedsFetch if it only has to be unpacked.
     """
     recovery_location = Location(LocationKind.HOST, recovery_host)
     copy, *other_copies = sorted(
@@ -108,21 +111,11 @@ def choose_backup_files(
 def name_other_backups(view: ClusterView, backup: Backup, chosen_backup: ChosenBackup) -> ChosenBackup:
     """Return ``chosen_backup`` with the backup to use if it fails, and any newer one that was passed over."""
     fallback = find_proposed_backup(view, without=backup)
-    skipped = []
-    if unreachable := find_unreachable_newer_backup(view, backup):
-        skipped.append(_describe_skipped_backup(unreachable))
-    if packed := find_packed_newer_backup(view, backup):
-        skipped.append(
-            Advice(
-                f"the newer backup {packed.stamp} {_format_location(packed.copies[0])}, which is packed. "
-                "To use it, fetch it and plan again:",
-                format_cli_command("fetch", packed.stamp),
-            )
-        )
+    unreachable = find_unreachable_newer_backup(view, backup)
     return replace(
         chosen_backup,
         next_backup=fallback.stamp if fallback else "",
-        skipped="; ".join(skipped),
+        skipped=_describe_skipped_backup(unreachable) if unreachable else "",
     )
 
 
@@ -136,10 +129,7 @@ def _describe_skipped_backup(backup: Backup) -> str:
 def _require_usable_copies(view: ClusterView, backup: Backup) -> list[BackupCopy]:
     """Return the copies that can be restored. Raises NotAllowed if there is none."""
     label = format_backup_label(backup, view.now)
-    if backup.is_packed:
-        hint = Advice("Unpack it first:", format_cli_command("fetch", backup.stamp))
-        raise NotAllowed(f"The {label} is packed.", hint, code=Refusal.BAD_BACKUP)
-    if not backup.is_complete:
+    if not backup.has_both_files:
         message = f"The {label} is incomplete: one of its two files is missing or cut short."
         raise NotAllowed(message, "Choose another backup.", code=Refusal.BAD_BACKUP)
     origin = identify_origin(backup.description, get_cluster_identity(view))
@@ -150,6 +140,8 @@ def _require_usable_copies(view: ClusterView, backup: Backup) -> list[BackupCopy
             code=Refusal.OTHER_CLUSTER,
         )
     if copies := list_usable_copies(view, backup):
+        if backup.is_packed:
+            raise make_fetch_refusal(backup)
         return copies
     if unavailable := [_format_location(copy) for copy in backup.copies if copy.is_usable]:
         raise NotAllowed(
@@ -157,7 +149,7 @@ def _require_usable_copies(view: ClusterView, backup: Backup) -> list[BackupCopy
             "Try again when that is back, or choose another backup.",
             code=Refusal.NO_BACKUP,
         )
-    copy = next(copy for copy in backup.copies if copy.is_complete)
+    copy = next(copy for copy in backup.copies if copy.has_both_files)
     raise NotAllowed(
         f"The {label} {_format_location(copy)} cannot be restored. {copy.known_fault}",
         "Correct that and plan again, or choose another backup."

@@ -1,4 +1,4 @@
-"""Queries about the backups in a cluster view: their origin, the latest reliable one, and pending uploads."""
+"""The one list of a cluster's backups, and queries about it: the latest reliable one, and pending uploads."""
 
 from __future__ import annotations
 
@@ -13,6 +13,17 @@ from etcdtui.model.sources.unknown import Unknown
 from etcdtui.text import join_with_and, sanitize
 
 MIN_MEMBERS_WITH_SPARE = 3  # a smaller cluster is left with one member by a single removal
+
+
+def list_own_backups(view: ClusterView) -> tuple[Backup, ...]:
+    """Return this cluster's backups in all locations, newest first. Every rule about backups starts here.
+
+    A backup that is packed, unverified or of unknown origin is included, since it has only not been read.
+    Parts of a backup and backups of another cluster are not. A packed one is left out while its unpacked
+    files are within reach. ``view.known_backups`` has all of these, for listings and for lookups by name.
+    """
+    backups = IdentityKey(view.known_backups)
+    return _filter_own_backups(backups, get_cluster_identity(view), find_unavailable_locations(view))
 
 
 def is_from_other_cluster(view: ClusterView, backup: Backup) -> bool | None:
@@ -178,7 +189,23 @@ def choose_download_source(view: ClusterView, backup: Backup, *, from_hosts: boo
 
 def _list_own_verified_backups(view: ClusterView) -> tuple[Backup, ...]:
     """Return the verified backups of this cluster, newest first."""
-    return _filter_own_verified_backups(IdentityKey(view.known_backups), get_cluster_identity(view))
+    return _filter_own_verified_backups(IdentityKey(list_own_backups(view)), get_cluster_identity(view))
+
+
+@lru_cache(maxsize=16)
+def _filter_own_backups(
+    backups: IdentityKey[tuple[Backup, ...]], cluster: RunningCluster, unavailable: frozenset[Location]
+) -> tuple[Backup, ...]:
+    own = [backup for backup in backups.value if backup.has_both_files and not backup.is_foreign_to(cluster)]
+    unpacked = {
+        (backup.stamp, backup.dirty)
+        for backup in own
+        for copy in backup.copies
+        if copy.is_complete and copy.is_usable and copy.location not in unavailable
+    }
+    return tuple(
+        backup for backup in own if not (backup.is_packed and (backup.stamp, backup.dirty) in unpacked)
+    )
 
 
 @lru_cache(maxsize=16)

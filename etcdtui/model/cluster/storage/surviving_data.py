@@ -277,7 +277,7 @@ def measure_backup_gap(
     subject = f"{name[0].upper()}{name[1:]}"
     if foreign:
         return BackupGap(backup.stamp, f"{subject} is from another cluster.", comparable=False)
-    if not backup.is_complete:
+    if not backup.has_both_files:
         return BackupGap(backup.stamp, f"{subject} is incomplete.", comparable=False)
     if newest is None:
         reason = "no etcd data could be read" if unread else "no etcd data found"

@@ -94,7 +94,7 @@ def _rank_unusable_backup(view: ClusterView, backup: Backup) -> tuple[bool, ...]
     unavailable = find_unavailable_locations(view)
     return min(
         (
-            not (copy.is_packed or copy.is_complete),
+            not copy.has_both_files,
             copy.location in unavailable,
             bool(copy.damage or copy.read_error),
             not copy.is_packed,
@@ -227,7 +227,7 @@ def _choose_copy(
 
 
 def _describe_copy_problem(copy: BackupCopy) -> str:
-    if not (copy.is_complete or copy.is_packed):
+    if not copy.has_both_files:
         return "one of its two files is missing or cut short."
     if copy.manifest_error:
         return copy.manifest_error

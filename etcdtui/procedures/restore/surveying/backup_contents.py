@@ -73,7 +73,7 @@ def _list_unread_copies(view: ClusterView) -> dict[Location, list[BackupCopy]]:
         if backup.revision is not None:
             continue
         for copy in backup.copies:
-            if copy.is_usable and not copy.encrypted and copy.location not in unavailable:
+            if copy.is_usable and not (copy.encrypted or copy.is_packed) and copy.location not in unavailable:
                 by_location.setdefault(copy.location, []).append(copy)
     return by_location
 
