@@ -23,6 +23,7 @@ class ProcedureKind:
     attended: bool = False
     borrows_lock: bool = False  # it may run while a restore or a replacement waits
     exclusive: bool = False  # only one run at a time for each cluster on this machine
+    reads_backups: bool = False  # while it is open, the backups that it could have chosen are kept
     uses_api: bool = False  # it may write to the API, even if none of its steps is an ApiWrites
 
 
@@ -38,13 +39,15 @@ KINDS: Mapping[str, ProcedureKind] = {
     "maintenance": ProcedureKind("member.maintenance", writes=False, needs_locks=False),
     "nospace": ProcedureKind("repair.nospace_plan", borrows_lock=True),
     "prune": ProcedureKind("backup.prune_plan", needs_locks=False),
-    "quorum-restore": ProcedureKind("restore.quorum_plan", attended=True, uses_api=True),
-    "recover": ProcedureKind("recover.plan", needs_locks=False, uses_api=True),
+    "quorum-restore": ProcedureKind("restore.quorum_plan", attended=True, reads_backups=True, uses_api=True),
+    "recover": ProcedureKind("recover.plan", needs_locks=False, reads_backups=True, uses_api=True),
     "repair": ProcedureKind("repair.member_plan", borrows_lock=True),
     "replace": ProcedureKind("replace.replace_plan", attended=True, uses_api=True),
     "requests": ProcedureKind("node_csrs.csr_plan", needs_locks=False, uses_api=True),
-    "restore": ProcedureKind("restore.plan", attended=True, uses_api=True),
-    "restore-undone": ProcedureKind("restore.undo.undo_plan", attended=True, uses_api=True),
+    "restore": ProcedureKind("restore.plan", attended=True, reads_backups=True, uses_api=True),
+    "restore-undone": ProcedureKind(
+        "restore.undo.undo_plan", attended=True, reads_backups=True, uses_api=True
+    ),
     "upload": ProcedureKind("backup.upload_plan", needs_locks=False),
 }
 

@@ -27,7 +27,7 @@ from etcdtui.procedures.backup.prune_steps import list_removable_backups
 from etcdtui.procedures.backup.verification import verify_backup
 from etcdtui.procedures.engine.events import UserAnswer
 from etcdtui.procedures.replace.replace_plan import ReplaceRequest, build
-from etcdtui.procedures.replace.sole_backup import explain_required_backup, list_sole_copy_warnings
+from etcdtui.procedures.replace.sole_backup import BackupRisk, list_backup_risks
 from etcdtui.procedures.restore.change_report import NO_CHANGES_MESSAGE
 from etcdtui.procedures.states import Ending, StepState, UserChoice
 from etcdtui.remote import upload
@@ -424,7 +424,7 @@ def test_replacement_names_the_newest_backup_if_only_the_replaced_host_has_it(si
     inject(cluster, "off", NODE_3)
     etcdtui.wait(400)
     plan, user = bare_metal.plan_replacement(etcdtui), bare_metal.make_user(cluster)
-    assert (f"The newest backup is only on {NODE_3}." in plan.warning) is is_named
+    assert (f"is only on {NODE_3}." in plan.warning) is is_named
     etcdtui.complete(plan, user)
     questions = " ".join(format_gate(question.gate) for question in user.questions if question.gate)
     assert (f"the newest, {stamp}, is only on {NODE_3}" in questions) is is_named
@@ -454,10 +454,10 @@ def test_only_backup_is_protected_on_a_host_whose_configured_name_is_not_that_of
     monkeypatch.setattr(monitor, "_run_probe", lambda _, *args: run_probe(read_view(), *args))
     monkeypatch.setattr(monitor, "runner", lambda name: get_runner(NODE_3 if name == "third" else name))
     plan = etcdtui.plan(ReplaceRequest(0xA3))
-    assert "The newest backup is only on third." in plan.warning
-    assert dict(plan.summary)["Backup"] == "required, because the newest is only on third"
-    assert explain_required_backup(monitor.view(), NODE_3) == "the newest is only on third"
-    assert list_sole_copy_warnings(monitor.view(), NODE_3) == [f"the newest, {stamp}, is only on third"]
+    clause = f"the newest, {stamp}, is only on third"
+    assert clause in plan.warning
+    assert dict(plan.summary)["Backup"] == f"required, because {clause}"
+    assert list_backup_risks(monitor.view(), NODE_3) == [BackupRisk(clause)]
     on_target = replace(plan.decision, backup=replace(plan.decision.backup, host="third"))
     assert not build(plan.id, plan.cluster, on_target).get_step("bring").is_optional
     cluster.script_failures[""] = "the script is broken"
@@ -485,7 +485,10 @@ def run_until_removal(etcdtui, plan, *answers):
 def test_backup_cannot_be_declined_if_the_replaced_host_was_never_searched(simulate):
     _, etcdtui = simulate(lose_host_before_start)
     plan = etcdtui.plan(ReplaceRequest(0xA3))
-    assert dict(plan.summary)["Backup"] == f"required, because {NODE_3} may have the only one"
+    assert (
+        dict(plan.summary)["Backup"]
+        == f"required, because {NODE_3} could not be searched, and may have the only one"
+    )
     (offer,), removal = run_until_removal(etcdtui, plan)
     assert offer.choices == (UserChoice.PROCEED, UserChoice.STOP) and "It is required" in offer.message
     assert f"{NODE_3} could not be searched" in format_gate(offer.gate)

@@ -273,7 +273,7 @@ def test_replacement_after_the_restore_asks_once_to_go_on_without_a_backup(simul
     assert question.gate.action == "Continue without"
     etcdtui.wait(60)
     summary = dict(etcdtui.plan(ReplaceRequest(node=NODE_3)).summary)
-    assert summary["Backup"] == f"required, because {NODE_3} may have the only one"
+    assert summary["Backup"] == f"required, because {NODE_3} could not be searched, and may have the only one"
 
 
 @CI

@@ -12,6 +12,8 @@ from typing import Any, Final
 from etcdtui.model.backups.origin import Origin
 
 SECONDS_PER_DAY: Final = 86400
+MANUAL_REMOVAL_CAUTION: Final = "Keep the newest backup, and any that an open restore uses."
+"""It follows all advice to delete backups by hand."""
 
 
 @dataclass(frozen=True, slots=True)

@@ -88,13 +88,17 @@ class Lock:
         return self.run.startswith(("restore-", "quorum-restore-"))
 
     @property
+    def is_undo(self) -> bool:
+        return self.run.startswith("restore-undone-")
+
+    @property
     def is_replacement(self) -> bool:
         return self.run.startswith("replace-")
 
     @property
     def noun(self) -> str:
         if self.is_restore:
-            return "undo" if self.run.startswith("restore-undone-") else "restore"
+            return "undo" if self.is_undo else "restore"
         return "replacement" if self.is_replacement else "procedure"
 
     @property

@@ -8,6 +8,7 @@ from etcdtui import text
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.next_step import NextStep, NextStepKind, make_manual_step
 from etcdtui.guidance.write_keys import WriteKey
+from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 from etcdtui.model.backups.time_taken import compute_backup_age
 from etcdtui.model.cluster.health import ClusterHealth, HealthLevel
 from etcdtui.model.cluster.probes.api_outage import is_api_down_beside_etcd
@@ -138,7 +139,7 @@ def check_truncated_listings(view: ClusterView, health: ClusterHealth) -> Iterat
                     f"Subdirectories of {text.sanitize(facts.backup_directory)} are left out first, "
                     "then the oldest files.",
                 ),
-                make_manual_step("Copy old backups off the host and delete them there."),
+                make_manual_step(f"Move old backups off the host. {MANUAL_REMOVAL_CAUTION}"),
                 host.name,
             )
 

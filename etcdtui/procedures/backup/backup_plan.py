@@ -6,7 +6,7 @@ can reboot. It is then copied to a second node and to the stores, and old backup
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass, replace
 from typing import ClassVar
 
@@ -21,6 +21,7 @@ from etcdtui.model.advice.node_maintenance import check_take_down_any
 from etcdtui.model.advice.rehearsals import RehearsalState, assess_rehearsals
 from etcdtui.model.backups.host_files import group_files_into_sets
 from etcdtui.model.backups.locations import LocationKind
+from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 from etcdtui.model.cluster.probes.api_outage import is_api_down_beside_etcd
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.openshift.paths import Layout
@@ -138,11 +139,12 @@ def plan_backup(
     stores: Sequence[str] | None = None,
     second_node: bool = False,
     force: bool = False,
+    leaving_hosts: Collection[str] = (),
 ) -> Procedure:
     """Plan a backup of the cluster in ``view``. Raises NotAllowed.
 
     It is taken on ``host`` (default: the best one) and uploaded to ``stores`` (default: all). With
-    ``second_node``, another node gets a copy if one is suitable.
+    ``second_node``, another node gets a copy if one is suitable. ``leaving_hosts`` are the last choice.
     """
     host_selection.require_backup_possible(view, forced=force)
     store_names = (
@@ -151,7 +153,7 @@ def plan_backup(
     for name in store_names:
         locations.get_store(name)  # raises NotAllowed if the store is not configured
     required_bytes = host_selection.compute_required_bytes(view)
-    best, reasons = _choose_host(view, get_layout, required_bytes, host)
+    best, reasons = _choose_host(view, get_layout, required_bytes, host, leaving_hosts)
     layout = get_layout(best.host.name)
     status = best.health.status
     directory = layout.resolve(layout.backups)
@@ -243,7 +245,11 @@ def find_store_problems(view: ClusterView, names: Sequence[str]) -> list[str]:
 
 
 def _choose_host(
-    view: ClusterView, get_layout: LayoutResolver, required_bytes: int, requested_host: str | None
+    view: ClusterView,
+    get_layout: LayoutResolver,
+    required_bytes: int,
+    requested_host: str | None,
+    leaving_hosts: Collection[str],
 ) -> tuple[host_selection.BackupCandidate, list[str]]:
     """Return the best host for the backup, and the sentences that explain the choice.
 
@@ -282,7 +288,8 @@ def _choose_host(
         has_different_data = main.obstacle is host_selection.HostObstacle.DIFFERENT_DATA
         code = Refusal.MEMBER_UNHEALTHY if has_different_data else Refusal.NO_HOST
         raise NotAllowed(f"No backup can be taken now. Checked {host_names}: {explanation}.", hint, code=code)
-    best = min(candidates, key=lambda candidate: candidate.rank)
+    staying = [c for c in candidates if c.host.name not in leaving_hosts and not c.is_arbiter]
+    best = min(staying or candidates, key=lambda candidate: candidate.rank)
     best_layout = get_layout(best.host.name)
     directory = best_layout.resolve(best_layout.backups)
     other_candidates = [candidate for candidate in candidates if candidate is not best]
@@ -299,7 +306,7 @@ def _suggest_remedy(obstacle: host_selection.HostObstacle, layout: Layout) -> st
                 ShellCommand("sudo cluster-backup.sh /home/core/diverged"),
             )
         case host_selection.HostObstacle.DISK_SPACE:
-            return "Remove old backups that are also stored elsewhere, or change layout.backups."
+            return f"Remove old backups there, or change layout.backups. {MANUAL_REMOVAL_CAUTION}"
         case host_selection.HostObstacle.ROOT_ACCESS:
             return "Give the login user passwordless sudo there, as OpenShift does for core."
         case host_selection.HostObstacle.SSH:

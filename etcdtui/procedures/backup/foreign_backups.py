@@ -11,6 +11,12 @@ from etcdtui.text import format_count, join_with_and
 
 MAX_LISTED_STAMPS = 5  # per location, newest first
 _ORIGIN_DESCRIPTIONS = {Origin.BEFORE_RESTORE: "from before a restore", Origin.OTHER: "from another cluster"}
+_ADVICE_BY_ORIGIN = {
+    Origin.BEFORE_RESTORE: "No rule removes backups from before a restore, because you may need to go back.",
+    Origin.OTHER: "Another cluster may be using the same location. Give each cluster its own name in "
+    "clusters.toml, or its own directory or prefix. Remove its backups only if that cluster "
+    "no longer exists.",
+}
 
 
 def format_location_prefix(label: str) -> str:
@@ -21,6 +27,7 @@ def format_location_prefix(label: str) -> str:
 def describe_exempt_backups(rulings: Mapping[Location, RetentionResult]) -> str:
     """Describe, by location, the backups that are kept because of their origin, if there are any."""
     messages = []
+    advice: dict[Origin, str] = {}
     for location, ruling in rulings.items():
         for origin, origin_text in _ORIGIN_DESCRIPTIONS.items():
             stamps = [
@@ -36,6 +43,5 @@ def describe_exempt_backups(rulings: Mapping[Location, RetentionResult]) -> str:
             verb = "is" if len(stamps) == 1 else "are"
             summary = f"{format_count(len(stamps), 'backup')} {origin_text} {verb} kept"
             messages.append(f"{format_location_prefix(location.label)}, {summary}: {join_with_and(listed)}.")
-    if messages:
-        messages.append("No rule removes these; remove them by hand.")
-    return " ".join(messages)
+            advice[origin] = _ADVICE_BY_ORIGIN[origin]
+    return " ".join((*messages, *advice.values()))

@@ -6,7 +6,7 @@ During a long removal, it checks every few seconds whether the rules still keep 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, suppress
 from dataclasses import dataclass
 from pathlib import Path
@@ -36,8 +36,11 @@ from etcdtui.procedures.backup.downloads.download import DOWNLOAD_RECORD_FILE
 from etcdtui.procedures.backup.downloads.fetch_steps import FETCHED_MANIFEST_FILE
 from etcdtui.procedures.backup.foreign_backups import describe_exempt_backups
 from etcdtui.procedures.backup.host_selection import MAX_CLOCK_OFFSET_SECONDS
+from etcdtui.procedures.backup.needed_copies import NeededCopy, find_needed_copies, get_copy_key
+from etcdtui.procedures.backup.open_runs import are_locks_unread
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.procedure import Condition, Gate, LabelledLines, Reporter, StepContext
+from etcdtui.procedures.journal.reader import RunRecord
 from etcdtui.procedures.states import GateKind
 from etcdtui.shell import load_script
 from etcdtui.stores.backup_locations import BackupLocations
@@ -203,15 +206,32 @@ def _determine_origin(copy: BackupCopy, cluster: RunningCluster) -> Origin:
 
 
 def list_removable_backups(
-    view: ClusterView, locations: BackupLocations, now: float
+    view: ClusterView, locations: BackupLocations, now: float, runs: Iterable[RunRecord] = ()
 ) -> tuple[PruneCandidate, ...]:
     """List everything to remove: backups by location, newest first, and then manifests without files."""
-    backups = (
+    return _select_removable(view, locations, now, runs)[0]
+
+
+def _select_removable(
+    view: ClusterView, locations: BackupLocations, now: float, runs: Iterable[RunRecord]
+) -> tuple[tuple[PruneCandidate, ...], list[NeededCopy]]:
+    """Return what to remove, and the copies that are kept although they are past their retention."""
+    expired = [
         PruneCandidate(ruling.backup.key, ", ".join(ruling.reasons))  # type: ignore[arg-type]
         for outcome in apply_retention_rules(view, locations, now).values()
         for ruling in outcome.delete
-    )
-    return (*backups, *_find_orphaned_manifests(view, locations))
+    ]
+    needed = find_needed_copies(view, [candidate.copy for candidate in expired], runs)
+    needed_keys = {get_copy_key(entry.copy) for entry in needed}
+    backups = (candidate for candidate in expired if get_copy_key(candidate.copy) not in needed_keys)
+    return (*backups, *_find_orphaned_manifests(view, locations)), needed
+
+
+def _describe_needed_backups(needed: Sequence[NeededCopy]) -> Iterator[str]:
+    for run in dict.fromkeys(entry.run for entry in needed):
+        count = len({entry.backup.stamp for entry in needed if entry.run == run})
+        reason = f"for {run}" if run else "because no newer one is known to be readable"
+        yield f"{format_count(count, 'old backup')} {'is' if count == 1 else 'are'} kept {reason}."
 
 
 def _find_orphaned_manifests(view: ClusterView, locations: BackupLocations) -> Iterator[PruneCandidate]:
@@ -321,7 +341,8 @@ class Pruner:
                 False, f"{removed_count} of {removed_count + len(errors)} removed. {errors[0]}"
             )
         manifest_count = sum(not candidate.copy.file_set.files for candidate in self._removed)
-        return CheckResult(True, f"{_format_counts(removed_count - manifest_count, manifest_count)} removed.")
+        counts = _format_counts(removed_count - manifest_count, manifest_count)
+        return CheckResult(True, f"{counts} removed. {exempt_note}".rstrip())
 
     def _remove_queued(self, context: StepContext, report: Reporter) -> list[str]:
         """Remove the queued backups, and return the errors."""
@@ -341,15 +362,18 @@ class Pruner:
         return errors
 
     def _find_removable(self, context: StepContext) -> tuple[tuple[PruneCandidate, ...], str]:
-        """Return the backups to remove, and a message about those that the rules are not applied to."""
+        """Return the backups to remove, and a message about those that are kept regardless of the rules."""
         locations = (
             self._rules.apply_to(context.backup_locations) if self._rules else context.backup_locations
         )
         view = context.refresh_backup_listings(LISTING_TIMEOUT)
         require_clocks_in_sync(view, locations)
         _require_local_listing(view)
-        exempt_note = _describe_kept_backups(view, locations, context.now())
-        return list_removable_backups(view, locations, context.now()), exempt_note
+        removable, needed = _select_removable(view, locations, context.now(), context.list_runs())
+        notes = [*_describe_needed_backups(needed), _describe_kept_backups(view, locations, context.now())]
+        if removable and are_locks_unread(view):
+            notes.append("Without SSH, it was not checked whether a colleague is restoring a backup.")
+        return removable, " ".join(filter(None, notes))
 
 
 def remove_backup_copy(context: StepContext, copy: BackupCopy) -> None:

@@ -30,9 +30,11 @@ def drop_unavailable_locations(view: ClusterView) -> ClusterView:
     return replace(view, locations=tuple(available))
 
 
-def check_fresh_backup(cluster: ClusterAccess) -> CheckResult:
+def check_fresh_backup(cluster: ClusterAccess, *, allow_forced: bool = False) -> CheckResult:
     """Check that a verified backup is available off the cluster, and is fresh."""
-    return _check_available(cluster.refresh_backup_listings(LISTING_TIMEOUT), MAX_BACKUP_AGE_SECONDS)
+    return _check_available(
+        cluster.refresh_backup_listings(LISTING_TIMEOUT), MAX_BACKUP_AGE_SECONDS, allow_forced
+    )
 
 
 def _check_available(view: ClusterView, max_age: float, allow_forced: bool = False) -> CheckResult:

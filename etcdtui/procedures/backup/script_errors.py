@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 
 from etcdtui.etcd import stderr_causes
+from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 from etcdtui.procedures.backup.forced_backup import format_force_command
 from etcdtui.procedures.engine.procedure import FailureExplainer
 from etcdtui.text import sanitize
@@ -49,8 +50,8 @@ _KNOWN_ERRORS = (
     ),
     (
         r"[Nn]o space left on device|[Dd]isk quota exceeded",
-        "The disk of {folder} on {host} is full. The partial backup is unusable. Remove old backups that are "
-        "safely stored elsewhere, then try again.",
+        "The disk of {folder} on {host} is full. The partial backup is unusable. Remove old backups there, "
+        f"then try again. {MANUAL_REMOVAL_CAUTION}",
     ),
     (
         r"[Ff]ile too large",

@@ -13,6 +13,7 @@ from dataclasses import replace
 
 from etcdtui import errors
 from etcdtui.config.clusters import ClusterConfig, SshOptions
+from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 from etcdtui.model.cluster.topology import find_external_manager
 from etcdtui.model.cluster.view import ClusterView, HostView
 from etcdtui.model.sources.problems import ACCESS_FAULTS
@@ -245,7 +246,7 @@ def _check_disk_space(view: ClusterView, host: HostView, layout: Layout) -> Doct
         return DoctorResult(Topic.DISK_SPACE, DoctorCode.NO_ANSWER, "Free space is unknown.", details=details)
     disk = find_backup_disk(facts, host, layout, compute_required_bytes(view))
     if isinstance(disk, UnsuitableHost):
-        remedy = "Free some space there. To list old backups:"
+        remedy = f"Free some space there. {MANUAL_REMOVAL_CAUTION} To list the backups:"
         details = (f"{disk.reason[0].upper()}{disk.reason[1:]}.",)
         return DoctorResult(
             Topic.DISK_SPACE,

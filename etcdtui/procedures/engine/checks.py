@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from typing import Any
 
 from etcdtui.advice_text import Advice
@@ -36,6 +36,8 @@ from etcdtui.procedures.engine.step_outcome import (
     build_choices,
     raise_for_answer,
 )
+from etcdtui.procedures.journal.reader import RunRecord
+from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.states import Ending, GateKind, StepState, UserChoice
 from etcdtui.remote.runner import Runner
 from etcdtui.text import format_duration
@@ -46,14 +48,14 @@ READING_CLUSTER_MESSAGE = "Reading the state of the cluster"
 class RunContext:
     """The context of every check: the cluster, plus the output and facts of this run's earlier steps."""
 
-    def __init__(self, cluster: ClusterAccess, history: RunHistory) -> None:
-        self._cluster, self._history = cluster, history
+    def __init__(self, cluster: ClusterAccess, history: RunHistory, journal: Journal | None = None) -> None:
+        self._cluster, self._history, self._journal = cluster, history, journal
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._cluster, name)  # everything that ``ClusterAccess`` declares
 
     def with_runners(self, get_runner: Callable[[str], Runner]) -> RunContext:
-        context = RunContext(self._cluster, self._history)
+        context = RunContext(self._cluster, self._history, self._journal)
         vars(context)["runner"] = get_runner
         return context
 
@@ -73,6 +75,9 @@ class RunContext:
 
     def get_accepted(self, name: str) -> Any:
         return self._history.accepted.get(name)
+
+    def list_runs(self) -> Sequence[RunRecord]:
+        return self._journal.list_runs(self._cluster.view().storage_name) if self._journal else ()
 
 
 class Checker:

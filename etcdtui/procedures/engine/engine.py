@@ -167,7 +167,7 @@ class _StepSequence:
     ) -> None:
         self._procedure, self._cluster, self._session, self._jobs = procedure, cluster, session, jobs
         self._journal = journal
-        self._checker = Checker(session, RunContext(cluster, session.history))
+        self._checker = Checker(session, RunContext(cluster, session.history, journal))
         self._locks = RunLocks(procedure, cluster, session, journal)
         self._guard = StepGuard(procedure, session, self._checker, self._locks)
         self._executor = Executor(

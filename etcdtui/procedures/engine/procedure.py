@@ -28,7 +28,7 @@ from etcdtui.openshift.permissions import Permission, list_write_permissions
 from etcdtui.procedures.engine.changes import ChangesFromHistory, StepChange, filter_recorded_changes
 from etcdtui.procedures.engine.effects import Effect
 from etcdtui.procedures.engine.history import RunHistory, StepHistory
-from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunHeader
+from etcdtui.procedures.journal.reader import SCHEMA_VERSION, PlannedStep, RunHeader, RunRecord
 from etcdtui.procedures.kinds import get_kind
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.runner import Runner
@@ -154,6 +154,9 @@ class StepContext(ClusterAccess, Protocol):
 
         Runs of earlier versions recorded none.
         """
+
+    def list_runs(self) -> Sequence[RunRecord]:
+        """List this machine's runs on this cluster, newest first. Raises JournalError."""
 
 
 class Reporter(Protocol):

@@ -9,6 +9,8 @@ from etcdtui.advice_text import Advice, attach_command
 from etcdtui.guidance.check_result import CheckResult
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.assessment.assessment import assess_cluster
+from etcdtui.model.backups.locations import Location, LocationKind
+from etcdtui.model.backups.retention import MANUAL_REMOVAL_CAUTION
 from etcdtui.model.cluster.probes.probe import MemberProbeResult
 from etcdtui.model.cluster.storage.disk_contents import CONTENTS_LABEL, DiskContents, PathSize
 from etcdtui.model.cluster.storage.disk_forecast import forecast_disk_space
@@ -20,6 +22,7 @@ from etcdtui.openshift.host.disk_usage import (
     build_usage_script,
     parse_usage,
 )
+from etcdtui.procedures.backup.needed_copies import find_needed_copies, get_copy_key, list_own_backups
 from etcdtui.procedures.backup.recent_backup import drop_unavailable_locations
 from etcdtui.procedures.cluster_checks import refuse_unconfirmed_member_list
 from etcdtui.procedures.engine.changes import StepChange
@@ -102,17 +105,23 @@ def find_superseded_data(
     """Return the data on the host that is safe to delete, largest first.
 
     That is the data of replaced members, if the cluster has quorum without them, and backups that have a
-    verified copy off the cluster, except OpenShift's own.
+    verified copy off the cluster, except OpenShift's own and those that are still needed.
     """
     usages = list(replaced_member_data) if assess_cluster(view).health.quorum.has_majority else []
-    for backup in drop_unavailable_locations(view).known_backups:
-        if backup.is_off_cluster and not backup.is_pre_update:
-            copies = [copy for copy in backup.copies if copy.location.is_host and copy.file_set.host == host]
-            usages += [
-                PathSize(f"{file.directory}/{file.name}", file.size)
-                for copy in copies
-                for file in copy.file_set.files
-            ]
+    copies = [
+        copy
+        for backup in list_own_backups(drop_unavailable_locations(view))
+        if backup.is_off_cluster and not backup.is_pre_update
+        for copy in backup.copies
+        if copy.location == Location(LocationKind.HOST, host)
+    ]
+    needed_keys = {get_copy_key(entry.copy) for entry in find_needed_copies(view, copies)}
+    usages += [
+        PathSize(f"{file.directory}/{file.name}", file.size)
+        for copy in copies
+        if get_copy_key(copy) not in needed_keys
+        for file in copy.file_set.files
+    ]
     return tuple(sorted(usages, key=lambda usage: -usage.size))
 
 
@@ -171,7 +180,7 @@ def _make_delete_step(decision: RepairDecision, deletable: Sequence[PathSize]) -
 def _check_still_superseded(
     context: StepContext, decision: RepairDecision, deletable: Sequence[PathSize]
 ) -> CheckResult:
-    """Check that the data is still safe to delete: every copy off the cluster must still exist."""
+    """Check that the data is still safe to delete: copies may have gone, or a restore may have begun."""
     replaced_prefix = f"{decision.layout.resolve(decision.layout.data)}-replaced-"
     replaced_member_data = [usage for usage in deletable if usage.path.startswith(replaced_prefix)]
     view = context.refresh_backup_listings(DISK_USAGE_TIMEOUT)
@@ -182,8 +191,8 @@ def _check_still_superseded(
     if needed_paths:
         return CheckResult(
             False,
-            f"{sanitize(needed_paths[0])} is needed after all: its off-cluster copy was not found. "
-            "Make a new plan.",
+            f"{sanitize(needed_paths[0])} is needed after all: a restore may be using it, or its copy "
+            "off the cluster is missing or damaged. Make a new plan.",
             code=Refusal.NO_BACKUP,
         )
     return CheckResult(True, "All of it is superseded.")
@@ -199,7 +208,7 @@ def _make_free_space_step(decision: RepairDecision, largest: Sequence[PathSize])
         explanation=Advice(
             f"Largest directories: {directory_list}. Delete what you can, "
             f"but leave {decision.layout.data}/member "
-            "alone. The run continues as soon as there is enough space.",
+            f"alone. {MANUAL_REMOVAL_CAUTION} The run continues as soon as there is enough space.",
             "" if largest else attach_command("To find them", "sudo du -xh /var", decision.host),
         ),
         action=ManualTask(),

@@ -31,7 +31,8 @@ from etcdtui.model.cluster.failure_evidence import (
 from etcdtui.model.cluster.health import HealthLevel
 from etcdtui.model.cluster.quorum import compute_quorum
 from etcdtui.model.cluster.storage.backup_inventory import (
-    find_latest_current_backup,
+    find_latest_verified_backup,
+    is_from_before_restore,
 )
 from etcdtui.model.cluster.surplus_member import is_surplus_member
 from etcdtui.model.cluster.unread_sources import select_late
@@ -61,7 +62,7 @@ from etcdtui.procedures.obstacle_checks import (
     refuse_for,
 )
 from etcdtui.procedures.replace.decision import ReplaceDecision
-from etcdtui.procedures.replace.sole_backup import list_sole_copy_warnings
+from etcdtui.procedures.replace.sole_backup import BackupRisk, list_backup_risks
 from etcdtui.procedures.states import GateKind
 from etcdtui.remote.etcdctl_client import EtcdctlClient, EtcdctlFailed
 from etcdtui.text import format_duration, join_with_and, sanitize
@@ -429,13 +430,16 @@ def check_removed_everywhere(context: StepContext, decision: ReplaceDecision) ->
 def build_name_gate(context: StepContext, decision: ReplaceDecision) -> Gate:
     """Build the gate at which the user types the member's name. It shows the current effect on quorum."""
     view = context.view()
-    return keep_ages_current(lambda: _build_removal_gate(decision, view, context.now()))
+    risks = list_backup_risks(view, decision.host)
+    return keep_ages_current(lambda: _build_removal_gate(decision, view, context.now(), risks))
 
 
-def _build_removal_gate(decision: ReplaceDecision, view: ClusterView, now: float) -> Gate:
+def _build_removal_gate(
+    decision: ReplaceDecision, view: ClusterView, now: float, risks: list[BackupRisk]
+) -> Gate:
     """Build the removal's confirmation, with the evidence, the effect on quorum and the newest backup."""
     target = decision.target
-    backup_notes = (_describe_newest_backup(view, now), *list_sole_copy_warnings(view, decision.host))
+    backup_notes = (_describe_newest_backup(view, now), *(risk.clause for risk in risks))
     return Gate(
         GateKind.PHRASE,
         decision.confirmation_phrase,
@@ -464,11 +468,11 @@ def describe_quorum_after_removal(view: ClusterView, member_id: int) -> str:
 
 
 def _describe_newest_backup(view: ClusterView, now: float) -> str:
-    backup = find_latest_current_backup(view, off_cluster=True)
-    if backup is None:
+    backup = find_latest_verified_backup(view, off_cluster=True, allow_forced=True)
+    if backup is None or is_from_before_restore(view, backup):
         return "NONE verified off the cluster"
     age_text = f", {format_duration(now - backup.taken_at)} old" if backup.taken_at is not None else ""
-    return f"verified, off the cluster{age_text}"
+    return f"{'forced, ' if backup.dirty else ''}verified, off the cluster{age_text}"
 
 
 def make_removal_error_explainer(decision: ReplaceDecision) -> Callable[[int, str], str]:

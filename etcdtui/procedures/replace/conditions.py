@@ -61,7 +61,9 @@ def make_conditions(replacement: Replacement, steps: Sequence[Step]) -> tuple[Co
     conditions = [
         Condition("no operator", _check_no_operator(), _select_steps_for_plain_etcd(first, steps)),
         Condition("same cluster", checks.check_same_cluster(first), all_steps.select(Effect.WRITES_BACKUP)),
-        *make_optional_backup_conditions(all_steps.select(_IRREVERSIBLE), has_required_backup),
+        *make_optional_backup_conditions(
+            all_steps.select(_IRREVERSIBLE), has_required_backup, allow_forced=True
+        ),
     ]
     for decision in replacement.members:
         own_steps = all_steps.narrow_to(decision.target)

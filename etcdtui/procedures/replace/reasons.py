@@ -18,7 +18,7 @@ from etcdtui.procedures.engine.procedure import LabelledLines
 from etcdtui.procedures.replace import checks
 from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement, ReplacementCase
 from etcdtui.procedures.replace.providers import get_provider
-from etcdtui.procedures.replace.sole_backup import explain_required_backup, list_discarded_hosts
+from etcdtui.procedures.replace.sole_backup import list_backup_risks, list_discarded_hosts
 from etcdtui.procedures.replace.steps.backup_steps import BACKUP_OFFER_SUMMARY, describe_reused_backup
 from etcdtui.text import format_count, join_with_and, sanitize
 
@@ -61,8 +61,11 @@ def _summarize_backup(view: ClusterView, replacement: Replacement) -> str:
     if replacement.no_backup_reason:
         return "not possible now; take one when a second member has joined"
     new_backup = BACKUP_OFFER_SUMMARY if replacement.backup else "not possible from here (press d on step 2)"
-    if replacement.backup and (reason := explain_required_backup(view, *list_discarded_hosts(replacement))):
-        new_backup = f"required, because {reason}"
+    risks = [
+        r for r in list_backup_risks(view, *list_discarded_hosts(replacement.members)) if r.requires_backup
+    ]
+    if replacement.backup and risks:
+        new_backup = f"required, because {risks[0].clause}"
     return describe_reused_backup(view) or new_backup
 
 

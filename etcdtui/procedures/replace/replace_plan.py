@@ -58,6 +58,7 @@ from etcdtui.procedures.replace.reasons import (
     explain_joint_replacement,
     list_reasons,
 )
+from etcdtui.procedures.replace.sole_backup import list_discarded_hosts
 from etcdtui.procedures.replace.step_order import list_steps
 from etcdtui.procedures.replace.steps import node_steps
 from etcdtui.procedures.replace.steps.backup_steps import (
@@ -136,7 +137,8 @@ def _plan_replacement(request: ReplaceRequest, context: PlanContext, procedure_i
     first = build_decision(request, context, node, judgement)
     decisions, other_judgements = _include_other_failed_members(request, context, first)
     decisions = _include_other_lost_machines(context, decisions)
-    backup_decision, backup_refusal = _plan_backup(view, cluster, procedure_id, now)
+    leaving_hosts = [view.resolve_host_name(host) for host in list_discarded_hosts(decisions)]
+    backup_decision, backup_refusal = _plan_backup(view, cluster, procedure_id, now, leaving_hosts)
     obstacles = [] if first.is_removal_only else make_risk_intent(first).list_obstacles(view)
     risks = list_risks(obstacles)
     reasons = (
@@ -418,12 +420,17 @@ def _build_further_decision(
 
 
 def _plan_backup(
-    view: ClusterView, cluster: ClusterAccess, procedure_id: str, now: float
+    view: ClusterView, cluster: ClusterAccess, procedure_id: str, now: float, leaving_hosts: Collection[str]
 ) -> tuple[BackupDecision | None, NotAllowed | None]:
     """Return the decision for a backup within this procedure, or None and the reason why none is possible."""
     try:
         procedure = backup_plan.plan_backup(
-            view, cluster.get_layout, cluster.backup_locations, procedure_id=procedure_id, now=now
+            view,
+            cluster.get_layout,
+            cluster.backup_locations,
+            procedure_id=procedure_id,
+            now=now,
+            leaving_hosts=leaving_hosts,
         )
     except NotAllowed as exc:
         return None, exc

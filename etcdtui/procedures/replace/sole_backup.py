@@ -1,45 +1,76 @@
-"""Finds out whether a backup may be lost with a replaced host."""
+"""Says which backup may be lost with a replaced host, in the plan and in its questions."""
 
 from __future__ import annotations
 
+from collections.abc import Iterable
+from dataclasses import dataclass, replace
+
 from etcdtui.model.backups.locations import Location, LocationKind
-from etcdtui.model.cluster.storage.backup_inventory import (
-    find_latest_current_backup,
-    find_newest_backup_if_only_on,
-)
+from etcdtui.model.cluster.storage.backup_inventory import find_latest_current_backup
 from etcdtui.model.cluster.storage.unlisted_locations import find_unlisted_locations
 from etcdtui.model.cluster.view import ClusterView
-from etcdtui.procedures.replace.decision import Replacement
+from etcdtui.procedures.backup.needed_copies import find_needed_copies
+from etcdtui.procedures.engine.effects import Effect
+from etcdtui.procedures.engine.procedure import Gate, Step, StepContext
+from etcdtui.procedures.replace.decision import ReplaceDecision, Replacement
+from etcdtui.procedures.states import GateKind
 from etcdtui.text import join_with_and, sanitize
 
-
-def list_sole_copy_warnings(view: ClusterView, *hosts: str) -> list[str]:
-    """Return a clause for each host that has the only copy of the newest backup, or may have it."""
-    warnings = []
-    for host in map(view.resolve_host_name, hosts):
-        is_unlisted = Location(LocationKind.HOST, host) in find_unlisted_locations(view)
-        if backup := find_newest_backup_if_only_on(view, (host,)):
-            warnings.append(f"the newest, {backup.stamp}, is only on {host}")
-        elif is_unlisted and find_latest_current_backup(view, off_cluster=True) is None:
-            warnings.append(f"{host} could not be searched, and may have the only one")
-    return warnings
+_DISCARDS_HOST = Effect.DELETES_MACHINE | Effect.CHANGES_OLD_SERVER
 
 
-def list_discarded_hosts(replacement: Replacement) -> list[str]:
-    """Leave out the hosts on which only etcd's data is renewed, because their backups stay."""
-    return [member.host for member in replacement.members if member.gets_new_node or not member.stops_etcd]
+@dataclass(frozen=True, slots=True)
+class BackupRisk:
+    """``clause`` follows the label "Backup". With ``requires_backup``, a new one cannot be declined."""
+
+    clause: str
+    requires_backup: bool = True
+    is_listed: bool = True  # the backup is known to exist
 
 
-def explain_required_backup(view: ClusterView, *hosts: str) -> str:
-    """Return why a new backup has to take the place of what is lost with these hosts, or "" if none has."""
-    hosts = tuple(map(view.resolve_host_name, hosts))  # a host may be matched to its node after the planning
-    if backup := find_newest_backup_if_only_on(view, hosts):
-        return f"the newest is only on {join_with_and(list(backup.location_labels))}"
-    never_searched = [
-        sanitize(host.name)
-        for host in view.hosts
-        if host.name in hosts and not (host.facts.value and host.facts.value.has_host_access)
+def list_backup_risks(view: ClusterView, *hosts: str) -> list[BackupRisk]:
+    """Return what is lost with these hosts, or may be. It may block, as ``find_needed_copies`` does."""
+    # A host may be matched to its node after the planning.
+    locations = [Location(LocationKind.HOST, view.resolve_host_name(host)) for host in hosts]
+    copies = [copy for backup in view.known_backups for copy in backup.copies if copy.location in locations]
+    if needed := [entry for entry in find_needed_copies(view, copies) if not entry.run]:
+        newest = needed[0]
+        labels = (entry.copy.location.label for entry in needed if entry.backup is newest.backup)
+        names = join_with_and(list(dict.fromkeys(labels)))
+        if not newest.unread_locations:
+            return [BackupRisk(f"the newest, {newest.backup.stamp}, is only on {names}")]
+        others = join_with_and([sanitize(location.label) for location in newest.unread_locations])
+        return [BackupRisk(f"the newest, {newest.backup.stamp}, is on {names}; not checked: {others}")]
+    if find_latest_current_backup(view, off_cluster=True):
+        return []
+    searched = [host.name for host in view.hosts if host.facts.value and host.facts.value.has_host_access]
+    return [
+        BackupRisk(
+            f"{sanitize(location.name)} could not be searched, and may have the only one",
+            requires_backup=location.name not in searched,
+            is_listed=False,
+        )
+        for location in locations
+        if location in find_unlisted_locations(view)
     ]
-    if never_searched and find_latest_current_backup(view, off_cluster=True) is None:
-        return f"{join_with_and(never_searched)} may have the only one"
-    return ""
+
+
+def list_discarded_hosts(members: Iterable[ReplaceDecision]) -> list[str]:
+    """Leave out the hosts on which only etcd's data is renewed, because their backups stay."""
+    return [member.host for member in members if member.gets_new_node or not member.stops_etcd]
+
+
+def add_backup_risks(step: Step, replacement: Replacement) -> Step:
+    """Make a question that gives up a host name the backup that goes with it."""
+    hosts = [member.host for member in replacement.members if member.target in step.subjects]
+    if not step.effects & _DISCARDS_HOST or (step.gate.kind is GateKind.NONE and not step.make_gate):
+        return step
+
+    def make_gate(context: StepContext) -> Gate:
+        gate = step.make_gate(context) if step.make_gate else step.gate
+        if gate.kind is GateKind.NONE:
+            return gate
+        facts = (("Backup", risk.clause) for risk in list_backup_risks(context.view(), *hosts))
+        return replace(gate, facts=(*gate.facts, *facts))
+
+    return replace(step, make_gate=make_gate)

@@ -23,6 +23,7 @@ from etcdtui.procedures.replace.decision import (
 )
 from etcdtui.procedures.replace.providers import get_provider
 from etcdtui.procedures.replace.report import make_report_step
+from etcdtui.procedures.replace.sole_backup import add_backup_risks
 from etcdtui.procedures.replace.steps import (
     backup_steps,
     join_steps,
@@ -78,6 +79,7 @@ def list_steps(procedure_id: str, cluster: str, replacement: Replacement) -> lis
     steps += rejoin_steps.make_health_steps(last, deleted_secrets)
     steps += node_steps.make_static_pods_steps(decisions)
     steps.append(make_report_step(decisions))
+    steps = [add_backup_risks(step, replacement) for step in steps]
     if first.merges_questions:
         steps = _cover_routine_gates(decisions, steps)
     if not any(step.key == operator_steps.GUARD_ON_KEY and step.phase == FINAL_PHASE for step in steps):

@@ -177,6 +177,9 @@ class FakeContext:
     def get_accepted(self, name: str) -> Any:
         return None
 
+    def list_runs(self) -> Sequence[Any]:
+        return ()
+
     def get_fact(self, step: str, name: str) -> Any:
         return self.step_results[step].facts.get(name) if step in self.step_results else None
 

@@ -39,7 +39,7 @@ from etcdtui.procedures.engine.step_outcome import EndRun
 from etcdtui.procedures.journal.reader import JournalError, RunRecord
 from etcdtui.procedures.journal.writer import Journal
 from etcdtui.procedures.kinds import get_kind
-from etcdtui.procedures.states import Ending
+from etcdtui.procedures.states import Ending, GateKind
 from etcdtui.remote import lock
 from etcdtui.remote.background_jobs import is_full_disk_error
 from etcdtui.remote.lock import LockClaim, LockReply, LockResult
@@ -182,7 +182,9 @@ class RunLocks:
         action = step.action
         takes_host_down = Effect.POWERS_OFF_HOST in step.effects
         changes_nothing = action is None or (isinstance(action, ManualTask) and not takes_host_down)
-        return self._procedure.needs_locks and not changes_nothing and not step.transient
+        # A question may stay open for hours, and only the lock keeps others from pruning the run's backup.
+        holds_backups = get_kind(self._procedure.kind).reads_backups and step.gate.kind is not GateKind.NONE
+        return self._procedure.needs_locks and (holds_backups or not changes_nothing) and not step.transient
 
     def _start_refreshing(self) -> None:
         """Refresh the locks from now until the end of the run."""

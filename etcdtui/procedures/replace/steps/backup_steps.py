@@ -13,7 +13,6 @@ from etcdtui.guidance.current_hints import format_cli_command, format_download_h
 from etcdtui.guidance.refusals import Refusal
 from etcdtui.model.cluster.storage.backup_inventory import (
     find_latest_current_backup,
-    find_newest_backup_if_only_on,
 )
 from etcdtui.model.cluster.view import ClusterView
 from etcdtui.model.sources.unknown import Unknown
@@ -34,12 +33,11 @@ from etcdtui.procedures.engine.procedure import (
 )
 from etcdtui.procedures.replace.decision import Replacement
 from etcdtui.procedures.replace.sole_backup import (
-    explain_required_backup,
+    list_backup_risks,
     list_discarded_hosts,
-    list_sole_copy_warnings,
 )
 from etcdtui.procedures.states import GateKind
-from etcdtui.text import format_duration, join_with_and
+from etcdtui.text import format_duration
 
 BACKUP_PHASE = "Take a backup"
 BACKUP_OFFER_SUMMARY = "offered first"  # in the summary of a plan
@@ -60,12 +58,11 @@ def describe_reused_backup(view: ClusterView) -> str:
 
 def describe_endangered_backup(view: ClusterView, hosts: Sequence[str]) -> str:
     """Warn if only the replaced hosts have the newest backup. Return "" otherwise."""
-    backup = find_newest_backup_if_only_on(view, hosts)
-    if backup is None:
+    risk = next((risk for risk in list_backup_risks(view, *hosts) if risk.is_listed), None)
+    if risk is None:
         return ""
     return Advice(
-        f"The newest backup is only on {join_with_and(list(backup.location_labels))}. To keep it, "
-        "download it:",
+        f"A backup may be lost with the host: {risk.clause}. To keep it, download it:",
         punctuate(format_download_hint()),
     )
 
@@ -90,7 +87,7 @@ def make_backup_steps(procedure_id: str, cluster: str, replacement: Replacement)
     decision = replacement.backup
     prompt = "Take a backup first? Without one, a failed replacement cannot be undone."
     optional_steps: tuple[Step, ...] = ()
-    hosts = list_discarded_hosts(replacement)
+    hosts = list_discarded_hosts(replacement.members)
     host_stays = decision is not None and decision.host not in hosts
     if decision:
         # A member that is already removed gets no later question that would warn of its host's backups.
@@ -155,13 +152,13 @@ def _make_offer_step(
         step_prompt = step.make_gate(context).prompt if step.make_gate else ""
         preamble = " ".join(("A backup is not possible now:", *refusals)) if refusals else step_prompt
         view, history = context.view(), context.get_step_history(step.key)
-        warnings = list_sole_copy_warnings(view, *replaced_hosts)
+        risks = list_backup_risks(view, *replaced_hosts)
         was_tried = history.announced or history.attempt > 1
-        is_optional = bool(refusals) or was_tried or not explain_required_backup(view, *replaced_hosts)
+        is_optional = bool(refusals) or was_tried or not any(risk.requires_backup for risk in risks)
         return Gate(
             GateKind.CONFIRM,
             prompt=f"{preamble} {offer if is_optional else _REQUIRED_PROMPT}".strip(),
-            facts=tuple(("Backup", warning) for warning in warnings),
+            facts=tuple(("Backup", risk.clause) for risk in risks),
             optional=is_optional,
             action="Take it",
             accepts={"is_backup_possible": not refusals},
@@ -199,9 +196,11 @@ def _make_fresh_backup_step(*, is_possible: bool) -> Step:
         explanation=explanation,
         phase=BACKUP_PHASE,
         action=ManualTask((ManualCommand(format_cli_command("backup"), "this machine"),)),
-        already_done=check_fresh_backup,
+        already_done=_check_any_fresh_backup,
         may_need_no_input=True,
-        goal=Goal(check_fresh_backup if is_possible else _check_backup_or_advise_skipping, REMINDER_INTERVAL),
+        goal=Goal(
+            _check_any_fresh_backup if is_possible else _check_backup_or_advise_skipping, REMINDER_INTERVAL
+        ),
     )
 
 
@@ -215,13 +214,18 @@ def _make_no_backup_step(reason: str) -> Step:
         explanation="A rollout waits for the missing nodes, so waiting for it here might never end.",
         phase=title,
         gate=Gate(GateKind.CONFIRM, prompt=prompt, facts=facts, action="Continue without"),
-        already_done=check_fresh_backup,
+        already_done=_check_any_fresh_backup,
         skippable=False,
     )
 
 
+def _check_any_fresh_backup(context: StepContext) -> CheckResult:
+    """A clean backup is offered first. During a rollout, a forced one may be all that can be taken."""
+    return check_fresh_backup(context, allow_forced=True)
+
+
 def _check_backup_or_advise_skipping(context: StepContext) -> CheckResult:
-    result = check_fresh_backup(context)
+    result = _check_any_fresh_backup(context)
     return result if result.allowed else replace(result, reason=f"No fresh backup was found. {_SKIP_ADVICE}")
 
 

@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import hashlib
 from dataclasses import replace
 from pathlib import Path
+from unittest.mock import Mock
 
 import pytest
 
@@ -13,7 +15,7 @@ from etcdtui.local_files import PartialFile, lock_directory
 from etcdtui.model.backups.host_files import ListedFile
 from etcdtui.model.backups.listing import ManifestReading, build_backup_copies, is_manifest
 from etcdtui.model.backups.locations import LOCAL_MACHINE, BackupCopy, Location, LocationKind, LocationView
-from etcdtui.model.backups.manifest import MANIFEST_SUFFIX
+from etcdtui.model.backups.manifest import MANIFEST_SUFFIX, Manifest
 from etcdtui.model.backups.retention import RetentionRule
 from etcdtui.model.backups.verification import REHEARSAL_CHECK, Check, CheckOutcome
 from etcdtui.model.cluster.view import ClusterView
@@ -35,7 +37,7 @@ from etcdtui.remote.local import LocalRunner
 from etcdtui.stores.backup_locations import BackupLocations, ConfiguredStore
 from etcdtui.stores.directory import DirectoryStore
 from tests.support.backups.listed_copies import ARCHIVE_BYTES, SNAPSHOT_BYTES, make_manifest
-from tests.support.clusters.views import NOW, make_healthy_view, make_host_view
+from tests.support.clusters.views import NOW, make_healthy_view, make_host_view, make_member
 from tests.support.prechecks.scenario import confirm_after
 from tests.support.procedures.fakes import FAST_INTERVALS, FakeContext, run_procedure
 from tests.support.records import rebuild_from_record
@@ -44,6 +46,15 @@ CLUSTER = "c1"
 STAMPS = [f"2026-09-{day:02}_020000" for day in (21, 20, 19, 18, 17)]
 SHARE = Location(LocationKind.STORE, "share")
 NODE2_LOCATION = Location(LocationKind.HOST, "masternode2")
+
+
+def make_manifest_of_zeros(stamp: str, **changes: object) -> Manifest:
+    """Return a manifest with the digests of the files that ``write_backups`` writes."""
+    manifest = make_manifest(stamp, **changes)
+    snapshot, resources = (
+        replace(file, sha256=hashlib.sha256(bytes(file.size)).hexdigest()) for file in manifest.files
+    )
+    return replace(manifest, snapshot=snapshot, resources=resources)
 
 
 class FakePruneContext(FakeContext):
@@ -135,7 +146,7 @@ class FakePruneContext(FakeContext):
                 copy,
                 manifest=None
                 if copy.file_set.has_partial_file
-                else make_manifest(
+                else make_manifest_of_zeros(
                     copy.file_set.stamp,
                     **(other if copy.file_set.stamp in self.stamps_before_restore else identity),
                 ),
@@ -218,7 +229,7 @@ def test_backups_from_before_a_restore_are_kept_and_listed_in_the_output(
     kept_note = f"2 backups from before a restore are kept: {STAMPS[3]} and {STAMPS[4]}."
     for prefix in ("Here", "On masternode2", "On share"):
         assert f"{prefix}, {kept_note}" in confirmation
-    assert "remove them by hand" in confirmation
+    assert "you may need to go back" in confirmation
     assert cluster.remaining_stamps == {
         "host": [STAMPS[0], *STAMPS[3:]],
         "here": STAMPS,
@@ -248,6 +259,29 @@ def test_note_on_backups_exempt_from_pruning_names_a_single_backup_or_shortens_a
         "On share, 8 backups from before a restore are kept" in describe_exempt()
         and f"{STAMPS[4]} and 3 older." in describe_exempt()
     )
+
+
+def test_backups_of_another_cluster_are_kept_and_their_removal_is_advised_only_if_it_is_gone(
+    cluster: FakePruneContext, tmp_path: Path
+) -> None:
+    cluster.write_backups(STAMPS, cluster_id="0123", members=(make_member(7),), cluster="other")
+    _, message, _ = run_prune(cluster, tmp_path)
+    assert "Another cluster may be using the same location. Give each cluster its own" in message
+    assert message.count("Remove") == 1 and "only if that cluster no longer exists" in message
+    assert cluster.remaining_stamps["share"] == STAMPS
+
+
+@pytest.mark.parametrize(
+    ("kind", "is_open", "is_kept"),
+    [("recover", True, True), ("recover", False, False), ("upload", True, False)],
+)
+def test_open_recovery_keeps_the_backups_from_before_it(
+    cluster: FakePruneContext, kind: str, is_open: bool, is_kept: bool
+) -> None:
+    run = Mock(
+        kind=kind, title="It", started_at=NOW, is_alive=False, is_resumable=is_open, is_retriable=False
+    )
+    assert bool(list_removable_backups(cluster.view(), cluster.backup_locations, NOW, [run])) is not is_kept
 
 
 def test_no_backup_is_removed_or_reported_as_exempt_while_the_cluster_id_is_unknown(
