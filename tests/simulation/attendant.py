@@ -136,6 +136,7 @@ class Attendant:
         world, self._question = self._world, event
         self._run.warned_hosts |= statements.list_unread_hosts(event.warning)
         if event.choices:
+            self._run.has_begun = True
             if not self._asked[event.step, False] and event.state is StepState.WAITING:
                 for name in statements.list_hosts_to_take_down(self._steps[index]):
                     world.referee.check_instruction(self._run, name)

@@ -44,6 +44,9 @@ class DataReferee:
     def note_deletion(self):
         self._deleted_at = self._cluster.now
 
+    def has_deletion_since(self, time):
+        return self._deleted_at >= time
+
     def note_commit(self, state):
         self.served.append((self._cluster.now, state))
 

@@ -24,6 +24,7 @@ from tests.simulation import by_hand, colleagues, copies, mishaps, truth
 from tests.simulation.case import Faults
 from tests.simulation.member_faults import FAULTS_AS_EVENTS, give_fault
 from tests.simulation.runs import Source
+from tests.simulation.scheduled_backup import run_scheduled_backup
 
 REBOOT_SECONDS = 90.0
 COLLEAGUES_RUN = "restore-of-ann"
@@ -560,6 +561,8 @@ EVENTS = {
         colleagues.restore_by_hand, Scope.ONE_HOST, 0.5, colleagues.can_restore_by_hand
     ),
     "second-etcdtui": Event(colleagues.start_second_etcdtui),
+    "timer-backs-up": _harmless(partial(run_scheduled_backup, is_on_same_machine=False)),
+    "own-timer-backs-up": _harmless(partial(run_scheduled_backup, is_on_same_machine=True)),
     "locks-taken": _harmless(_take_locks),
     "locks-taken-during-outage": _harmless(_take_locks_during_outage, weight=2),
     "machine-created": Event(_create_machine, weight=2, is_possible=_lacks_machine),

@@ -28,6 +28,7 @@ _MEMBER_FAILS = {
     "locks-taken": 0.5,
 }
 _BACKUPS_VANISH = {"local-backups-deleted": 1, "all-backups-deleted": 1, "backups-damaged": 1}
+_TIMERS = {"timer-backs-up": 1, "own-timer-backs-up": 1}
 _DATA_CHANGES = {
     "members-return": 4,
     "others-commit": 5,
@@ -57,6 +58,7 @@ _OUTAGE = {
     Trait.BOOTED: 0.35,
 }
 _SKIPS = {Trait.SKIPS: 0.15}
+_RESTORE = {**_OUTAGE, Trait.TWO_BACKUPS: 0.3, Trait.SLOW_LEARNER: 0.1, Trait.SCRIPT_LEFTOVERS: 0.1, **_SKIPS}
 _PROPOSAL = {
     Trait.POWER_CUT: 0.3,
     Trait.TWO_BACKUPS: 0.3,
@@ -75,6 +77,7 @@ _REPLACEMENT = {
     "machine-set-activated": 0.5,
     "guard-turned-on": 2,
     "all-backups-deleted": 0.5,
+    **_TIMERS,
     "bmcs-die": 1,
     "worker-waits": 1,
     "host-objects-deleted": 1,
@@ -95,13 +98,15 @@ _FOCUSES = {
             {**_OUTAGE, Trait.NO_BACKUP: 0.3, Trait.GARBLED: 0.2, Trait.ALL_KILLED: 0.1, **_SKIPS},
         ),
     ),
-    "restore": Focus(
-        _DATA_CHANGES | _BACKUPS_VANISH,
-        {**_OUTAGE, Trait.TWO_BACKUPS: 0.3, Trait.SLOW_LEARNER: 0.1, Trait.SCRIPT_LEFTOVERS: 0.1, **_SKIPS},
-    ),
+    # Only a cluster with quorum can be backed up.
+    "restore-working": Focus(_DATA_CHANGES | _BACKUPS_VANISH | dict.fromkeys(_TIMERS, 12), _RESTORE),
+    "restore": Focus(_DATA_CHANGES | _BACKUPS_VANISH, _RESTORE),
     "enter-outage": Focus(_DATA_CHANGES | _BACKUPS_VANISH, {**_PROPOSAL, **_OUTAGE, Trait.GARBLED: 0.2}),
+    "enter-working": Focus(_DATA_CHANGES | _BACKUPS_VANISH | dict.fromkeys(_TIMERS, 12), _PROPOSAL),
     "enter": Focus(_DATA_CHANGES | _BACKUPS_VANISH, _PROPOSAL),
-    "undo": Focus(_DATA_CHANGES, {**_OUTAGE, Trait.HOSTS_RETURN: 0.7, Trait.NO_BACKUP: 0.3, **_SKIPS}),
+    "undo": Focus(
+        _DATA_CHANGES | _TIMERS, {**_OUTAGE, Trait.HOSTS_RETURN: 0.7, Trait.NO_BACKUP: 0.3, **_SKIPS}
+    ),
     "repair-host": Focus(_MEMBER_FAILS | dict.fromkeys(_BACKUPS_VANISH, 4), {Trait.BACKUP_ON_EACH_HOST: 0.8}),
     "repair": Focus(
         {**_MEMBER_FAILS, "members-return": 2, "member-removed": 1, "guard-turned-on": 0.5},
@@ -111,7 +116,7 @@ _FOCUSES = {
     "backup": Focus(
         {**_BACKUPS_VANISH, "script-fails": 2, "member-crashes": 1, "fault-disk-full": 1}, _SKIPS
     ),
-    "prune": Focus({**_BACKUPS_VANISH, "host-backups-deleted": 1}, {Trait.BAD_LAST_BACKUP: 0.3}),
+    "prune": Focus({**_BACKUPS_VANISH, "host-backups-deleted": 1, **_TIMERS}, {Trait.BAD_LAST_BACKUP: 0.3}),
     "maintenance": Focus(_ANY_PROCEDURE, {Trait.RESTARTING_MEMBER: 0.15, **_SKIPS}),
     "": Focus(_ANY_PROCEDURE, _SKIPS),
 }

@@ -12,6 +12,7 @@ class Property(StrEnum):
     KEPT_QUORUM = "kept-quorum"  # a run that meets no new fault never ends without the quorum that it found
     ONE_AT_A_TIME = "one-at-a-time"  # after a restore, a rollout alone never has two members down
     WAY_OUT = "way-out"  # nothing is stopped or moved without the promised way forward or back
+    KEPT_BACKUPS = "kept-backups"  # pruning keeps the newest readable backup, and what an open run needs
     LOCK = "lock"  # a run changes nothing after another one has taken its locks
     SIZE = "size"  # voters and Machines never exceed the planned number
     JOURNALED_ONCE = "journaled-once"  # every change is journaled first, and takes effect once

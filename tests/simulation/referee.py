@@ -145,6 +145,7 @@ class Referee:
             return
         self._world.log(f"change: {' '.join(words)}")
         _, run, step_key, program = self._find_step(issued_at)
+        run.has_begun = True
         if self._world.open_run:
             self._world.open_run.check_change(run, change, words)
         self._apply_rules(run, change, window)

@@ -61,6 +61,7 @@ class Run:
         self.sole_backups, self.typed_count = set(), 0
         self.has_accepted_log_loss = self.has_accepted_backup_loss = False
         # What it has done
+        self.has_begun = False  # it has asked a question, or changed something
         self.has_reached_goal, self.ending, self.restored = False, None, None
         self.single_changes = {}  # those that must not be repeated, each with its job or None
         self.warned_hosts, self.must_advise_restart = set(), False

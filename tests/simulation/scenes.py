@@ -1,7 +1,8 @@
 """Events that matter only in one variant of one start, at one step, where random draws hardly ever go.
 
-Each scene is there for one condition, which ``test_search.py`` checks. The seed still chooses the release,
-the transport, the details of the start and what the user does, and the referee judges the run like any other.
+Each scene is there for one condition, which ``test_search.py`` checks, or else only for the referee.
+The seed still chooses the release, the transport, the details of the start and what the user does, and the
+referee judges the run like any other.
 """
 
 from __future__ import annotations
@@ -140,6 +141,11 @@ _RESTORE = (
         "restore-quorum",
         Trait.FROZEN,
         _at("restore", "repaired-by-hand", presence="running"),
+    ),
+    *(
+        _scene("", "restore-working", _at(step, event, moment="question"))
+        for step in ("accept", "begin")
+        for event in ("timer-backs-up", "own-timer-backs-up")
     ),
     _scene("data in place", "restore-working", _at("begin", "restored-by-hand", 1)),
     _scene("quorum", "restore-quorum", Trait.FROZEN, _at("begin", "members-return")),

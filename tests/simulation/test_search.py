@@ -5,12 +5,14 @@ from collections import Counter
 import pytest
 
 from etcdtui.guidance.check_result import CheckResult
+from etcdtui.procedures.backup import needed_copies
 from etcdtui.procedures.engine.conditions import CheckState
 from etcdtui.procedures.engine.locking.locks import RunLocks
 from tests.simulation.case import Case, Moment, parse_case
 from tests.simulation.command_line import main
 from tests.simulation.coverage import count_checks
 from tests.simulation.generation import draw_case, draw_scene_case, draw_unprepared_case, list_sweep_cases
+from tests.simulation.properties import Property
 from tests.simulation.report import format_failure
 from tests.simulation.scenes import SCENES
 from tests.simulation.starts import STARTS
@@ -336,7 +338,11 @@ def test_procedure_without_events_finishes(trials, start):
 
 
 @pytest.mark.tier("all")
-@pytest.mark.parametrize("scene", SCENES, ids=lambda scene: f"{scene.start}: {scene.condition}")
+@pytest.mark.parametrize(
+    "scene",
+    [scene for scene in SCENES if scene.condition],
+    ids=lambda scene: f"{scene.start}: {scene.condition}",
+)
 def test_scene_makes_its_condition_refuse(trials, scene):
     for seed in range(8):
         with count_checks(counts := Counter()):
@@ -347,6 +353,21 @@ def test_scene_makes_its_condition_refuse(trials, scene):
         ):
             return
     pytest.fail("It never refused.")
+
+
+@pytest.mark.parametrize(
+    "event",
+    [
+        pytest.param("timer", marks=pytest.mark.tier("ci")),
+        pytest.param("own-timer", marks=pytest.mark.tier("all")),
+    ],
+)
+def test_pruning_that_ignores_a_restore_at_its_question_is_a_violation(trials, monkeypatch, event):
+    case = parse_case(f"restore-working,4.19,3,ssh,resume,1,{event}-backs-up:0:begin:question:running:0")
+    result = trials.run(case)
+    assert result.outcome is Outcome.FINISHED, format_failure(result)
+    monkeypatch.setattr(needed_copies, "list_open_runs", lambda view, runs: ())
+    assert trials.run(case).signature.startswith(Property.KEPT_BACKUPS)
 
 
 @pytest.mark.tier("ci")
