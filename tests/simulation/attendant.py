@@ -15,6 +15,7 @@ from tests.simulation.case import SUBJECT, Moment, Presence, Trait
 from tests.simulation.events import EVENTS, apply_event
 from tests.simulation.leftovers import check_leftovers
 from tests.simulation.properties import Property, Violation
+from tests.simulation.reboots import RebootingUser
 
 THINKING_SECONDS, PAUSE_SECONDS = 5.0, 150.0
 PATIENCE_SECONDS = 1200.0  # without progress, after which the user leaves the run
@@ -64,6 +65,7 @@ class Attendant:
         self._pending = sorted(map(self._aim, occurrences), key=lambda occurrence: occurrence.position)
         self._last_index, self._on_delay = last_index, on_delay
         self._takes_backup = world.random.random() < 0.3
+        self._rebooting_user = RebootingUser(world, run)
         self._handle = self._finished = self._question = None
         self._absence, self._is_over, self._is_cancelling = 0.0, False, False
 
@@ -135,6 +137,7 @@ class Attendant:
     def _react_to_step(self, event, index):
         world, self._question = self._world, event
         self._run.warned_hosts |= statements.list_unread_hosts(event.warning)
+        self._rebooting_user.react(event)
         if event.choices:
             self._run.has_begun = True
             if not self._asked[event.step, False] and event.state is StepState.WAITING:

@@ -590,6 +590,9 @@ EVENTS = {
     "revisions-pruned": Event(mishaps.prune_revisions, Scope.ONE_HOST, 0),
     "backups-deleted-meanwhile": _harmless(_delete_backups_during_removal, weight=0),
     "member-keeps-restarting": Event(mishaps.keep_member_restarting, Scope.ONE_HOST, 0),
+    "other-api-servers-crash": _harmless(
+        mishaps.crash_other_api_servers, Scope.ONE_HOST, 0, lambda world: world.uses_ssh
+    ),
     "member-added-again": Event(mishaps.add_member_again, Scope.ONE_HOST, 0, includes_off_hosts=True),
     "member-rebuilt": Event(mishaps.rebuild_member, Scope.ONE_HOST, 0, _has_api),
     "other-data-copied": Event(mishaps.copy_other_data, Scope.ANY_HOSTS, 0),

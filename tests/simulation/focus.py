@@ -28,6 +28,7 @@ _MEMBER_FAILS = {
     "locks-taken": 0.5,
 }
 _BACKUPS_VANISH = {"local-backups-deleted": 1, "all-backups-deleted": 1, "backups-damaged": 1}
+_HIDDEN_FAULTS = {"other-api-servers-crash": 2}  # only a probe shows it
 _TIMERS = {"timer-backs-up": 1, "own-timer-backs-up": 1}
 _DATA_CHANGES = {
     "members-return": 4,
@@ -68,6 +69,7 @@ _PROPOSAL = {
     **_SKIPS,
 }
 _ANY_PROCEDURE = {**_MEMBER_FAILS, "leader-changes": 1, "alarm-corrupt": 0.5, "second-etcdtui": 0.5}
+_BACKUP = {**_BACKUPS_VANISH, "script-fails": 2, "member-crashes": 1, "fault-disk-full": 1}
 _REPLACEMENT = {
     **_MEMBER_FAILS,
     "members-return": 6,
@@ -113,11 +115,10 @@ _FOCUSES = {
         {Trait.ANY_FAULT: 0.35, Trait.BACKUP_ON_EACH_HOST: 0.5, **_SKIPS},
     ),
     "nospace": Focus({**_MEMBER_FAILS, "alarm-corrupt": 4, "all-backups-deleted": 1}, _SKIPS),
-    "backup": Focus(
-        {**_BACKUPS_VANISH, "script-fails": 2, "member-crashes": 1, "fault-disk-full": 1}, _SKIPS
-    ),
+    "backup-": Focus(_BACKUP, _SKIPS),
+    "backup": Focus(_BACKUP | _HIDDEN_FAULTS, {Trait.REBOOTS: 0.8, Trait.RESTARTING_MEMBER: 0.25, **_SKIPS}),
     "prune": Focus({**_BACKUPS_VANISH, "host-backups-deleted": 1, **_TIMERS}, {Trait.BAD_LAST_BACKUP: 0.3}),
-    "maintenance": Focus(_ANY_PROCEDURE, {Trait.RESTARTING_MEMBER: 0.15, **_SKIPS}),
+    "maintenance": Focus(_ANY_PROCEDURE | _HIDDEN_FAULTS, {Trait.RESTARTING_MEMBER: 0.15, **_SKIPS}),
     "": Focus(_ANY_PROCEDURE, _SKIPS),
 }
 

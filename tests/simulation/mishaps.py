@@ -40,6 +40,15 @@ def keep_member_restarting(world, host):
     return partial(setattr, host, "restart_exit_code", None)
 
 
+def crash_other_api_servers(world, host):
+    """Return once probes from before the crashes are too old for an answer."""
+    others = [other for other in world.cluster.hosts.values() if other is not host]
+    for other in others:
+        other.api_fault = "crash"
+    world.cluster.advance(world.cluster.step_seconds)
+    return lambda: [setattr(other, "api_fault", "") for other in others]
+
+
 def rebuild_member(world, host):
     """A colleague replaces the member on its host. Meanwhile, the user does not go on."""
     cluster = world.cluster

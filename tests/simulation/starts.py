@@ -565,7 +565,11 @@ STARTS = {
     "repair-host": _over_ssh(_repair("clock", "disk full"), 2),
     "defragment": Start(_fragment, 5),
     "nospace": Start(_fill_database, 5),
-    "backup": Start(lambda world: BackupRequest, 4, etcdtui={"prunes": True, "has_store": True}),
+    "backup": Start(
+        lambda world: partial(BackupRequest, second_node=Trait.REBOOTS in world.traits),
+        4,
+        etcdtui={"prunes": True, "has_store": True},
+    ),
     "backup-download": _over_ssh(_lose_local_backup, 1),
     "backup-upload": Start(lambda world: UploadRequest, 1, etcdtui={"has_store": True}),
     "backup-fetch": _over_ssh(_keep_only_stored_backup, 1, etcdtui={"has_store": True}),

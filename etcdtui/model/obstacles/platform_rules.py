@@ -9,7 +9,6 @@ from collections.abc import Iterator
 
 from etcdtui.advice_text import Advice, ShellCommand
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.cluster.operators.open_items import (
     advise_enabling_quorum_guard,
     describe_restore_pod,
@@ -130,5 +129,3 @@ def require_ready_nodes_and_pods(situation: Situation) -> Iterator[Obstacle]:
             yield Obstacle(code, f"{subject} is missing", hint)
         elif not pod.is_ready:
             yield report_unready(member.name, f"{subject} is {pod.ready}/{pod.containers} ready")
-    if names := [sanitize(n.name, 100) for n in join_nodes(situation.view) if n.api_node and not n.row]:
-        yield Obstacle.from_warning(code, f"no etcd member runs on {join_with_and(names)}")

@@ -9,25 +9,26 @@ from collections.abc import Iterator
 
 from etcdtui.advice_text import Advice
 from etcdtui.guidance.refusals import Refusal
-from etcdtui.model.cluster.control_plane_size import decide_size
 from etcdtui.model.cluster.measurements.quota import QUOTA_WARNING_FRACTION
 from etcdtui.model.cluster.nodes import join_nodes
 from etcdtui.model.obstacles.obstacle import Obstacle
 from etcdtui.model.obstacles.shared_run import find_shared_run
 from etcdtui.model.obstacles.situation import Situation
+from etcdtui.text import join_with_and, sanitize
 
 URGENT_RENEWAL_SECONDS = 7 * 86400.0
 POSTPONEMENT_CODES = (Refusal.MEMBER_MISSING, Refusal.UNFINISHED_RUN)
 
 
 def require_no_missing_member(situation: Situation) -> Iterator[Obstacle]:
-    """A node that is left over beside a complete control plane does not count. Learners have other rules."""
-    view, member_count = situation.view, len(situation.health.members)
-    has_vacancy = any(node.row is None for node in join_nodes(view))
-    if has_vacancy and member_count < (intended := decide_size(view).intended):
-        reason = f"a member is missing ({member_count} of {intended} are listed)"
-        hint = Advice("Bring it back first. For the next step, run:", view.hints.format_cli_command("status"))
-        yield Obstacle(Refusal.MEMBER_MISSING, reason, hint)
+    """This includes a node that is joining or leaving, because a rollout follows that."""
+    view = situation.view
+    if vacant := [sanitize(node.name, 100) for node in join_nodes(view) if node.row is None]:
+        place = f" on {join_with_and(vacant)}" if all(vacant) else ""
+        hint = Advice(
+            "Deal with that first. For the next step, run:", view.hints.format_cli_command("status")
+        )
+        yield Obstacle(Refusal.MEMBER_MISSING, f"a member is missing{place}", hint)
 
 
 def postpone_defragmentation(situation: Situation) -> Iterator[Obstacle]:

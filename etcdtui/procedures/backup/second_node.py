@@ -32,7 +32,7 @@ from etcdtui.procedures.backup.downloads.download import BackupPathsResolver
 from etcdtui.procedures.engine import debug_pods
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.deferred import deferred, deferred_work
-from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext
+from etcdtui.procedures.engine.procedure import LocalWork, Reporter, Step, StepContext, Work
 from etcdtui.procedures.engine.step_outcome import NotNeeded
 from etcdtui.text import format_size
 
@@ -70,13 +70,13 @@ def make_second_node_steps(decision: BackupDecision, resolve_paths: BackupPathsR
     if not host:
         return ()
     phase = f"Copy to {host}"
-    pod_step = debug_pods.make_debug_pod_step(host, decision.second_pod, needed_by=())
+    pod_step = debug_pods.make_debug_pod_step(host, decision.second_pod)
     copy_step = Step(
         key=SECOND_NODE_STEP_KEY,
         title=phase,
         explanation=f"{decision.host} and this machine could both be lost. "
         "SHA-256 is compared on both sides.",
-        action=LocalWork(_copy_unless_going_down(decision, resolve_paths)),
+        action=LocalWork(_skip_if_going_down(_copy_to_second_node(decision, resolve_paths), host)),
         host=host,
         skip_if=_check_no_debug_pod(host) if decision.second_pod else None,
         cancel_note=Advice(
@@ -89,7 +89,9 @@ def make_second_node_steps(decision: BackupDecision, resolve_paths: BackupPathsR
         changes=(StepChange("a copy of the backup is in its backup directory", host=host),),
     )
     if decision.second_pod:
-        return (replace(pod_step, phase=phase, skippable=True, skip_if=_check_going_down(host)), copy_step)
+        assert isinstance(pod_step.action, LocalWork)
+        action = replace(pod_step.action, run=_skip_if_going_down(pod_step.action.run, host))
+        return (replace(pod_step, action=action, phase=phase, skippable=True), copy_step)
     return (copy_step,)
 
 
@@ -127,37 +129,31 @@ def _check_no_debug_pod(context: StepContext, host: str) -> CheckResult:
     return CheckResult(True, f"there is no debug pod on {host}.")
 
 
-@deferred
-def _check_going_down(context: StepContext, name: str) -> CheckResult:
-    """Pass if the node is being drained or rebooted. If no member responds, our own link may be at fault."""
-    view = context.refresh_view(REFRESH_TIMEOUT)
-    rows = assess_cluster(view).health.members
-    row = next((row for row in rows if row.host and row.host.name == name), None)
-    if row is not None and row.host is not None and any(other.is_voting for other in rows):
-        if row.host.link.problem or not row.is_voting:
-            return CheckResult(True, f"{name} has gone down.")
-        departures = find_departures(get_seen(view.platform.nodes, ()))
-        if any(departure.node == row.member.name for departure in departures):
-            return CheckResult(True, f"{name} is about to go down.")
-    return CheckResult(False, f"{name} is not going down.")
-
-
 @deferred_work
-def _copy_unless_going_down(
-    context: StepContext, report: Reporter, decision: BackupDecision, resolve_paths: BackupPathsResolver
-) -> CheckResult:
+def _skip_if_going_down(context: StepContext, report: Reporter, work: Work, host: str) -> CheckResult:
     """The user was told that this node can reboot, so that must not fail the backup."""
     try:
-        result = _copy_to_second_node(context, report, decision, resolve_paths)
+        result = work(context, report)
     except Cancelled:
         raise
     except EtcdTuiError as error:
         result = CheckResult(False, str(error))
-    if not result.allowed and (going_down := _check_going_down(decision.second)(context)).allowed:
-        raise NotNeeded(going_down.reason)
+    if not result.allowed and _is_going_down(context.refresh_view(REFRESH_TIMEOUT), host):
+        raise NotNeeded(f"{host} is down or about to go down.")
     return result
 
 
+def _is_going_down(view: ClusterView, name: str) -> bool:
+    """If no member responds, our own link may be at fault, and the copy is worth another try."""
+    rows = assess_cluster(view).health.members
+    row = next((row for row in rows if row.host and row.host.name == name), None)
+    if row is None or row.host is None or not any(other.is_voting for other in rows):
+        return False
+    leaving_nodes = {departure.node for departure in find_departures(get_seen(view.platform.nodes, ()))}
+    return row.host.link.problem is not None or not row.is_voting or row.member.name in leaving_nodes
+
+
+@deferred_work
 def _copy_to_second_node(
     context: StepContext, report: Reporter, decision: BackupDecision, resolve_paths: BackupPathsResolver
 ) -> CheckResult:

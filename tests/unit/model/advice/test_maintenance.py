@@ -600,8 +600,7 @@ def test_maintenance_waits_while_nodes_lack_their_members():
     more = (*make_nodes(), NodeFacts("masternode4", "", True), NodeFacts("masternode5", "", True))
     verdict = check_take_down(make_maintenance_ready_view(api=make_api_with_operators(nodes=more)), 0xA1)
     assert [blocker.code for blocker in verdict.blockers] == ["member-missing"]
-    assert "No etcd member runs on masternode4 and masternode5." in list_messages(verdict.warnings)
-    assert not any("etcd pods are ready" in message for message in verdict.passed_checks)
+    assert "missing on masternode4 and masternode5." in verdict.message
 
 
 def make_view_from_states(states: list[str], learners: int, stale: str) -> ClusterView:
