@@ -30,7 +30,7 @@ from etcdtui.model.cluster.invariants.checks import STALLED_WRITE_SECONDS
 from etcdtui.model.cluster.invariants.observations import MemberProgress
 from etcdtui.model.cluster.invariants.revisions import compare_revisions
 from etcdtui.model.cluster.measurements.latency import LatencySeries, ReadTimes
-from etcdtui.model.cluster.member_state import build_member_rows
+from etcdtui.model.cluster.member_state import MemberState, build_member_rows
 from etcdtui.model.cluster.view import EndpointTransport, EndpointView
 from etcdtui.model.membership.members import EndpointStatus, MemberList
 from etcdtui.model.sources.problems import Fault, Problem
@@ -192,7 +192,7 @@ class EndpointWatcher(Watcher):
 
     def _poll_via_gateway(self, query_host: QueryHost) -> bool:
         """Poll over the open connection, or else over a new one. Return False if etcdctl is needed."""
-        if self._was_query_host_rejected and self._has_voting_member(query_host):
+        if self._was_query_host_rejected and not self._has_failing_member(query_host):
             self._close_pipe()  # its certificate may have been renewed
         if self._poll_via_open_pipe(query_host):
             return True
@@ -214,7 +214,7 @@ class EndpointWatcher(Watcher):
                 return True
         except (ClientCertificateRejected, ConnectionDropped):  # with TLS 1.3, a rejection can be a reset
             # If the query host's own member accepts the certificate, the fault may be this member's.
-            if own_host is None or self._has_voting_member(query_host):
+            if own_host is None or not self._has_failing_member(query_host):
                 raise
             self._was_query_host_rejected = True
             if not any(self._try_own_host(own_host, port) for port in ports):
@@ -227,9 +227,14 @@ class EndpointWatcher(Watcher):
         self._next_gateway_retry_at = time.monotonic() + GATEWAY_RETRY_INTERVAL
         return False
 
-    def _has_voting_member(self, query_host: QueryHost) -> bool:
-        rows = build_member_rows(self.state.view())
-        return any(row.is_voting and row.host and row.host.name == query_host.host for row in rows)
+    def _has_failing_member(self, query_host: QueryHost) -> bool:
+        """A member that has not been read yet is not known to fail."""
+        rows = (
+            row
+            for row in build_member_rows(self.state.view())
+            if row.host and row.host.name == query_host.host
+        )
+        return any(not row.is_voting and row.state is not MemberState.UNKNOWN for row in rows)
 
     def _poll_via_open_pipe(self, query_host: QueryHost) -> bool:
         """Poll over the open connection. Return False if a new one is needed."""

@@ -30,7 +30,13 @@ from etcdtui.monitoring.watchers import endpoint_watcher
 from etcdtui.monitoring.watchers.endpoint_watcher import EndpointWatcher
 from etcdtui.openshift.host.host_output import HostAccess
 from etcdtui.remote.etcd_pipe import PipeResponse
-from tests.support.clusters.views import make_endpoint, make_healthy_view, make_member, make_member_status
+from tests.support.clusters.views import (
+    make_down_endpoint,
+    make_endpoint,
+    make_healthy_view,
+    make_member,
+    make_member_status,
+)
 from tests.support.recorded_output import load_recording
 
 URL = "https://192.168.50.10:2379"
@@ -278,6 +284,11 @@ def test_own_host_that_becomes_the_query_host_is_an_ordinary_query_host(firewall
     assert (endpoint.transport, endpoint.gateway_host) == (EndpointTransport.PIPE, "")
 
 
+def show_query_hosts_member_down(harness, monkeypatch):
+    view = make_healthy_view(endpoints=(make_endpoint(1), make_down_endpoint(2), make_endpoint(3)))
+    monkeypatch.setattr(harness.state, "view", lambda: view)
+
+
 @pytest.mark.parametrize("error", [ClientCertificateRejected, ConnectionDropped])
 @pytest.mark.parametrize("ports", [{"p2379": "http"}, {"p2379": "grpc", "p2381": "http"}])
 def test_member_is_queried_from_its_own_host_if_the_query_hosts_certificate_fails(monkeypatch, ports, error):
@@ -285,6 +296,9 @@ def test_member_is_queried_from_its_own_host_if_the_query_hosts_certificate_fail
     etcd.handshake_errors["masternode2"] = error("failed")
     harness = WatcherHarness(etcd, monkeypatch)
     harness.is_own_host_usable = True
+    assert harness.poll().status.problem is not None, "the query host's member has not been read"
+    etcd.opened_ports.clear()
+    show_query_hosts_member_down(harness, monkeypatch)
     for _ in range(3):
         endpoint = harness.poll()
         assert (endpoint.status.problem, endpoint.gateway_host) == (None, OWN_HOST)
@@ -307,6 +321,7 @@ def test_tls_error_is_reported_unless_another_client_certificate_cures_it(
     etcd.handshake_errors = {host: error(f"via {host}") for host, error in errors.items()}
     harness = WatcherHarness(etcd, monkeypatch)
     harness.is_own_host_usable = is_own_host_usable
+    show_query_hosts_member_down(harness, monkeypatch)
     problem = harness.poll().status.problem
     assert (problem.fault, problem.message, problem.caused_by_query_host) == (
         Fault.TLS,
@@ -321,6 +336,7 @@ def test_rejected_query_host_is_used_again_once_its_own_member_votes(monkeypatch
     etcd.handshake_errors["masternode2"] = ClientCertificateRejected("rejected")
     harness = WatcherHarness(etcd, monkeypatch)
     harness.is_own_host_usable = True
+    show_query_hosts_member_down(harness, monkeypatch)
     assert harness.poll().gateway_host == OWN_HOST
     monkeypatch.setattr(harness.state, "view", make_healthy_view)
     if is_renewed:
