@@ -288,6 +288,8 @@ def format_evidence(rows: EvidenceRows, *, indent: int) -> Iterator[ColouredText
 
 
 def _member_to_json(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
+    from etcdtui.model.cluster.pod_report import explain_old_pod_report
+
     status = row.status
     endpoint = row.endpoint
     diagnosis = assess_cluster(view).get_diagnosis(row.member.id) if row.member.id else None
@@ -318,7 +320,9 @@ def _member_to_json(view: ClusterView, row: MemberHealth) -> dict[str, Any]:
             "serializable": _to_milliseconds(endpoint.serializable.last if endpoint else None),
         },
         "asked_by": (endpoint.transport.value or None) if endpoint else None,
-        "pod_ready": f"{row.pod.ready}/{row.pod.containers}" if row.pod else None,
+        "pod_ready": f"{row.pod.ready}/{row.pod.containers}"
+        if row.pod and not explain_old_pod_report(view, row)
+        else None,
     }
 
 

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 
-from etcdtui.model.cluster.probes.host_evidence import HostMessage, PodContainer
+from etcdtui.model.cluster.pod_report import explain_old_pod_report
+from etcdtui.model.cluster.probes.host_evidence import HostEvidence, HostMessage, PodContainer
 from etcdtui.model.diagnosis.evidence import Evidence
 from etcdtui.model.diagnosis.reversible_causes import (
     CheckOutcome,
@@ -37,9 +38,7 @@ def list_host_observations(evidence: Evidence) -> tuple[HostObservation, ...]:
     host, own_host = evidence.probe.host_evidence, evidence.probe.own_host
     if host is None:
         return ()
-    containers = [describe_container(container) for container in host.containers or ()]
-    if host.containers == ():
-        containers = ["none in etcd's pod"]
+    containers = _describe_containers(evidence, host)
     if evidence.row.host is None:
         return (HostObservation("containers", tuple(containers)),)
     units = [] if host.failed_units is None else [join_with_and(host.failed_units) or "none"]
@@ -74,9 +73,21 @@ def format_observations(observations: Sequence[HostObservation]) -> Iterator[tup
         yield "not checked", join_with_and(unchecked)
 
 
-def describe_container(container: PodContainer) -> str:
+def _describe_containers(evidence: Evidence, host: HostEvidence) -> list[str]:
+    """The API keeps the last state that a kubelet has reported, even of a host that is off."""
+    if host.containers is None:
+        return []
+    is_from_api = host == HostEvidence(host.containers)  # the host's own script reads more
+    reason = explain_old_pod_report(evidence.view, evidence.row) if is_from_api else ""
+    lines = [describe_container(container, may_be_old=bool(reason)) for container in host.containers]
+    return [*(lines or ["none in etcd's pod"]), *([f"this is from the API, and {reason}"] if reason else ())]
+
+
+def describe_container(container: PodContainer, *, may_be_old: bool = False) -> str:
     """Describe a container in one line, such as "setup (init): exited, exit code 1; last output: …"."""
     parts = [container.state or "state unknown"]
+    if may_be_old and container.state:
+        parts = [f"last reported as {container.state}"]
     if container.exit_code is not None:
         parts.append(f"exit code {container.exit_code}")
     if container.reason not in ("", "Error", "Completed"):

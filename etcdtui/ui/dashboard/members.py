@@ -13,8 +13,8 @@ from etcdtui.model.cluster.health import MemberHealth, MemberState
 from etcdtui.model.cluster.nodes import ClusterNode
 from etcdtui.model.cluster.platform import HostFacts
 from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.cluster.pod_report import explain_old_pod_report
 from etcdtui.model.cluster.view import HOST_MAX_AGE_SECONDS, ClusterView
-from etcdtui.model.sources.unknown import get_seen
 from etcdtui.text import format_duration, format_number, format_size, sanitize
 from etcdtui.ui import keys
 from etcdtui.ui.members.marks import MARK_SYMBOL, render_mark_verdicts
@@ -52,7 +52,7 @@ class MembersPane(SortableTable[ClusterNode]):
         self._marks: tuple[Mark, ...] = ()
         self._now = 0.0
         self._api_age = ""  # age of outdated API data
-        self._unready_nodes: set[str] = set()
+        self._old_pod_reports: set[int] = set()
         self._short_names: dict[str, str] = {}
         self._cursor_pinned = False  # the user has chosen a row
         name_column: Column[ClusterNode] = Column(
@@ -125,8 +125,8 @@ class MembersPane(SortableTable[ClusterNode]):
         """Update the table. Until the user chooses a row, the cursor follows the most urgent member."""
         self._now = view.now
         self._api_age = format_api_age_if_stale(view, ApiPart.PODS)
-        api_nodes = get_seen(view.last_platform.nodes, ())
-        self._unready_nodes = {node.name for node in api_nodes if not node.ready}
+        rows = (node.row for node in nodes if node.row is not None)
+        self._old_pod_reports = {row.member.id for row in rows if explain_old_pod_report(view, row)}
         nodes = list({self.row_key(node): node for node in nodes}.values())  # unnamed nodes share a row
         self._short_names = shorten_node_labels(nodes)
         # Widen the name column for addresses that distinguish members of the same name.
@@ -233,7 +233,7 @@ class MembersPane(SortableTable[ClusterNode]):
         return f"{symbol} {describe_member_state(row, self._now)}", role
 
     def _format_pods_cell(self, row: MemberHealth) -> Span:
-        if row.pod is None or self._is_pod_status_frozen(row):
+        if row.pod is None or row.member.id in self._old_pod_reports:
             return "–", Role.MUTED
         ready = f"{row.pod.ready}/{row.pod.containers}"
         if self._api_age:
@@ -259,11 +259,6 @@ class MembersPane(SortableTable[ClusterNode]):
         if seconds_left <= 0:
             return "✗ expired", Role.BAD
         return f"{format_duration(seconds_left)} left", Role.PLAIN
-
-    def _is_pod_status_frozen(self, row: MemberHealth) -> bool:
-        """Return whether the kubelet cannot report, in which case the API repeats the pod's last status."""
-        is_host_unreachable = row.host is not None and row.host.link.problem is not None
-        return not row.is_current and (is_host_unreachable or row.member.name in self._unready_nodes)
 
 
 def _format_row_key(target: NodeRef) -> str:

@@ -15,6 +15,7 @@ from etcdtui.model.cluster.certificate_expiry import is_due_for_renewal
 from etcdtui.model.cluster.health import MemberHealth
 from etcdtui.model.cluster.platform import Certificate, DiskSpace
 from etcdtui.model.cluster.platform_facts import ApiPart
+from etcdtui.model.cluster.pod_report import explain_old_pod_report
 from etcdtui.model.cluster.storage.database_growth import estimate_growth
 from etcdtui.model.cluster.view import (
     HOST_MAX_AGE_SECONDS,
@@ -290,8 +291,10 @@ def _render_pod(row: MemberHealth, state: ScreenState) -> list[Paragraph]:
     note, role = _format_reading_status(reading, view)
     waiting = f", {sanitize(pod.waiting)}" if pod.waiting else ""
     ready = f"{pod.ready}/{pod.containers}, {sanitize(pod.phase)}, {pod.restarts} restarts{waiting}"
+    if reason := explain_old_pod_report(view, row):
+        ready = f"last reported as {ready}; {reason}"
     rows = [make_titled_row("Name", sanitize(pod.name)), make_titled_row("Ready", ready)]
-    is_stale = bool(format_api_age_if_stale(view, ApiPart.PODS))
+    is_stale = bool(reason or format_api_age_if_stale(view, ApiPart.PODS))
     return [*make_heading("Pod", note, role), *_mute_if_stale(rows, is_stale)]
 
 
