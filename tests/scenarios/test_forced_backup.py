@@ -42,7 +42,7 @@ def test_backup_without_the_api_names_the_option_and_the_dashboard_offers_it(sim
 def test_nospace_repair_forces_a_backup_that_the_script_would_refuse(simulate, disturb):
     cluster, etcdtui = simulate()
     disturb(cluster)
-    cluster.raise_alarm("NOSPACE")
+    cluster.fill_database()
     plan = etcdtui.plan(RepairRequest(0xA1))
     assert "forced" in dict(plan.summary)["Backup"]
     etcdtui.complete(plan, YesFlag(plan))
@@ -52,7 +52,7 @@ def test_nospace_repair_forces_a_backup_that_the_script_would_refuse(simulate, d
 @pytest.mark.parametrize("key", ["take", "verify"])
 def test_yes_flag_stops_if_the_promised_backup_is_lost_until_it_is_waived(simulate, key):
     cluster, etcdtui = simulate()
-    cluster.raise_alarm("NOSPACE")
+    cluster.fill_database()
     plan = etcdtui.plan(RepairRequest(0xA1))
     backup, user = plan.decision.backup, YesFlag(plan)
     if key == "take":

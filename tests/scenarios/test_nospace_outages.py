@@ -16,6 +16,7 @@ from etcdtui.procedures.states import Ending, StepState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import inject
 from tests.sim.user import User
+from tests.support.records import rebuild_from_record
 from tests.support.tiers import parametrize_by_tier
 
 KIB, MIB = 1 << 10, 1 << 20
@@ -23,9 +24,7 @@ CI = pytest.mark.tier("ci")
 
 
 def fill_database(cluster):
-    cluster.etcd.quota = 100 * MIB
-    cluster.set_database_size(live=48 * KIB, history=16 * KIB, free=100 * MIB)
-    cluster.raise_alarm("NOSPACE", NODE_3)
+    cluster.fill_database(NODE_3)
 
 
 def list_defragmented(cluster):
@@ -41,6 +40,36 @@ def test_repair_leaves_out_a_failed_member_if_a_vote_is_spare(simulate, fault, s
     assert dict(plan.summary)["Left out"].startswith(NODE_3)
     etcdtui.complete(plan)
     assert (set(list_defragmented(cluster)), cluster.state.alarms) == (set(cluster.hosts) - {NODE_3}, ())
+
+
+@parametrize_by_tier(
+    ("size", "ssh", "is_one_off"), [(3, True, False), (3, False, False), (5, True, True)], quick=[0]
+)
+def test_alarm_is_only_disarmed_once_space_was_freed_by_hand(simulate, size, ssh, is_one_off):
+    cluster, etcdtui = simulate(size=size, ssh=ssh)
+    fill_database(cluster)
+    cluster.set_database_size(live=48 * KIB, history=0, free=0)
+    if is_one_off:
+        inject(cluster, "off", NODE_3)
+    etcdtui.wait(60)
+    assessment = assess_cluster(diagnose_members(etcdtui.monitor))
+    problems = [problem for problem in assessment.problems if problem.cause is Cause.QUOTA]
+    advice = [text for problem in problems for text in (problem.step.message, problem.diagnosis.step)]
+    assert advice and all("disarm" in text.lower() and "defragment" not in text for text in advice)
+    plan = etcdtui.plan(RepairRequest(0xA1))
+    assert [step.key for step in rebuild_from_record(plan).steps] == ["disarm", "write", "votes"]
+    etcdtui.complete(plan)
+    assert (list_defragmented(cluster), cluster.state.alarms) == ([], ())
+
+
+@CI
+def test_repair_leaves_out_a_member_that_was_defragmented_by_hand(simulate):
+    cluster, etcdtui = simulate()
+    fill_database(cluster)
+    cluster.hosts[NODE_2].data.file_bytes = 64 * KIB
+    etcdtui.wait(30)
+    etcdtui.complete(etcdtui.plan(RepairRequest(0xA1)))
+    assert (set(list_defragmented(cluster)), cluster.state.alarms) == ({NODE_1, NODE_3}, ())
 
 
 def test_repair_without_a_spare_vote_is_refused_with_the_manual_step(simulate):

@@ -122,8 +122,7 @@ def test_failed_member_can_be_cured_beside_one_that_may_fail_if_the_user_accepts
 
 def test_nospace_alarm_can_be_cleared_beside_a_member_that_may_fail_if_the_user_accepts_that(simulate):
     cluster, etcdtui = simulate()
-    add_free_pages(cluster)
-    cluster.raise_alarm("NOSPACE")
+    cluster.fill_database()
     fill_disk(cluster, NODE_2)
     plan = etcdtui.plan(NospaceRequest())
     assert list_phrases(plan) == [f"{NODE_2} may fail"]

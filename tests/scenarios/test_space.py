@@ -37,6 +37,7 @@ def fragmented(simulate):
         history = 16 * KIB if kind == "nospace" else 0
         cluster.set_database_size(live=48 * KIB, history=history, free=100 * MIB - 48 * KIB - history)
         if kind == "nospace":
+            cluster.etcd.quota = 100 * MIB
             cluster.raise_alarm("NOSPACE")
         return cluster, etcdtui
 
@@ -214,7 +215,7 @@ each_disturbance = parametrize_by_tier(
 def test_rollout_or_node_update_only_causes_a_warning_in_a_nospace_repair(simulate, disturb, code):
     cluster, etcdtui = simulate(ssh=False)
     disturb(cluster)
-    cluster.raise_alarm("NOSPACE")
+    cluster.fill_database()
     plan = etcdtui.plan(NospaceRequest())
     assert "Caution" in dict(plan.summary)
     etcdtui.complete(plan, YesFlag(plan))

@@ -285,6 +285,13 @@ class SimulatedCluster:
             if data.file_bytes >= self.etcd.quota and not quorum.state.alarms:
                 quorum.commit(alarms=((data.member_id, "NOSPACE"),))
 
+    def fill_database(self, *names):
+        """Let the databases reach their quota, and raise the alarm as ``raise_alarm`` does."""
+        self.etcd.quota = 100 << 20
+        # With more data in use, a simulated snapshot would look truncated.
+        self.set_database_size(live=48 << 10, history=16 << 10, free=self.etcd.quota)
+        self.raise_alarm("NOSPACE", *names)
+
     def set_database_size(self, *, live, history=0, free=0):
         """Set the bytes of current data, of old revisions, and of free pages on every member."""
         self.etcd.quorum.commit(live_bytes=live, history_bytes=history)

@@ -84,7 +84,7 @@ def print_result(view: ClusterView, name: str | None, *, as_json: bool) -> int:
         }
         print(json.dumps(document, indent=2))
     else:
-        lines = [line for diagnosis in diagnoses for line in _format_diagnosis(view, diagnosis)]
+        lines = list(_format_diagnoses(view, diagnoses))
         for finding in findings:
             lines.append(_make_line(f"✗ {finding.summary}", Tone.BAD))
             if (
@@ -231,6 +231,17 @@ def _diagnosis_to_json(view: ClusterView, diagnosis: DiagnosisReport) -> dict[st
 
 def _make_line(text: str, tone: Tone) -> ColouredText:
     return ColouredText((sanitize(text, 1000), tone))
+
+
+def _format_diagnoses(view: ClusterView, diagnoses: Sequence[DiagnosisReport]) -> Iterator[ColouredText]:
+    """For a fault of the whole cluster, the lines that the members have in common appear once."""
+    shown: set[str] = set()
+    for diagnosis in diagnoses:
+        lines = list(_format_diagnosis(view, diagnosis))
+        if has_trait(diagnosis.cause, Trait.CLUSTER_WIDE) and not diagnosis.host_observations:
+            lines = [line for line in lines if str(line) not in shown]
+            shown.update(map(str, lines))
+        yield from lines
 
 
 def _format_diagnosis(view: ClusterView, diagnosis: DiagnosisReport) -> Iterator[ColouredText]:

@@ -1,9 +1,8 @@
-"""Prints a plan without running it: its steps, hosts and exact commands."""
+"""Prints a plan without running it: its steps, hosts and commands."""
 
 from __future__ import annotations
 
 import json
-import shlex
 from typing import TYPE_CHECKING
 
 from etcdtui.advice_text import Advice
@@ -23,6 +22,8 @@ _JSON_SUMMARY_KEYS = {
 
 def print_plan(procedure: Procedure, *, as_json: bool) -> None:
     """Print the plan to standard output, as text or as a single JSON ``plan`` event."""
+    from etcdtui.procedures.typed_command import format_typed_command, is_abridged
+
     if as_json:
         print(json.dumps(make_plan_event(procedure)))
         return
@@ -44,10 +45,12 @@ def print_plan(procedure: Procedure, *, as_json: bool) -> None:
         if phase and step.title != phase:
             print(f"    {sanitize(step.title)}")
         if step.argv:
-            command = sanitize(shlex.join(step.argv), 4000)
+            command = sanitize(format_typed_command(step.argv), 4000)
             print(
                 apply_colours(ColouredText(f"    {sanitize(step.host or 'here')}: ", (command, Tone.ACTION)))
             )
+    if any(step.argv and is_abridged(step.argv) for step in procedure.steps):
+        print("The commands are shortened. Add --json to see the exact ones.")
 
 
 def make_plan_event(procedure: Procedure) -> dict[str, object]:

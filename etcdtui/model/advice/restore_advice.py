@@ -259,7 +259,7 @@ def _assess_need(
     ]
     problems = assess_cluster(view).problems
     if nospace := next((problem for problem in problems if problem.cause is Cause.QUOTA), None):
-        alternatives.append(Alternative("Free space in the database", nospace.step.message))
+        alternatives.append(Alternative("Clear the NOSPACE alarm", nospace.step.message))
     alternatives += [Alternative(p.summary, p.step.message) for p in problems if p.node.row is None][:1]
     if any(backup_gap.comparable for backup_gap in gaps):
         alternatives.append(make_recover_alternative(view.hints))
@@ -369,7 +369,7 @@ def _make_start_alternative(
     if sum(fault.cause is Cause.DISK_FULL for fault in faults) == len(rows):
         action = "Free disk space"
     causes = [add_disk_contents(f"{fault.headline}.", view, fault) for fault in faults]
-    reason = " ".join([*causes, f"The data is intact.{outcome}"])
+    reason = " ".join([*causes, f"No damage was seen.{outcome}"])
     return _make_diagnosis_alternative(f"{action} on {_join_labels(rows)}", reason, rows[0])
 
 

@@ -87,6 +87,12 @@ class ClusterHealth:
         return any(check.state is InvariantState.PENDING for check in self.invariants)
 
     @property
+    def has_space_again(self) -> bool:
+        """Whether a NOSPACE alarm only needs to be disarmed. Members that are down do not count."""
+        members = [row for row in self.members if not row.is_detached]
+        return bool(members) and all(row.is_far_below_quota for row in members)
+
+    @property
     def write_outage(self) -> str:
         """Why a cluster that has quorum takes no writes, in a few words. It is empty in all other cases."""
         if self.level is not HealthLevel.DEGRADED:
@@ -95,7 +101,7 @@ class ClusterHealth:
         if "CORRUPT" in alarms:
             return "CORRUPT alarm"
         if "NOSPACE" in alarms:
-            return "NOSPACE alarm" if all(row.is_far_below_quota for row in self.members) else "database full"
+            return "NOSPACE alarm" if self.has_space_again else "database full"
         if self.find_violation(Invariant.NO_ALARM):  # saved without any member's status
             return "alarm active"
         return "nothing commits" if self.find_violation(Invariant.WRITES_COMMIT) else ""

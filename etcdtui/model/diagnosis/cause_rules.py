@@ -358,7 +358,8 @@ def _diagnose_alarm(evidence: Evidence) -> Diagnosis | None:
         return Diagnosis(Cause.DIVERGED, summary, reasons, Confidence.UNSURE)
     state = "has space, but the alarm is active" if evidence.row.is_far_below_quota else "is at its quota"
     summary = f"{evidence.name}'s database {state}: etcd is rejecting writes"
-    return Diagnosis(Cause.QUOTA, summary, reasons, Confidence.CERTAIN)
+    step = "Disarm the alarm" if evidence.health.has_space_again else ""
+    return Diagnosis(Cause.QUOTA, summary, reasons, Confidence.CERTAIN, step=step)
 
 
 def diagnose_stopped_kubelet(evidence: Evidence) -> Diagnosis | None:

@@ -125,7 +125,7 @@ def _make_nospace_finding(view: ClusterView, health: ClusterHealth) -> Finding:
     first = next((problem for problem in problems if problem.cause is Cause.QUOTA), None) or next(
         iter(problems), None
     )
-    state = "has space again, but" if all(row.is_far_below_quota for row in health.members) else "is full and"
+    state = "has space again, but" if health.has_space_again else "is full and"
     step = first.step if first else None
     if not any(row.status for row in health.members):  # as in pasted output
         state = "has reached its quota, and"

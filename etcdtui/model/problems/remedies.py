@@ -121,6 +121,8 @@ def _choose_cure(
             )
             return make_step(NextStepKind.MANUAL, message, fallback=make_restore_step(view))
         goal = repair.goal if repair else "transfer leadership"
+        if diagnosis.cause is Cause.QUOTA and health.has_space_again:
+            goal = "disarm the alarm"
         message = hints.advise_repair(goal, view.read_only, label)
         step = make_step(NextStepKind.REPAIR, message, command=hints.format_cli_command("fix", label))
         return (
@@ -182,6 +184,8 @@ def make_manual_repair(view: ClusterView, step: NextStep) -> NextStep:
         return step
     if step.problem == Cause.QUOTA:
         page, message = "maintenance", "Free space manually on the running members."
+        if assess_cluster_health(view).has_space_again:
+            message = "Disarm the alarm manually."
     else:
         page = "certificates"
         message = f"Issue certificates for {step.node}, or recover its own, in {CERTIFICATE_DIRECTORY}."

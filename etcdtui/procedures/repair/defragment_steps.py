@@ -375,7 +375,6 @@ def make_final_check_step(targets: Sequence[DefragmentTarget], left_out: Collect
     return Step(
         key="votes",
         title="Check the repaired members" if left_out else "Check that all members vote",
-        explanation="The defragmentation is complete when every member is healthy and has caught up "
-        "with the leader.",
+        explanation="The work is complete when every member is healthy and has caught up with the leader.",
         goal=Goal(check_all_members_vote, REJOIN_TIMEOUT),
     )

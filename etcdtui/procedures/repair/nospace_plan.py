@@ -2,7 +2,8 @@
 write.
 
 If the alarm were disarmed first, it would return with the next write. Members that are down are left out,
-because their replacement needs writes.
+because their replacement needs writes. A member with ample space is not defragmented. If all have it, only
+the alarm and the test write remain.
 
 Debug pods cannot be created while this alarm is raised. A host that is reachable only through the API runs
 etcdctl in the etcd pod, and can neither take the backup nor be locked.
@@ -47,6 +48,7 @@ from etcdtui.procedures.backup import backup_plan
 from etcdtui.procedures.backup.decision import BackupDecision
 from etcdtui.procedures.backup.host_selection import is_rollout_known
 from etcdtui.procedures.backup.recent_backup import make_optional_backup_conditions
+from etcdtui.procedures.cluster_checks import check_members_listed
 from etcdtui.procedures.engine.changes import StepChange
 from etcdtui.procedures.engine.debug_pods import list_reachable_hosts
 from etcdtui.procedures.engine.procedure import (
@@ -94,6 +96,7 @@ _INTENT = Intent(Action.CLEAR_NOSPACE)
 INSUFFICIENT_GAIN_WARNING = "This will not free enough space. Delete what you do not need, then plan again."
 NEEDS_SSH_REASON = "it needs SSH, because this alarm prevents creating a debug pod"
 FORCED_OFFER_SUMMARY = f"{BACKUP_OFFER_SUMMARY}; forced, so it is marked as possibly dirty"
+_NO_LOCK_ROW = ("Lock", "none: make sure that nobody else is working on the cluster")
 COMPACTION_TIMEOUT = 600.0  # seconds for the members to finish freeing pages
 
 
@@ -119,6 +122,11 @@ class NospaceDecision:
     accept: tuple[AcceptableRisk, ...] = ()
     left_out: tuple[tuple[int, str], ...] = ()  # the ID and name of each detached member
     is_backup_waived: bool = False
+    with_space: tuple[int, ...] = ()  # the IDs of the members in ``turns`` that need no defragmentation
+
+    @property
+    def due_turns(self) -> tuple[defragment_steps.DefragmentTarget, ...]:
+        return tuple(target for target in self.turns if target.member not in self.with_space)
 
     @property
     def left_out_ids(self) -> frozenset[int]:
@@ -183,13 +191,19 @@ def plan_nospace_repair(
         )
     except EtcdTuiError as exc:
         raise NotAllowed(f"No host can run etcdctl: {exc.message}", exc.hint, code=Refusal.NO_HOST) from exc
-    obstacles = _INTENT.list_obstacles(view)
     decision = replace(
         decision,
         turns=targets,
+        left_out=tuple((row.member.id, row.member.label) for row in health.members if row.is_detached),
+        with_space=tuple(row.member.id for row in responding_members if row.is_far_below_quota),
+    )
+    if not decision.due_turns:
+        return build(procedure_id, view.name, decision)
+    obstacles = _INTENT.list_obstacles(view)
+    decision = replace(
+        decision,
         reused_backup=describe_reused_backup(view),
         accept=list_risks(obstacles),
-        left_out=tuple((row.member.id, row.member.label) for row in health.members if row.is_detached),
         is_backup_waived=not takes_backup,
     )
     reasons = [
@@ -270,7 +284,9 @@ def _decide_commands(
 def build(
     procedure_id: str, cluster: str, decision: NospaceDecision, reasons: tuple[str, ...] = ()
 ) -> Procedure:
-    targets = decision.turns
+    if decision.with_space and not decision.due_turns:
+        return _build_disarming(procedure_id, cluster, decision)
+    targets = decision.due_turns
     missing_safeguards = _list_missing_safeguards(decision)
     risks = (make_version_defect_risk(cluster, decision.defect),) if decision.defect else ()
     largest_database_bytes = max((target.file for target in targets), default=0)
@@ -292,17 +308,15 @@ def build(
     summary = (
         *decision.gain,
         *_summarise_harm(decision),
-        ("Alarm", f"{NOSPACE}: nothing can be written"),
-        ("Database", ", ".join(f"{format_size(target.file)} on {target.name}" for target in targets)),
+        *_summarise_state(decision),
         *safeguard_rows,
         *summarise_risks((*decision.accept, *risks)),
     )
-    title = f"Clear the {NOSPACE} alarm on {cluster}"
     return Procedure(
         KIND,
         procedure_id,
         cluster,
-        title,
+        _format_title(cluster),
         decision,
         steps,
         reasons,
@@ -314,15 +328,56 @@ def build(
     )
 
 
+def _build_disarming(procedure_id: str, cluster: str, decision: NospaceDecision) -> Procedure:
+    """No data is rewritten and no member pauses, so this needs no backup and has no risk to accept."""
+    steps = (
+        _make_disarm_step(decision),
+        _make_test_write_step(decision),
+        defragment_steps.make_final_check_step(decision.turns, decision.left_out_ids),
+    )
+    check_members = check_members_listed({target.member: target.name for target in decision.turns})
+    return Procedure(
+        KIND,
+        procedure_id,
+        cluster,
+        _format_title(cluster),
+        decision,
+        steps,
+        summary=(
+            *_summarise_harm(decision),
+            *_summarise_state(decision),
+            *(() if decision.locks else (_NO_LOCK_ROW,)),
+        ),
+        conditions=(
+            Condition("same members", check_members, frozenset({"disarm", "write"})),
+            Condition("only NOSPACE", nospace_checks.check_only_nospace_raised, frozenset({"disarm"})),
+        ),
+        lockless=not decision.locks,
+    )
+
+
+def _format_title(cluster: str) -> str:
+    return f"Clear the {NOSPACE} alarm on {cluster}"
+
+
+def _summarise_state(decision: NospaceDecision) -> LabelledLines:
+    rows = (
+        ("Alarm", f"{NOSPACE}: nothing can be written"),
+        ("Database", ", ".join(f"{format_size(target.file)} on {target.name}" for target in decision.turns)),
+    )
+    names = join_with_and([target.name for target in decision.turns if target.member in decision.with_space])
+    return (*rows, ("Not needed", f"defragmenting {names}, where space is ample")) if names else rows
+
+
 def _make_conditions(decision: NospaceDecision, steps: tuple[Step, ...]) -> tuple[Condition, ...]:
-    rewriting_keys = frozenset({"compact", *(target.key for target in decision.turns)})
+    rewriting_keys = frozenset({"compact", *(target.key for target in decision.due_turns)})
     return (
         *make_optional_backup_conditions(rewriting_keys, has_backup_from_offer, allow_forced=True),
         make_renewable_risk_condition(
-            _INTENT, decision.accept, frozenset(target.key for target in decision.turns)
+            _INTENT, decision.accept, frozenset(target.key for target in decision.due_turns)
         ),
         *defragment_steps.make_member_conditions(
-            decision.turns, steps, "compact", out_of_space=True, left_out=decision.left_out_ids
+            decision.due_turns, steps, "compact", out_of_space=True, left_out=decision.left_out_ids
         ),
         # In between, another alarm makes a member unhealthy, and a defragmentation is useful without any.
         Condition("only NOSPACE", nospace_checks.check_only_nospace_raised, frozenset({"compact", "disarm"})),
@@ -330,7 +385,7 @@ def _make_conditions(decision: NospaceDecision, steps: tuple[Step, ...]) -> tupl
 
 
 def _summarise_harm(decision: NospaceDecision) -> LabelledLines:
-    downtime = defragment_steps.summarise_downtime(decision.turns)
+    downtime = defragment_steps.summarise_downtime(decision.due_turns)
     if not decision.left_out:
         return downtime
     names = join_with_and([name for _, name in decision.left_out])
@@ -342,7 +397,7 @@ def _list_missing_safeguards(decision: NospaceDecision) -> LabelledLines:
     if not decision.locks:
         return (
             ("Backup", f"none: {NEEDS_SSH_REASON}"),
-            ("Lock", "none: make sure that nobody else is working on the cluster"),
+            _NO_LOCK_ROW,
         )
     if decision.is_backup_waived:
         return (("Backup", "none, as you asked"),)

@@ -13,7 +13,7 @@ from etcdtui.lab.hosts.fleet import PowerState
 from tests.sim.cluster import NODE_1, NODE_2, NODE_3
 from tests.sim.faults import MEMBER_FAULTS, SURROUNDING_FAULTS, keep_restarting
 from tests.simulation.advice import documented, half_done, incidents
-from tests.simulation.starts import KIB, MIB, RELEASES
+from tests.simulation.starts import RELEASES
 
 DEFRAGMENTATION_SECONDS = 240.0
 REFUSED_SAMPLE_SIZE = 120
@@ -35,8 +35,7 @@ class State:
 
 
 def _exceed_quota(cluster, host):
-    cluster.set_database_size(live=48 * KIB, history=16 * KIB, free=100 * MIB)
-    cluster.raise_alarm("NOSPACE", host.name)
+    cluster.fill_database(host.name)
 
 
 def _corrupt_keys(cluster, host):

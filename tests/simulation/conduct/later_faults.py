@@ -6,7 +6,6 @@ from etcdtui.model.diagnosis.causes import Cause
 from tests.sim.faults import inject
 from tests.simulation import truth
 from tests.simulation.case import LaterFault
-from tests.simulation.starts import KIB, MIB
 
 
 def give_later_fault(world, fault):
@@ -22,9 +21,7 @@ def give_later_fault(world, fault):
     world.event_count += 1
     world.surprised_at = world.disturbed_at = cluster.now
     if fault is LaterFault.NOSPACE:
-        # With more data in use, a simulated snapshot would look truncated.
-        cluster.set_database_size(live=48 * KIB, history=16 * KIB, free=100 * MIB)
-        cluster.raise_alarm("NOSPACE", names[0])
+        cluster.fill_database(names[0])
         return lambda: bool((cluster.state or cluster.last_agreed_state).alarms)
     is_disk = fault is LaterFault.FILLING_DISK
     inject(cluster, "disk almost full" if is_disk else "stopped", *names)

@@ -65,8 +65,7 @@ def defragment_with_known_defect(cluster, etcdtui):
 
 
 def clear_nospace_alarm(cluster, etcdtui):
-    cluster.set_database_size(live=48 * KIB, history=16 * KIB, free=100 * MIB)
-    cluster.raise_alarm("NOSPACE")
+    cluster.fill_database()
     return etcdtui.plan(NospaceRequest())
 
 

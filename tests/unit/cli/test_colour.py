@@ -123,6 +123,6 @@ def test_plan_and_run_show_warnings_failures_and_results_in_their_colours(monkey
     printer.show_event(Finished(Ending.STOPPED, "done"))
     output = terminal.getvalue()
     assert find_text_in_tone(output, Tone.WARN) == ["▲ Careful", "stopped"]
-    assert find_text_in_tone(output, Tone.ACTION) == ["sudo -n long-thing", "running"]
+    assert find_text_in_tone(output, Tone.ACTION) == ["sudo long-thing", "running"]
     assert find_text_in_tone(output, Tone.BAD) == ["failed"]
     assert find_text_in_tone(output, Tone.GOOD) == ["done"]

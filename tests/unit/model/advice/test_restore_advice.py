@@ -187,7 +187,7 @@ def test_advice_does_not_start_a_member_that_is_waiting_for_its_peers():
         and get_start_alternative(advice).title == "Start etcd on masternode3"
     )
     assert get_start_alternative(advice).reason.startswith(
-        "The data is intact. masternode1 is waiting for it"
+        "No damage was seen. masternode1 is waiting for it"
     )
 
 
@@ -543,12 +543,13 @@ def test_member_is_matched_by_address_when_its_host_has_another_name():
 def test_advice_under_nospace_is_to_free_space_and_replace_only_a_failed_member():
     alarm = ("memberID:161 alarm:NOSPACE ",)
     full = [
-        make_endpoint(n, status=Reading(make_member_status(n, errors=alarm), NOW - 0.5)) for n in (1, 2, 3)
+        make_endpoint(n, status=Reading(make_member_status(n, errors=alarm, db_size=8 << 30), NOW - 0.5))
+        for n in (1, 2, 3)
     ]
     advice = advise_restore(make_view_with_endpoints(*full), [], [])
     assert advice.need is RestoreNeed.NO
     assert [alternative.description for alternative in advice.alternatives] == [
-        "Free space in the database. Press F on masternode1 to free space "
+        "Clear the NOSPACE alarm. Press F on masternode1 to free space "
         "(compact, defragment, disarm the alarm)."
     ]
     alternatives = advise_restore(
@@ -556,7 +557,7 @@ def test_advice_under_nospace_is_to_free_space_and_replace_only_a_failed_member(
     ).alternatives
     assert [alternative.title for alternative in alternatives] == [
         "Repair or replace masternode3",
-        "Free space in the database",
+        "Clear the NOSPACE alarm",
     ]
 
 

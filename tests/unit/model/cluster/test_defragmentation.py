@@ -122,7 +122,7 @@ def test_next_member_is_not_defragmented_until_the_previous_member_has_recovered
         (make_view_with_member_down(3), "masternode3 is down"),
         (make_view_with_usage(10, 10, 10, raft_index=90_000, raft_applied=10), "behind the leader"),
         (make_view_with_usage(10, 10, 10, errors=("memberID:162 alarm:CORRUPT ",)), "has an alarm"),
-        (make_view_with_usage(99, 99, 99, errors=NOSPACE), "F on masternode2"),
+        (make_view_with_usage(99, 99, 99, quota=100 * MIB, errors=NOSPACE), "F on masternode2"),
     ],
 )
 def test_unsafe_or_pointless_defragmentation_is_refused_with_the_reason(view, expected):
@@ -149,7 +149,7 @@ def test_etcd_versions_with_a_defragmentation_defect_are_recognized():
 
 
 def test_nospace_repair_compacts_defragments_disarms_and_then_tests_a_write():
-    plan = plan_nospace_repair(make_view_with_usage(99, 99, 99, errors=NOSPACE))
+    plan = plan_nospace_repair(make_view_with_usage(99, 99, 99, quota=100 * MIB, errors=NOSPACE))
     keys = [step.key for step in plan.steps]
     order = [keys.index(key) for key in ("compact", "defragment a2", "defragment a1", "disarm", "write")]
     assert order == sorted(order) and len(keys) == len(set(keys))
@@ -159,7 +159,9 @@ def test_nospace_repair_compacts_defragments_disarms_and_then_tests_a_write():
 
 
 def test_nospace_repair_on_a_defective_etcd_version_requires_typing_the_cluster_name():
-    plan = plan_nospace_repair(make_view_with_usage(99, 99, 99, errors=NOSPACE, version="3.5.4"))
+    plan = plan_nospace_repair(
+        make_view_with_usage(99, 99, 99, quota=100 * MIB, errors=NOSPACE, version="3.5.4")
+    )
     assert plan.get_step("risk").gate.phrase == "prod" and "corrupt" in dict(plan.summary)["Risk"]
 
 
@@ -171,7 +173,7 @@ def test_nospace_repair_is_refused_unless_nospace_is_the_only_alarm():
 
 
 def test_nospace_repair_is_refused_while_a_member_is_down():
-    view = make_view_with_usage(99, 99, 99, errors=NOSPACE)
+    view = make_view_with_usage(99, 99, 99, quota=100 * MIB, errors=NOSPACE)
     with pytest.raises(NotAllowed, match="masternode3 is down"):
         plan_nospace_repair(replace(view, endpoints=(*view.endpoints[:2], make_down_endpoint(3))))
 
@@ -179,7 +181,7 @@ def test_nospace_repair_is_refused_while_a_member_is_down():
 def test_interrupted_plans_are_rebuilt_unchanged_from_the_journal(tmp_path):
     for plan in (
         plan_defragmentation(make_view_with_usage(10, 60, 40)),
-        plan_nospace_repair(make_view_with_usage(99, 99, 99, errors=NOSPACE)),
+        plan_nospace_repair(make_view_with_usage(99, 99, 99, quota=100 * MIB, errors=NOSPACE)),
     ):
         plan = replace(plan, id=f"{plan.kind}-1", lockless=True)
         journal = Journal(tmp_path)

@@ -179,7 +179,7 @@ def test_network_outage_gives_a_single_finding():
 
 
 def test_nospace_finding_advises_compact_defragment_and_disarm_in_that_order():
-    alarmed = make_member_status(1, errors=("memberID:161 alarm:NOSPACE ",))
+    alarmed = make_member_status(1, errors=("memberID:161 alarm:NOSPACE ",), db_size=8 << 30)
     view = make_view_with_endpoints(
         make_endpoint(1, status=Reading(alarmed, NOW)), make_endpoint(2), make_endpoint(3)
     )
